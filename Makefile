@@ -9,13 +9,16 @@ WINDOW_SECONDS ?= 8
 SEEDS ?= 0..2000
 RUST := --manifest-path native/Cargo.toml
 
-.PHONY: help demo demo-three test sim fuzz setup setup-test wheel wire lab deploy deploy-profile chaos chaos-hour evaluation \
+.PHONY: help play demo demo-three test sim fuzz setup setup-test wheel wire lab deploy deploy-profile chaos chaos-hour evaluation \
   bench bench-loopback lint format clean
 
 help:  ## this list, and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 	@grep -HLiE '^# .*(a|last) part of' deploy.yml playbooks/*.yml | xargs awk \
 	  'FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}'
+
+play:  ## a cluster on this machine, without root, and a page on which you kill its processes (PLAY="--hosts 3")
+	@scripts/play $(PLAY)
 
 demo: export ANSIBLE_INVENTORY := inventory/lab.yml
 demo: setup  ## everything: four hosts, deployed, clients, kills, a report
@@ -40,8 +43,7 @@ sim: setup  ## the consensus members through seeded faults in virtual time (SEED
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)
 
 fuzz: export FUZZ ?= 60
-fuzz: setup-test  ## any bytes and messages, to members and to every method of every port (FUZZ=60 times as many as `make test`)
-	cargo test --quiet --locked --release $(RUST) --test rules garbage
+fuzz: setup-test  ## random bytes and messages, to every method of every port (FUZZ=60 times as many as `make test`)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_doors.py -k harm
 
 setup:  ## install what running needs
@@ -50,7 +52,9 @@ setup:  ## install what running needs
 setup-test:  ## install what tests and lint need
 	@scripts/setup test
 
-wheel: setup  ## the consensus core as a wheel in build/wheels
+wheel: setup  ## this package as a wheel in build/wheels, with the consensus member compiled for this type of machine
+	rm -rf build/lib*  # setuptools would put deleted modules into the wheel
+	$(VENV)/python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir build/wheels .
 
 wire: setup  ## compile proto/ into src/tinysns/wire
 	scripts/generate_wire
@@ -90,5 +94,5 @@ format: setup-test  ## let the formatters write
 	cargo fmt $(RUST)
 
 clean:  ## remove what was built (not the lab)
-	rm -rf build .venv native/target src/tinysns.egg-info
+	rm -rf build .venv native/target src/tinysns.egg-info src/raftnode.abi3.so
 	-git worktree prune

@@ -1,4 +1,4 @@
-# Installs, founds and starts the whole service, or changes what differs, one master at a time; ends when it answers.
+# Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
 - name: Look at everything before changing anything
   ansible.builtin.import_playbook: playbooks/preflight.yml
 

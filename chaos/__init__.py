@@ -1,16 +1,16 @@
-"""Chaos: hurts a running cluster while real clients use it, and judges what the clients saw. See docs/chaos.md.
+"""Injects faults into a running cluster while clients use it, and checks what the clients saw. See docs/chaos.md.
 
-It knows the service only by its client. What is right is written down here a second time (checks/), so that a bug in
-the service cannot hide itself.
+The checks have a model of correct behaviour of their own, so that a bug in the service cannot hide itself.
 
-    plan.py      which fault comes when, from a seed
-    faults/      how to do it to the cluster, how to undo it, and what proves that it happened
-    window.py    one fault after the other, each time until all is well again
-    traffic/     the clients, each a process of its own
-    history.py   what they wrote down
-    bare.py      the yardstick: a server that does nothing, tried and killed beside the service
-    watch.py     whether the run may go on
-    journal.py   what the hosts say themselves
-    checks/      history in, verdict out; no IO
+    plan.py      which fault is injected when, from a seed
+    faults/      how to inject, prove and undo each fault
+    window.py    injects one fault, and waits until the cluster is healthy again
+    traffic/     the clients, one process each
+    history.py   the records of the clients
+    bare*.py     the baseline: a bare gRPC server, called and killed beside the service
+    helpers.py   helper processes that end with the runner
+    watch.py     whether the run continues
+    journal.py   the journals of the hosts
+    checks/      histories in, verdict out; no IO
     report/      verdict in, files out
 """

@@ -1,9 +1,10 @@
-"""The yardstick beside every figure: a bare gRPC server with a warm spare, tried just as the service is by its writers.
+"""The baseline: a bare gRPC server with a warm spare, which is called and killed beside the service.
 
-How long its client waits in a window is what this machine does to anyone then. How many of its calls are answered is
-the machine's pace: where everything takes longer, the service has longer for what it has to do in time. Now and then
-the server is killed: no service that must fail over can be faster than this one, which has nothing to agree on and
-nothing to store.
+The waits of its client show how long this machine delays any client. The number of answered calls shows the pace of the
+machine. On a slow machine, the service gets more time to recover.
+
+The runner also kills the server a few times. It replicates and stores nothing, so no service with failover can be
+faster.
 """
 
 import json
@@ -12,29 +13,45 @@ import signal
 import subprocess
 import time
 from bisect import bisect_left
+from collections.abc import Sequence
 from types import TracebackType
 from typing import Self
 
-from chaos.bench.loopback import processes
-from chaos.bench.loopback.gaps import FAULT_NS, wait_ms
 from chaos.checks.downtime import longest_ns
-from chaos.ports import free_ports
+from chaos.helpers import ask, end, start_module
+from tinysns.local.ports import free_ports
 
-_RESIDENT_MIB = 50  # as a master after its start, 60, of which 10 are not its own: the kernel needs time to free it
-_CALLS_PER_SECOND = 200  # of its client, where there is time for them
-_LEAST_PACE = 0.1  # a machine that is even slower must not make anybody wait for ever
+FAULT_NS = 250_000_000
+_NS_PER_MS = 1e6
+_RESIDENT_MIB = 50  # like a new master; the kernel frees it before it closes the sockets of a killed process
+_CALLS_PER_SECOND = 200  # the client's pace, if the machine has time for all calls
+_LEAST_PACE = 0.1  # the least speed of `Bare.clock`, so that every timeout ends
 _CALM_SECONDS = 0.3
-KILL_SECONDS = _CALM_SECONDS + 2 * FAULT_NS / 1e9
+KILL_SECONDS = _CALM_SECONDS + 2 * FAULT_NS / 1e9  # for `Bare.kill`, without the start of the new server
+
+
+def wait_ms(successes: Sequence[int], kill_ns: int, *, until_ns: int = 0, within: Sequence[int] | None = None) -> float:
+    """Return the longest wait of a client after a kill, in ms.
+
+    A wait is the time between two successes, or from the kill to the next success. All waits count that begin before
+    `until_ns`, by default `FAULT_NS` after the kill. The first one is not enough, because a call in flight at the kill
+    may still succeed.
+
+    `successes` and `within` are sorted, in ns of the same clock. With `within`, a wait counts only if it contains one
+    of these instants. For a follower, pass the acknowledgements: without a new post, nothing can arrive.
+    """
+    after = [at for at in successes if at >= kill_ns]
+    return longest_ns(after, kill_ns, until_ns or kill_ns + FAULT_NS, within=within) / _NS_PER_MS
 
 
 class Bare:
-    """Both servers and their client; a context manager."""
+    """Two servers and their client. Use as a context manager."""
 
     def __enter__(self) -> Self:
-        """Raises CannotRun if they end at once."""
+        """Start the processes. Raises CannotRun."""
         self._ports = free_ports(2)
         self._servers = [start_server(port) for port in self._ports]
-        self._client = processes.start_module("chaos.bench.loopback.floor_client", *map(str, self._ports))
+        self._client = start_client(*self._ports)
         self._successes: list[int] = []
         self.kills = 0
         return self
@@ -42,52 +59,57 @@ class Bare:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        processes.end([self._client, *self._servers])
+        end([self._client, *self._servers])
 
     def begin(self) -> None:
-        """Lets the client try. Raises CannotRun."""
+        """Connect the client, and start its calls. Raises CannotRun if a process has ended."""
         for n, server in enumerate(self._servers):
-            processes.ask(server)
-            processes.ask(self._client, f"renew {n}")
-        processes.ask(self._client, "try")
+            ask(server)
+            ask(self._client, f"renew {n}")
+        ask(self._client, "try")
         self._began = time.monotonic()
 
     def clock(self) -> float:
-        """Seconds that go by as fast as this machine works, so that a deadline is no harder on a slow one."""
+        """Return seconds that pass as fast as this machine works, so that timeouts are fair on a slow one."""
         self._hear()
         return max(len(self._successes) / _CALLS_PER_SECOND, (time.monotonic() - self._began) * _LEAST_PACE)
 
     def pace(self, begin_ns: int, end_ns: int) -> float:
-        """Of this machine: 1 if it had time for all calls, 0.1 if it had for every tenth."""
+        """Return the pace of this machine: 1 if it had time for all calls, 0.1 if it had time for every tenth."""
         self._hear()
         answered = bisect_left(self._successes, end_ns) - bisect_left(self._successes, begin_ns)
         return min(1.0, answered / _CALLS_PER_SECOND / ((end_ns - begin_ns) / 1e9))
 
     def longest_wait_ms(self, begin_ns: int, end_ns: int) -> float:
-        """Between two successes, as `checks.downtime` says it of writers."""
+        """Return the longest time between two successes, computed as for writers in `checks.downtime`."""
         self._hear()
-        return longest_ns(self._successes, begin_ns, end_ns) / 1e6
+        return longest_ns(self._successes, begin_ns, end_ns) / _NS_PER_MS
 
     def kill(self) -> float:
-        """Kills the server that is in use; what the client waited, in ms. Takes KILL_SECONDS."""
-        time.sleep(_CALM_SECONDS)  # the client's own time; nothing is waited for
-        victim = self.kills % len(self._servers)  # the client has gone on to the other one each time
+        """Kill the server in use, start a new one, and return how long the client waited, in ms."""
+        time.sleep(_CALM_SECONDS)  # calls without a fault
+        victim = self.kills % len(self._servers)  # after each kill, the client uses the other server
         self.kills += 1
         killed_ns = time.monotonic_ns()
         os.kill(self._servers[victim].pid, signal.SIGKILL)
-        time.sleep(2 * FAULT_NS / 1e9)  # what the client waits within that time is looked for
+        time.sleep(2 * FAULT_NS / 1e9)  # the client's waits in this time count
         self._hear()
         found = wait_ms(self._successes, killed_ns)
-        processes.end([self._servers[victim]])
+        end([self._servers[victim]])
         self._servers[victim] = start_server(self._ports[victim])
-        processes.ask(self._servers[victim])
-        processes.ask(self._client, f"renew {victim}")
+        ask(self._servers[victim])
+        ask(self._client, f"renew {victim}")
         return found
 
     def _hear(self) -> None:
-        self._successes += json.loads(processes.ask(self._client, "successes"))  # each later than the one before
+        self._successes += json.loads(ask(self._client, "successes"))  # in order of time
 
 
 def start_server(port: int) -> "subprocess.Popen[str]":
-    """`processes.ask` it once: then it listens."""
-    return processes.start_module("chaos.bench.loopback.floor_server", str(port), str(_RESIDENT_MIB))
+    """Start a server. It listens once `helpers.ask` has returned for the first time."""
+    return start_module("chaos.bare_server", str(port), str(_RESIDENT_MIB))
+
+
+def start_client(*ports: int) -> "subprocess.Popen[str]":
+    """Start a client, which takes the orders of bare_client.py."""
+    return start_module("chaos.bare_client", *map(str, ports))

@@ -1,6 +1,7 @@
-"""One runner at a time on a cluster, and a way to stop it from anywhere: a lock on its first host, held over SSH.
+"""Locks a cluster for one runner, and stops its runner from any machine.
 
-The lock ends with the connection, and so with the runner. To stop a runner, the process that holds its lock is ended.
+The lock is a file lock on the first host, held over SSH. It ends with the connection, and therefore with the runner. To
+stop a runner, `stop` ends the process that holds the lock.
 """
 
 import getpass
@@ -15,31 +16,31 @@ from types import TracebackType
 from typing import Self
 
 from chaos.errors import CannotRun
-from chaos.faults.lasting import heal_all
-from chaos.hosts import RemoteError, Remotes, Running
+from chaos.faults.lasting import folder_of, heal_all
+from chaos.hosts import Held, RemoteError, Remotes
 
 _AGAIN_SECONDS = 1.0
 _HOLD = """\
-mkdir -p /run/sns-chaos
-exec 9>>/run/sns-chaos/lock
-flock --nonblock 9 || { cat /run/sns-chaos/runner >&2; exit 3; }
-echo $$ > /run/sns-chaos/pid
-echo %s > /run/sns-chaos/runner
+mkdir -p %(folder)s
+exec 9>>%(folder)s/lock
+flock --nonblock 9 || { cat %(folder)s/runner >&2; exit 3; }
+echo $$ > %(folder)s/pid
+echo %(runner)s > %(folder)s/runner
 echo held
 exec cat
 """
 _STOP = """\
-mkdir -p /run/sns-chaos
-exec 9>>/run/sns-chaos/lock
+mkdir -p %(folder)s
+exec 9>>%(folder)s/lock
 flock --nonblock 9 && exit 0
-cat /run/sns-chaos/runner
-kill "$(cat /run/sns-chaos/pid)"
+cat %(folder)s/runner
+kill "$(cat %(folder)s/pid)"
 flock --timeout 5 9
 """
 
 
 class Claim:
-    """The right to hurt this cluster; a context manager. What an earlier runner has left is undone first."""
+    """The lock of a cluster. Use as a context manager. It first undoes the faults that an earlier runner has left."""
 
     def __init__(self, remotes: Remotes) -> None:
         self._remotes = remotes
@@ -47,14 +48,15 @@ class Claim:
         self._leaving = False
 
     def __enter__(self) -> Self:
-        """Raises CannotRun if another runner has it."""
+        """Take the lock. Raises CannotRun, for example if another runner holds it."""
         try:
             self._held = self._hold()
             heal_all(self._remotes)
         except RemoteError as e:
             if e.exit_status == 3:
+                command = "sns-chaos stop --local" if self._remotes.inventory.is_playground else "sns-chaos stop"
                 raise CannotRun(
-                    f"another runner is at work on this cluster ({e.stderr.strip()}); `sns-chaos stop` ends it"
+                    f"another runner is at work on this cluster ({e.stderr.strip()}); `{command}` ends it"
                 ) from None
             raise CannotRun(str(e)) from e
         threading.Thread(target=self._watch, name="claim", daemon=True).start()
@@ -66,42 +68,46 @@ class Claim:
         self._leaving = True
         self._held.close()
 
-    def _hold(self) -> Running:
-        """Raises RemoteError, with exit status 3 if another runner has it."""
-        host = self._remotes.inventory.hosts[0].name
-        return self._remotes[host].start_as_root(_HOLD % shlex.quote(self._me), "held")
+    def _hold(self) -> Held:
+        """Take the lock. Raises RemoteError, with exit status 3 if another runner holds it."""
+        host = self._remotes.inventory.hosts[0]
+        script = _HOLD % {"folder": folder_of(host), "runner": shlex.quote(self._me)}
+        return self._remotes[host.name].start_as_root(script, "held")
 
     def _watch(self) -> None:
-        """Somebody who ends the holder on the host wants this runner to stop. A lost connection says nothing: the host
-        may have been without power, which is a fault like others; then the lock is taken again."""
+        """Interrupt this runner when `stop` ends the process that holds its lock.
+
+        If the connection is lost, take the lock again: the host may be without power, which is one of the faults.
+        """
         while True:
-            self._held.channel.recv_exit_status()
+            still_connected = self._held.wait()
             if self._leaving:
                 return
-            if self._held.channel.get_transport().is_active() or not self._hold_again():
+            if still_connected or not self._hold_again():
                 os.kill(os.getpid(), signal.SIGINT)
                 return
 
     def _hold_again(self) -> bool:
-        """Once the host is back; False if another runner was faster."""
+        """Take the lock once the host is back. Return False if another runner was faster."""
         while not self._leaving:
             try:
                 self._held = self._hold()
                 break
             except RemoteError as e:
-                if e.exit_status == 3 and e.stderr.strip() != self._me:  # else the host still waits for the old one
+                if e.exit_status == 3 and e.stderr.strip() != self._me:  # ours: the old connection still holds it
                     return False
-                time.sleep(_AGAIN_SECONDS)  # nothing tells when the host is back
+                time.sleep(_AGAIN_SECONDS)  # no event reports that the host is back
         return True
 
 
 def stop(remotes: Remotes) -> tuple[str, list[str]]:
-    """Stops the runner of this cluster, wherever it is, and heals all hosts, also if it is dead.
+    """Stop the runner of this cluster, and undo all faults. This also works if the runner is dead. Raises CannotRun.
 
-    Returns who it was (empty: nobody), and a sentence for each fault that was undone here. Raises CannotRun.
+    Return the name of the runner (empty: there was none), and a sentence for each fault that was undone here.
     """
     try:
-        who = remotes[remotes.inventory.hosts[0].name].as_root(_STOP).strip()
+        host = remotes.inventory.hosts[0]
+        who = remotes[host.name].as_root(_STOP % {"folder": folder_of(host)}).strip()
         return who, heal_all(remotes)
     except RemoteError as e:
         raise CannotRun(str(e)) from e

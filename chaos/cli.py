@@ -1,4 +1,4 @@
-"""`sns-chaos`: run, stop, report, compare, faults."""
+"""The command line of `sns-chaos`."""
 
 import contextlib
 import dataclasses
@@ -19,6 +19,7 @@ from chaos.errors import CannotRun
 from chaos.faults import FAULTS
 from chaos.hosts import Remotes
 from chaos.inventory import Inventory, read_inventory
+from chaos.local_inventory import read_playground
 from chaos.plan import Plan, make_plan, make_rounds, read_plan
 from chaos.preflight import check_plan, read_budgets, read_faults, sort_out
 from chaos.record import read_record
@@ -28,22 +29,25 @@ from chaos.report.terminal import show
 from chaos.run import Options, new_folder, run
 from chaos.traffic.processes import Load
 from chaos.traffic.writer import Pace
+from chaos.window import Timeouts
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
+_local_option = click.option("--local", is_flag=True, help="use the running playground (`sns play`), not an inventory")
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
 def cli() -> None:
-    """Hurt a running cluster while clients use it, and judge what the clients saw.
+    """Inject faults into a running cluster while clients use it, and check what the clients saw.
 
-    Exit status: 0 pass, 1 a guarantee was broken, 2 clients waited for longer than a --budget allows, 3 no verdict,
-    4 could not run or finish.
+    Exit status: 0 all checks passed, 1 a guarantee was broken, 2 clients waited longer than a --budget allows, 3 too
+    little data for a result, 4 the run could not start or finish.
     """
 
 
 @cli.command("run")
 @inventory_option
+@_local_option
 @click.option("--faults", default="kill", show_default=True, help="kinds with commas, or all; see `sns-chaos faults`")
 @click.option("--windows", type=click.IntRange(1), help="how many, one fault in each  [default: 12, or one per fault]")
 @click.option("--each", type=click.IntRange(1), help="instead of --windows: how many for each kind")
@@ -55,7 +59,7 @@ def cli() -> None:
 @click.option("--followers", type=click.IntRange(1), default=3, show_default=True)
 @click.option(
     "--every-ms",
-    type=click.FloatRange(1, 50),  # a slower one, alone, would never give a window the posts that it needs to be judged
+    type=click.FloatRange(1, 50),  # a single writer must reach the posts per second that a verdict needs
     default=5.0,
     show_default=True,
     help="the pace of each writer",
@@ -77,6 +81,7 @@ def cli() -> None:
 @click.option("-o", "--output", type=click.Path(path_type=Path), default=Path("build/chaos"), show_default=True)
 def run_command(
     inventory: Path,
+    local: bool,
     faults: str,
     windows: int | None,
     each: int | None,
@@ -91,16 +96,19 @@ def run_command(
     recover_seconds: float,
     output: Path,
 ) -> None:
-    """One fault per window, then the report."""
+    """Inject one fault per window, then write a report."""
     console = Screen()
-    hosts = read_inventory(inventory)
+    hosts = read_playground() if local else read_inventory(inventory)
     left_out: tuple[str, ...] = ()
     with Remotes(hosts) as remotes:
         if plan_file:
             plan = read_plan(plan_file)
             check_plan(remotes, plan)
         else:
-            possible, left_out = sort_out(remotes, read_faults(faults))
+            wanted = read_faults(faults)
+            if local and faults == "all":
+                wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
+            possible, left_out = sort_out(remotes, wanted)
             if not possible:
                 raise CannotRun(f"these hosts can have none of these faults: {'; '.join(left_out)}")
             seed = random.randrange(1_000_000) if seed is None else seed
@@ -119,16 +127,17 @@ def run_command(
     options = Options(
         plan=plan,
         load=Load(writers, followers, Pace(every_ms), mixers=1, visitors=1, course_clients=2),
-        recover_seconds=recover_seconds,
+        timeouts=Timeouts(recover_seconds),
     )
     sys.exit(_run(console, hosts, options, new_folder(output), left_out))
 
 
 @cli.command("stop")
 @inventory_option
-def stop_command(inventory: Path) -> None:
-    """Stop the runner of this cluster, wherever it runs, and undo every fault. It still writes its report."""
-    with Remotes(read_inventory(inventory)) as remotes:
+@_local_option
+def stop_command(inventory: Path, local: bool) -> None:
+    """Stop the runner of this cluster, on whatever machine it runs, and undo all faults. It still writes its report."""
+    with Remotes(read_playground() if local else read_inventory(inventory)) as remotes:
         who, undone = stop(remotes)
     print(f"stopped: {who}" if who else "no runner was at work on this cluster")
     for sentence in undone:
@@ -137,7 +146,7 @@ def stop_command(inventory: Path) -> None:
 
 @cli.command("faults")
 def faults_command() -> None:
-    """List the faults."""
+    """List all faults and their targets."""
     table = Table(box=None)
     for heading in ("kind", "targets", ""):
         table.add_column(heading)
@@ -150,7 +159,7 @@ def faults_command() -> None:
 @cli.command("report")
 @click.argument("folder", type=click.Path(path_type=Path, exists=True, file_okay=False))
 def report_command(folder: Path) -> None:
-    """Make the report of a run directory again, for example after a crash of the runner."""
+    """Create the report of a run directory again, for example after the runner has crashed."""
     sys.exit(_report(Screen(), folder.resolve()))
 
 
@@ -158,9 +167,9 @@ def report_command(folder: Path) -> None:
 @click.argument("before", type=click.Path(path_type=Path))
 @click.argument("after", type=click.Path(path_type=Path))
 def compare_command(before: Path, after: Path) -> None:
-    """Say what got better or worse between two runs, and whether it is more than noise.
+    """Compare two runs, and show which differences are more than noise.
 
-    BEFORE and AFTER are run directories, or the report.json of one. Exit status 2 if something got worse.
+    BEFORE and AFTER are run directories, or their report.json. Exit status 2: something got worse by more than noise.
     """
     rows = compare(read_report(before), read_report(after))
     if not rows:
@@ -170,7 +179,7 @@ def compare_command(before: Path, after: Path) -> None:
 
 
 def _run(console: Console, hosts: Inventory, options: Options, folder: Path, left_out: Sequence[str]) -> int:
-    """The exit status. Whatever happens to the runner, what was seen by then is reported."""
+    """Run the plan, and return the exit status. If the run fails, still report what was recorded."""
     problem = ""
     try:
         run(hosts, options, folder, lambda line: console.print(line, markup=False, soft_wrap=True), left_out)
@@ -178,13 +187,13 @@ def _run(console: Console, hosts: Inventory, options: Options, folder: Path, lef
         problem = str(e)
     except KeyboardInterrupt:
         problem = "it was interrupted before it came to its end"
-    except Exception as e:  # a bug or a full disk: the clients' histories are worth a report all the same
+    except Exception as e:  # a bug or a full disk; the histories are still worth a report
         problem = f"the runner itself failed: {e!r}"
         with contextlib.suppress(OSError):
             (folder / "crash.txt").write_text(traceback.format_exc())
     if problem and not read_record(folder).began_ns:
         with contextlib.suppress(OSError):
-            folder.rmdir()  # nothing half-done; what has content stays
+            folder.rmdir()  # only if it is empty
         raise CannotRun(problem)
     status = _report(console, folder)
     if problem:
@@ -206,5 +215,4 @@ def _show_plan(console: Console, plan: Plan) -> None:
 
 
 def main() -> None:
-    """The command."""
     run_cli("sns-chaos", cli)

@@ -1,4 +1,4 @@
-"""How the command lines of this package speak and end: errors for people instead of tracebacks."""
+"""What the command lines of this package share: the option for the inventory, output, and errors without tracebacks."""
 
 import signal
 import sys
@@ -12,21 +12,21 @@ from chaos.hosts import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import output
 
-COULD_NOT_RUN = 4  # never the status of a verdict
+COULD_NOT_RUN = 4  # differs from the exit status of every verdict
 
 inventory_option = click.option(
     "-i",
     "--inventory",
     type=click.Path(path_type=Path),
     default=Path("inventory/lab.yml"),
-    envvar="ANSIBLE_INVENTORY",  # who has set it means it for these, too
+    envvar="ANSIBLE_INVENTORY",
     show_default=True,
     show_envvar=True,
 )
 
 
 class Screen(Console):
-    """Goes on without a reader: a run is worth its report, whoever has stopped to look."""
+    """A console that ignores a closed pipe, so that a run still writes its report."""
 
     def __init__(self) -> None:
         super().__init__(highlight=False)
@@ -37,16 +37,16 @@ class Screen(Console):
 
 
 def run_cli(name: str, command: click.Command) -> None:
-    """Leaves the process with `COULD_NOT_RUN`, and one sentence, if the command fails.
+    """Run a command. If it fails, print one sentence and exit with `COULD_NOT_RUN`.
 
-    Whoever ends it does so as Ctrl-C does: everything is left in order.
+    SIGTERM and SIGHUP interrupt it like Ctrl-C, so that it can undo its faults.
     """
     output.keep_places()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:  # nohup is heeded
+        if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:  # nohup ignores SIGHUP
             signal.signal(number, signal.default_int_handler)
     try:
-        with command.make_context(name, sys.argv[1:]) as context:  # command.main has ends of its own
+        with command.make_context(name, sys.argv[1:]) as context:  # command.main would exit by itself
             command.invoke(context)
             sys.stdout.flush()
         return

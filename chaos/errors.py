@@ -1,5 +1,5 @@
-"""What can stop a run before it has begun."""
+"""The error that ends a command with a message for its user."""
 
 
 class CannotRun(Exception):
-    """str() is one sentence for a person, which says what to do."""
+    """The command cannot start or finish. str() is a sentence that says what to do."""

@@ -1,7 +1,7 @@
-"""Histories: what each process of a run did and saw, one JSON line per event, in one file per process.
+"""Writes and reads histories: what each client did and saw. Each process has a file with one JSON line per event.
 
-Times are CLOCK_MONOTONIC in ns: the same clock for all processes of the machine that runs the clients. Each line is
-written at once, so that whatever crashes, what was seen until then is kept; a torn last line is left out.
+Times are CLOCK_MONOTONIC in ns, which all processes of a machine share. Each line is written at once, so a crash loses
+at most the last one. Readers ignore an incomplete last line.
 """
 
 import json
@@ -13,14 +13,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import TypeAlias
 
-_TIMER_NS = 1_000_000  # how late an event loop's timers may be on an idle machine
+_TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
 
 Field: TypeAlias = str | int | float | bool | None
 Line: TypeAlias = dict[str, Field]
 
 
 class Result(StrEnum):
-    """What a writer knows of a write. UNKNOWN: it may have taken effect, at most once."""
+    """What a writer knows about a write. UNKNOWN: it may have taken effect, at most once."""
 
     OK = "ok"
     FAIL = "fail"
@@ -29,25 +29,25 @@ class Result(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """One attempt to post. A write without an answer (its writer crashed) is UNKNOWN."""
+    """One attempt to post. Without an answer, for example because the writer crashed, it is UNKNOWN."""
 
     text: str
     number: int
     invoked_ns: int
     answered_ns: int = 0
     result: Result = Result.UNKNOWN
-    position: int = 0  # with OK
-    due_ns: int = 0  # when it should have been sent; 0: its writer has no pace
+    position: int = 0  # set with OK
+    due_ns: int = 0  # when it was planned; 0: its writer has no pace
 
     @property
     def waited_since_ns(self) -> int:
-        """When its wait began: when it was sent, or when it was due if its writer was kept from sending it."""
+        """The start of its wait: when it was sent, or when it was due if it was sent late."""
         return min(self.invoked_ns, self.due_ns + _TIMER_NS) if self.due_ns else self.invoked_ns
 
 
 @dataclass(frozen=True)
 class WriterHistory:
-    """Everything one writer did, in order. `ended`: it stopped as asked, so nothing is missing."""
+    """Everything that one writer did, in order. `ended`: it stopped as asked, so the history is complete."""
 
     name: str
     author: str
@@ -76,36 +76,36 @@ class Delivery:
 
 @dataclass(frozen=True)
 class ReaderHistory:
-    """Everything one reader received, in order. `ended`: it read as far as asked; else `problem` may say why."""
+    """Everything that one reader received, in order. `ended`: it read as far as asked; if not, `problem` says why."""
 
     name: str
     deliveries: tuple[Delivery, ...]
     ended: bool
-    live: bool = True  # a follower; False: a fresh read from the beginning, after the traffic
+    live: bool = True  # a follower; False: a new client that read everything after the traffic
     problem: str = ""
 
     @cached_property
     def received_ns(self) -> list[int]:
-        """When posts came, sorted."""
+        """When posts arrived, sorted."""
         return sorted(delivery.at_ns for delivery in self.deliveries)
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """One attempt to follow an author, or to leave them."""
+    """One attempt to follow or unfollow an author."""
 
     author: str
     follows: bool
     invoked_ns: int
     answered_ns: int = 0
     result: Result = Result.UNKNOWN
-    changed: bool = False  # with OK: False if it was so before
-    position: int = 0  # with OK
+    changed: bool = False  # with OK; False: the call changed nothing
+    position: int = 0  # set with OK
 
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """What one master said about whom the user follows."""
+    """The authors that a user follows, as one master listed them."""
 
     master: str
     invoked_ns: int
@@ -115,7 +115,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class MixerHistory:
-    """One user whose follows changed all the time. `timeline`: what they read afterwards, from the beginning."""
+    """One user who followed and unfollowed authors all the time. `timeline`: the user's timeline afterwards."""
 
     name: str
     user: str
@@ -127,26 +127,26 @@ class MixerHistory:
 
 @dataclass(frozen=True, slots=True)
 class VisitorHistory:
-    """One who reads all the time, and comes as a new client again and again."""
+    """One user who read all the time, and logged in again and again as a new client."""
 
     name: str
-    reads_ns: tuple[int, ...]  # when they had an answer
-    arrivals_ns: tuple[tuple[int, int], ...]  # from the first try until the login was answered; 0: never
+    reads_ns: tuple[int, ...]  # when reads were answered
+    arrivals_ns: tuple[tuple[int, int], ...]  # (first attempt, login answered); 0: never answered
     ended: bool
 
 
 @dataclass(frozen=True, slots=True)
 class Stay:
-    """One time that a client of the course was in timeline mode. It never learns what became of a post."""
+    """One timeline stream of a course client, which receives no answers to its posts."""
 
-    door: str  # the router that it came by, "address:port"
+    door: str  # the router that it used, "address:port"
     typed: tuple[str, ...]
-    ended_ns: int = 0  # when its stream ended by itself; 0: the client left it in order
+    ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
 
 
 @dataclass(frozen=True, slots=True)
 class CourseHistory:
-    """Everything that one client of the course did."""
+    """Everything that one course client did."""
 
     name: str
     author: str
@@ -155,13 +155,13 @@ class CourseHistory:
 
     @property
     def typed(self) -> int:
-        """How many posts."""
+        """The number of posts."""
         return sum(len(stay.typed) for stay in self.stays)
 
 
 @dataclass(frozen=True, slots=True)
 class Histories:
-    """Of all clients of a run."""
+    """The histories of all clients of a run."""
 
     writers: tuple[WriterHistory, ...] = ()
     readers: tuple[ReaderHistory, ...] = ()
@@ -171,7 +171,7 @@ class Histories:
 
 
 def text_of(run: str, author: str, number: int) -> str:
-    """The text of a post: unique, and for people to read."""
+    """Return the text of a post, which is unique."""
     return f"{run}/{author}/{number}"
 
 
@@ -183,7 +183,7 @@ class Recorder:
         self._file = path.open("a", buffering=1, encoding="utf-8")
 
     def write(self, event: str, **fields: Field) -> None:
-        """One event, now."""
+        """Write an event with the current time."""
         line: Line = {"t": time.monotonic_ns(), "e": event, **fields}
         self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
 
@@ -192,13 +192,13 @@ class Recorder:
 
 
 class Tail:
-    """The events of a file that may still grow."""
+    """Reads the events of a file that may still grow."""
 
     def __init__(self, path: Path) -> None:
         self.path, self._read_bytes = path, 0
 
     def lines(self) -> Iterator[Line]:
-        """Those since the last look. A torn last line ends them; a broken one before that raises ValueError."""
+        """Yield the events since the last call, without an incomplete last line. Raises ValueError for other damage."""
         if not self.path.exists():
             return
         with self.path.open("rb") as file:
@@ -214,30 +214,29 @@ class Tail:
 
 
 def lines_of(path: Path) -> Iterator[Line]:
-    """All events of a file, as Tail reads them."""
+    """Yield all events of a file. Raises ValueError for a damaged line."""
     return Tail(path).lines()
 
 
 def number(line: Line, key: str) -> int:
-    """A whole number of an event, 0 if it has none."""
+    """Return a whole number of an event, or 0."""
     value = line.get(key, 0)
     return value if isinstance(value, int) else 0
 
 
 def real(line: Line, key: str) -> float:
-    """A number of an event, 0 if it has none."""
+    """Return a number of an event, or 0."""
     value = line.get(key, 0)
     return float(value) if isinstance(value, int | float) else 0.0
 
 
 def text(line: Line, key: str) -> str:
-    """A text of an event, empty if it has none."""
+    """Return a text of an event, or an empty one."""
     value = line.get(key, "")
     return value if isinstance(value, str) else ""
 
 
 def read_writer(path: Path) -> WriterHistory:
-    """The history of one writer."""
     run, author, ended = "", "", False
     writes: dict[int, Write] = {}
     for line in lines_of(path):
@@ -255,7 +254,7 @@ def read_writer(path: Path) -> WriterHistory:
 
 
 def read_reader(path: Path) -> ReaderHistory:
-    """The history of one follower, or of one fresh read."""
+    """Read the history of a follower, or of a client that read everything after the traffic."""
     deliveries: list[Delivery] = []
     ended, live, problem = False, True, ""
     for line in lines_of(path):
@@ -270,7 +269,7 @@ def read_reader(path: Path) -> ReaderHistory:
 
 
 def read_mixer(path: Path) -> MixerHistory:
-    """The history of one mixer, with the timeline that was read for it afterwards."""
+    """Read the history of a mixer, and the timeline that was read for it afterwards."""
     user, ended = "", False
     changes: dict[int, Change] = {}
     listings: dict[int, Listing] = {}
@@ -297,7 +296,6 @@ def read_mixer(path: Path) -> MixerHistory:
 
 
 def read_visitor(path: Path) -> VisitorHistory:
-    """The history of one visitor."""
     reads_ns: list[int] = []
     arrivals_ns: list[tuple[int, int]] = []
     ended = False
@@ -315,7 +313,6 @@ def read_visitor(path: Path) -> VisitorHistory:
 
 
 def read_course(path: Path) -> CourseHistory:
-    """The history of one client of the course."""
     run, author, end_of_line, ended = "", "", "", False
     doors: list[str] = []
     typed: list[list[str]] = []
@@ -324,7 +321,7 @@ def read_course(path: Path) -> CourseHistory:
         event = text(line, "e")
         if event == "course":
             run, author = text(line, "run"), text(line, "author")
-            end_of_line = "\n" if text(line, "family") == "hw2" else ""  # the one that it leaves to the server
+            end_of_line = "\n" if text(line, "family") == "hw2" else ""  # the server adds it
         elif event == "enter":
             doors.append(text(line, "door"))
             typed.append([])
@@ -339,14 +336,14 @@ def read_course(path: Path) -> CourseHistory:
 
 
 def read_all(folder: Path) -> tuple[tuple[WriterHistory, ...], tuple[ReaderHistory, ...]]:
-    """The writers' and the readers' histories of a run directory."""
+    """Read the histories of the writers and the readers in a run directory."""
     writers = tuple(read_writer(path) for path in sorted(folder.glob("history/writer-*.jsonl")))
     readers = [*folder.glob("history/follower-*.jsonl"), *folder.glob("history/reread-*.jsonl")]
     return writers, tuple(read_reader(path) for path in sorted(readers))
 
 
 def read_histories(folder: Path) -> Histories:
-    """Everything that the clients of a run directory wrote down."""
+    """Read the histories of all clients in a run directory."""
     writers, readers = read_all(folder)
     mixers = tuple(read_mixer(path) for path in sorted(folder.glob("history/mixer-*.jsonl")))
     courses = tuple(read_course(path) for path in sorted(folder.glob("history/course-*.jsonl")))

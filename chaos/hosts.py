@@ -1,4 +1,7 @@
-"""SSH to the hosts: one kept connection each, commands with a deadline, errors that carry everything."""
+"""Runs commands on the hosts over SSH, with one connection for each host and a deadline for each command.
+
+The hosts of a playground are all this machine. Their commands are child processes of the runner.
+"""
 
 import logging
 import shlex
@@ -8,7 +11,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Self
+from typing import Protocol, Self
 
 import paramiko
 
@@ -18,11 +21,11 @@ from chaos.ssh import connect, find_way
 
 _CONNECT_SECONDS = 5.0
 _COMMAND_SECONDS = 10.0
-_SILENT_SECONDS = 60.0  # how long one that goes on may say nothing when it is listened to
-_SHOWN_CHARACTERS = 100  # of a command that failed
+_SILENT_SECONDS = 60.0  # the longest wait for output of a running command
+_SHOWN_CHARACTERS = 100  # of a failed command, in its error
 _ANSWER = "sns-chaos-answer:"
 
-logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # its errors come as exceptions, and those say it better
+logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # paramiko also raises the errors that it logs
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +34,7 @@ class RemoteError(Exception):
 
     host: str
     command: str
-    exit_status: int  # -1: none came (the connection ended, or the deadline passed)
+    exit_status: int  # -1: unknown (the connection ended, or the deadline passed)
     stderr: str
 
     def __str__(self) -> str:
@@ -41,7 +44,7 @@ class RemoteError(Exception):
 
 
 class Deadline(Exception):
-    """What was waited for did not happen in time; str() says what."""
+    """A condition was not met in time. str() says what was missing."""
 
 
 def wait_until(
@@ -51,9 +54,9 @@ def wait_until(
     every_seconds: float = 0.1,
     clock: Callable[[], float] = time.monotonic,
 ) -> None:
-    """Returns once `condition` returns "" (else: what is still missing). For what no event tells. Raises Deadline.
+    """Poll `condition` until it returns "". Until then, it returns what is missing. Raises Deadline.
 
-    `clock`: by which the seconds are counted.
+    Use this only if no event reports the change. `clock` measures the seconds.
     """
     end = clock() + seconds
     while missing := condition():
@@ -62,9 +65,19 @@ def wait_until(
         time.sleep(every_seconds)
 
 
+class Held(Protocol):
+    """A command that holds something, for example a lock, until it ends."""
+
+    def wait(self) -> bool:
+        """Wait for its end. Return False if only the connection was lost."""
+
+    def close(self) -> None:
+        """End the command's standard input, and therefore the command."""
+
+
 @dataclass(frozen=True, slots=True)
 class Running:
-    """A command that goes on: its connection, and what it says."""
+    """A running command, and its output."""
 
     channel: paramiko.Channel
     output: paramiko.ChannelFile
@@ -72,22 +85,41 @@ class Running:
     def tell(self, line: str) -> None:
         self.channel.sendall(f"{line}\n".encode())
 
+    def wait(self) -> bool:
+        """Wait for the end of the command. Return False if only the connection was lost."""
+        self.channel.recv_exit_status()
+        return self.channel.get_transport().is_active()
+
     def close(self) -> None:
-        """Ends its standard input, too."""
+        """Close the connection, which also ends the command's standard input."""
         self.channel.close()
 
 
+@dataclass(frozen=True, slots=True)
+class RunningHere:
+    """A running command on this machine."""
+
+    process: "subprocess.Popen[str]"
+
+    def wait(self) -> bool:
+        self.process.wait()
+        return True
+
+    def close(self) -> None:
+        self.process.communicate()
+
+
 class Remote:
-    """One host over one kept connection, which is made again if the host was away."""
+    """One host and its SSH connection, which is opened again after a loss."""
 
     def __init__(self, host: Host) -> None:
         self.host = host
         self._client = paramiko.SSHClient()
 
     def connect(self) -> None:
-        """Raises CannotRun."""
+        """Connect to the host. Raises CannotRun."""
         way = find_way(self.host)
-        client = paramiko.SSHClient()  # refuses host keys that it does not know
+        client = paramiko.SSHClient()  # rejects unknown host keys
         if way.trusts_new_keys:
             client.set_missing_host_key_policy(paramiko.WarningPolicy())
         try:
@@ -95,11 +127,11 @@ class Remote:
                 client.load_host_keys(file)
             client.connect(
                 way.key_alias or way.hostname,
-                port=22 if way.key_alias else way.port,  # only names the key: the socket is connected already
+                port=22 if way.key_alias else way.port,  # only selects the host key: the socket is connected
                 username=way.user or None,
-                key_filename=list(way.keys) or None,  # type: ignore[arg-type]  # the stubs know of no list
+                key_filename=list(way.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
                 allow_agent=not way.only_these_keys,
-                look_for_keys=False,  # `ssh -G` has named them
+                look_for_keys=False,  # `ssh -G` has listed them
                 timeout=_CONNECT_SECONDS,
                 banner_timeout=_CONNECT_SECONDS,
                 auth_timeout=_CONNECT_SECONDS,
@@ -116,8 +148,8 @@ class Remote:
         self._client = client
 
     def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        """What the command printed. Raises RemoteError unless it ended with status 0 in time."""
-        # A login script may print whatever it likes before that.
+        """Run a command, and return its output. Raises RemoteError unless it ends with status 0 in time."""
+        # Marks the beginning of the output, because a login script may print something first.
         marked = shlex.join(("sh", "-c", f"echo {_ANSWER}; {command}"))
         try:
             if not self._connected:
@@ -132,15 +164,21 @@ class Remote:
         return text
 
     def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        """The same for a shell script that root runs; it ends at the first command that fails."""
+        """Run a shell script as root until a command fails, and return its output. Raises RemoteError."""
         return self.run(f"sudo -n sh -c {shlex.quote('set -eu' + chr(10) + script)}", seconds=seconds)
 
-    def start_as_root(self, script: str, word: str) -> "Running":
-        """A script that goes on until its standard input ends, once it has said `word`. Raises RemoteError."""
+    def start_as_root(self, script: str, word: str) -> Held:
+        """Start a shell script as root, and return once it has printed `word`. Raises RemoteError.
+
+        The script must end when its standard input does.
+        """
         return self.start(f"sudo -n sh -euc {shlex.quote(script)}", word)
 
     def start(self, command: str, word: str) -> "Running":
-        """The same for a command of one's own."""
+        """Start a command, and return once it has printed `word`. Raises RemoteError.
+
+        The command must end when its standard input does.
+        """
         try:
             if not self._connected:
                 self.connect()
@@ -150,7 +188,7 @@ class Remote:
             channel.settimeout(_SILENT_SECONDS)
             channel.exec_command(command)
             running = Running(channel, channel.makefile("r"))
-            for line in running.output:  # a login script may say something before it
+            for line in running.output:  # a login script may print something first
                 if line.strip() == word:
                     return running
             complaint = channel.makefile_stderr("r").read().decode(errors="replace")
@@ -167,15 +205,53 @@ class Remote:
         return transport is not None and transport.is_active()
 
 
+class LocalRemote(Remote):
+    """A host of the playground. Its processes belong to the runner's user, so nothing needs root."""
+
+    def connect(self) -> None:
+        """Do nothing: the host is this machine."""
+
+    def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
+        try:
+            done = subprocess.run(
+                ("sh", "-c", command),
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                timeout=seconds,
+                start_new_session=True,  # Ctrl-C is for the runner
+            )
+        except (OSError, subprocess.TimeoutExpired) as e:
+            raise RemoteError(self.host.name, command, -1, str(e)) from e
+        if done.returncode != 0:
+            raise RemoteError(self.host.name, command, done.returncode, done.stderr or done.stdout)
+        return done.stdout
+
+    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
+        return self.run(f"set -eu\n{script}", seconds=seconds)
+
+    def start_as_root(self, script: str, word: str) -> Held:
+        pipe = subprocess.PIPE
+        process = subprocess.Popen(
+            ("sh", "-euc", script), stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True
+        )
+        assert process.stdout is not None
+        if process.stdout.readline().strip() == word:
+            return RunningHere(process)
+        _, complaint = process.communicate()
+        raise RemoteError(self.host.name, script, process.returncode, complaint)
+
+
 class Remotes:
-    """Connections to all hosts of the inventory, by name; a context manager."""
+    """Connections to all hosts of the inventory, by host name. Use as a context manager."""
 
     def __init__(self, inventory: Inventory) -> None:
         self.inventory = inventory
-        self._remotes = {host.name: Remote(host) for host in inventory.hosts}
+        self._remotes = {host.name: LocalRemote(host) if host.playground else Remote(host) for host in inventory.hosts}
 
     def __enter__(self) -> Self:
-        """Raises CannotRun if any host cannot be reached."""
+        """Connect to all hosts. Raises CannotRun if one cannot be reached."""
         try:
             for remote in self._remotes.values():
                 remote.connect()
@@ -198,6 +274,6 @@ class Remotes:
 
 
 def first_line(text: str) -> str:
-    """Without the blanks around it; empty if there is none."""
+    """Return the first line without the blanks around it; empty if there is none."""
     lines: Sequence[str] = text.strip().splitlines()
     return lines[0].strip() if lines else ""

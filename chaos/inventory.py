@@ -1,6 +1,6 @@
-"""The hosts of the cluster, read from the inventory that Ansible reads, by Ansible itself.
+"""Reads the hosts of the cluster from an Ansible inventory.
 
-`ansible-inventory --list` would leave templates such as "{{ ansible_host }}" as they are; a debug task does not.
+Ansible itself evaluates it, in a debug task. `ansible-inventory --list` would not evaluate templates.
 """
 
 import json
@@ -13,6 +13,8 @@ import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+
+import msgspec
 
 from chaos.errors import CannotRun
 
@@ -46,41 +48,42 @@ class Host:
 
     name: str
     groups: frozenset[str]
-    rank: int  # its place among the masters, from 1 on; 0: it has none
+    rank: int  # position among the masters, from 1; 0: has no master
     address: str  # for SSH
-    port: int  # 0: as the SSH configuration says
-    user: str  # empty: the same
-    key_file: str  # empty: the same
-    ssh_arguments: tuple[str, ...]  # for ssh, beside those
+    port: int  # 0: from the SSH configuration
+    user: str  # empty: from the SSH configuration
+    key_file: str  # empty: from the SSH configuration
+    ssh_arguments: tuple[str, ...]  # more options for ssh
     service_ip: str
     master_port: int
     slave_port: int
     router_port: int
     service_user: str
-    data: str = "/srv/data/tinysns"  # the folder of its master
-    power_off: str = ""  # the command of this machine that takes its power away; empty: there is none
+    data: str = "/srv/data/tinysns"  # the data folder of its master
+    power_off: str = ""  # a command on this machine that switches the host off; empty: none
     power_on: str = ""
-    may_hurt: str = ANY  # the id of the cluster that chaos runs may hurt there
+    may_hurt: str = ANY  # the id of the cluster in which faults are allowed
+    playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host
 
     @property
     def master(self) -> str:
-        """Where its master listens, "address:port"."""
+        """The address of its master, as "address:port"."""
         return f"{self.service_ip}:{self.master_port}"
 
     @property
     def slave(self) -> str:
-        """Where its slave listens."""
+        """The address of its slave."""
         return f"{self.service_ip}:{self.slave_port}"
 
     @property
     def router(self) -> str:
-        """Where its router, or its slave as a backup router, listens."""
+        """The address of its router or backup router."""
         return f"{self.service_ip}:{self.router_port}"
 
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
-    """All hosts, masters first, as the inventory has them."""
+    """All hosts of an inventory, masters first."""
 
     path: Path
     hosts: tuple[Host, ...]
@@ -100,11 +103,15 @@ class Inventory:
 
     @property
     def router_addresses(self) -> tuple[str, ...]:
-        """Where clients may ask for the way: the router first, then its backup routers."""
+        """The addresses at which clients ask for a route: the router first, then the backup routers."""
         return tuple(host.router for host in (*self.routers, *self.backup_routers))
 
+    @property
+    def is_playground(self) -> bool:
+        return any(host.playground for host in self.hosts)
+
     def host(self, name: str) -> Host:
-        """Raises KeyError for an unknown name."""
+        """Return the host with this name. Raises KeyError."""
         for host in self.hosts:
             if host.name == name:
                 return host
@@ -112,7 +119,7 @@ class Inventory:
 
 
 def read_inventory(path: Path) -> Inventory:
-    """Asks Ansible. Raises CannotRun."""
+    """Read an inventory with Ansible. Raises CannotRun."""
     if not path.exists():
         raise CannotRun(f"there is no inventory {path}; name one with --inventory (four-hosts.example.yml shows how)")
     command = beside_python("ansible")
@@ -120,7 +127,7 @@ def read_inventory(path: Path) -> Inventory:
     arguments = [command, pattern, "-i", str(path), "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": _FACTS})]
     environment = os.environ | {
         "ANSIBLE_NOCOLOR": "1",
-        "ANSIBLE_FORCE_COLOR": "0",  # it would win
+        "ANSIBLE_FORCE_COLOR": "0",  # it would override ANSIBLE_NOCOLOR
         "ANSIBLE_DEPRECATION_WARNINGS": "0",
         "ANSIBLE_CALLBACK_RESULT_FORMAT": "json",
         "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1",
@@ -141,35 +148,19 @@ def read_inventory(path: Path) -> Inventory:
 
 
 def parse_hosts(output: str) -> Iterator[Host]:
-    """The hosts in the output of the debug task. Raises CannotRun if a host has failed or says something else."""
+    """Yield the hosts in the output of the debug task. Raises CannotRun if the output of a host cannot be used."""
     decoder = json.JSONDecoder()
     for found in _RESULT.finditer(output):
         facts = decoder.raw_decode(output, found.end())[0].get("msg")
         if found[2] != "SUCCESS" or not isinstance(facts, dict):
             raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {facts}")
-        yield Host(
-            name=str(facts["name"]),
-            groups=frozenset(facts["groups"]),
-            rank=int(facts["rank"]),
-            address=str(facts["address"]),
-            port=int(facts["port"]),
-            user=str(facts["user"]),
-            key_file=str(facts["key_file"]),
-            ssh_arguments=tuple(shlex.split(str(facts["ssh_arguments"]))),
-            service_ip=str(facts["service_ip"]),
-            master_port=int(facts["master_port"]),
-            slave_port=int(facts["slave_port"]),
-            router_port=int(facts["router_port"]),
-            service_user=str(facts["service_user"]),
-            data=str(facts["data"]),
-            power_off=str(facts["power_off"]),
-            power_on=str(facts["power_on"]),
-            may_hurt=str(facts["may_hurt"]),
-        )
+        groups, arguments = facts.pop("groups"), shlex.split(str(facts.pop("ssh_arguments")))
+        texts = {name: str(value) for name, value in facts.items()}  # a user name such as 1000 arrives as a number
+        yield msgspec.convert(texts | {"groups": groups, "ssh_arguments": arguments}, Host, strict=False)
 
 
 def beside_python(command: str) -> str:
-    """The program of this virtual environment, whether or not that is activated."""
+    """Return the path of a program in this virtual environment, even if that is not activated."""
     beside = Path(sys.executable).parent / command
     return str(beside) if beside.exists() else shutil.which(command) or command
 

@@ -1,6 +1,6 @@
-"""What the hosts have said themselves: their journals of the run, fetched once it is over, into a file for each host.
+"""Fetches the journals of the hosts after a run, into one file for each host.
 
-For explanations only: no verdict stands on what the service says of itself. All times are of the runner's clock.
+They explain a verdict, but never decide it. All times are in the runner's clock.
 """
 
 import json
@@ -12,6 +12,9 @@ from pathlib import Path
 
 from chaos.history import lines_of, number, text
 from chaos.hosts import Remote, RemoteError, Remotes
+from chaos.inventory import Host
+from tinysns.domain import events
+from tinysns.runtime import recent_log
 
 _READ = "journalctl --unit='tinysns-*' --since=-{}s --output=short-unix --no-hostname --no-pager --quiet"
 _READ_SECONDS = 60.0
@@ -27,11 +30,12 @@ class Said:
     at_ns: int
     host: str
     text: str
+    event: events.Event | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Journal:
-    """Of all hosts, by time."""
+    """The lines of all hosts, sorted by time."""
 
     lines: Sequence[Said] = ()
 
@@ -40,30 +44,37 @@ class Journal:
 
 
 def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[str]:
-    """Since `began_ns`. Yields a sentence for each host whose journal cannot be had."""
+    """Fetch the lines since `began_ns`. Yield a sentence for each host whose journal is missing."""
     (folder / "events").mkdir(exist_ok=True)
     for host in remotes.inventory.hosts:
         remote = remotes[host.name]
         try:
             clock_ns = _clock_ns(remote)
             seconds = (time.monotonic_ns() - began_ns) // 1_000_000_000 + 1
-            output = remote.as_root(_READ.format(seconds), seconds=_READ_SECONDS)
+            if host.playground:
+                found = _read_recent_log(host, began_ns + clock_ns)
+            else:
+                found = _parse(remote.as_root(_READ.format(seconds), seconds=_READ_SECONDS))
         except RemoteError as e:
             yield f"the report has no journal of {host.name}: {e}"
             continue
-        lines = ({"t": at_ns - clock_ns, "e": "said", "x": said} for at_ns, said in _parse(output))
+        lines = ({"t": at_ns - clock_ns, "e": "said", "x": said} for at_ns, said in found)
         (folder / "events" / f"{host.name}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
 def read_journal(folder: Path) -> Journal:
-    """Empty if the runner did not come so far."""
+    """Read the journals of a run. Return an empty one if the runner has fetched none."""
     paths = folder.glob("events/*.jsonl")
-    lines = (Said(number(line, "t"), path.stem, text(line, "x")) for path in paths for line in lines_of(path))
+    found = ((path.stem, line) for path in paths for line in lines_of(path))
+    lines = (Said(number(line, "t"), host, *events.read(text(line, "x"))) for host, line in found)
     return Journal(sorted(lines, key=lambda said: said.at_ns))
 
 
 def _clock_ns(remote: Remote) -> int:
-    """What its wall clock showed at 0 of the runner's clock; what may be the same time as here is taken for it."""
+    """Return the host's wall clock at time 0 of the runner's clock.
+
+    Both wall clocks count as equal if the host's answer lies within the call.
+    """
     asked_ns = time.time_ns()
     said_ns = int(remote.run("date +%s%N"))
     answered_ns, now_ns = time.time_ns(), time.monotonic_ns()
@@ -71,9 +82,19 @@ def _clock_ns(remote: Remote) -> int:
     return answered_ns - now_ns + ahead_ns
 
 
+def _read_recent_log(host: Host, since_ns: int) -> Iterator[tuple[int, str]]:
+    """Yield (ns of the wall clock, text) for a host of the playground, which has no journal."""
+    for entry in recent_log.read(Path(host.playground, host.name, "run")):
+        at_ns = round((entry.event.at if entry.event and entry.event.at else entry.at) * 1e9)
+        if at_ns >= since_ns:
+            yield at_ns, f"{entry.kind}: {entry.text}"
+
+
 def _parse(output: str) -> Iterator[tuple[int, str]]:
-    """(ns of the host's wall clock, what was said); of a traceback its first line."""
+    """Yield (ns of the host's wall clock, text). If an entry has several lines, use only the first one."""
     for line in output.splitlines():
         if found := _LINE.fullmatch(line):
-            said = _OURS.sub(r"\1: \2", found[3])
-            yield int(found[1] + found[2]) * 1000, said[:_MOST_CHARACTERS]
+            said = _OURS.sub(r"\1: \2", found[3])[:_MOST_CHARACTERS]
+            _, event = events.read(said)
+            logged_ns = int(found[1] + found[2]) * 1000
+            yield (round(event.at * 1e9) if event and event.at else logged_ns), said

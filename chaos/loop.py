@@ -1,4 +1,4 @@
-"""The one event loop of a runner's own questions: gRPC polls on it for as long as the process lives."""
+"""Runs the runner's own gRPC calls on one event loop, because gRPC keeps using the first one until the process ends."""
 
 import asyncio
 from collections.abc import Coroutine
@@ -14,5 +14,5 @@ def _runner() -> asyncio.Runner:
 
 
 def complete(work: Coroutine[Any, Any, Answer]) -> Answer:
-    """Runs `work` to its end. For one thread at a time."""
+    """Run `work` to its end, and return its result. Only one thread at a time may call this."""
     return _runner().run(work)

@@ -1,4 +1,4 @@
-"""The plan: which fault is injected in which window, and when in it. From a seed, or from a file to do it again."""
+"""Plans which fault is injected in which window, and when: from a seed, or from the file of an earlier run."""
 
 import itertools
 import json
@@ -7,22 +7,24 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+import msgspec
+
 from chaos.errors import CannotRun
 
-# The death that can hurt gets every second window.
+# Every second one is a kill of the leader, because clients notice that most.
 KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))
 LASTS = 0.25
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One window. `choice` (0 to 1) picks one of several victims; `offset` is the part of the window before it."""
+    """The fault of one window. `offset`: the part of the window before it. `choice` (0 to 1) selects the target."""
 
     kind: str
     target: str
     offset: float
     choice: float
-    lasts: float = LASTS  # the part of the window after which it is healed, where there is something to heal
+    lasts: float = LASTS  # the part of the window after which a lasting fault is undone
 
     def __str__(self) -> str:
         return f"{self.kind} of {self.target}"
@@ -35,14 +37,14 @@ class Plan:
     seed: int
     window_seconds: float
     steps: tuple[Step, ...]
-    budgets_ms: Mapping[str, float] = field(default_factory=dict)  # by kind, how long clients may have to wait
+    budgets_ms: Mapping[str, float] = field(default_factory=dict)  # longest allowed wait of clients, by kind of fault
 
     def to_json(self) -> str:
         return json.dumps(asdict(self), indent=1)
 
 
 def make_plan(seed: int, windows: int, window_seconds: float, faults: Sequence[tuple[str, str]] = KILLS) -> Plan:
-    """As many of each fault as the cycle gives for so many windows; the seed decides order and instants."""
+    """Repeat the list of faults until each window has one. The seed decides their order and times."""
     chance = random.Random(seed)
     order = list(itertools.islice(itertools.cycle(faults), windows))
     chance.shuffle(order)
@@ -51,7 +53,10 @@ def make_plan(seed: int, windows: int, window_seconds: float, faults: Sequence[t
 
 
 def make_rounds(seed: int, rounds: int, window_seconds: float, faults: Sequence[tuple[str, str]]) -> Plan:
-    """In each round every kind comes once, with its targets in turn; so a run that is stopped has had all kinds."""
+    """Inject each kind of fault once in each round, with its targets in turn.
+
+    A run that is stopped after the first round has then tested every kind.
+    """
     kinds: dict[str, list[tuple[str, str]]] = {}
     for name in faults:
         kinds.setdefault(name[0], []).append(name)
@@ -63,23 +68,11 @@ def make_rounds(seed: int, rounds: int, window_seconds: float, faults: Sequence[
 
 
 def read_plan(path: Path) -> Plan:
-    """A plan.json, or the report.json of an earlier run. Raises CannotRun."""
+    """Read a plan.json, or the plan in the report.json of an earlier run. Raises CannotRun."""
     try:
         found = json.loads(path.read_text())
-        found = found.get("plan", found)
-        steps = tuple(
-            Step(
-                kind=str(step["kind"]),
-                target=str(step["target"]),
-                offset=float(step["offset"]),
-                choice=float(step["choice"]),
-                lasts=float(step.get("lasts", LASTS)),
-            )
-            for step in found["steps"]
-        )
-        budgets_ms = {str(kind): float(ms) for kind, ms in found.get("budgets_ms", {}).items()}
-        return Plan(int(found["seed"]), float(found["window_seconds"]), steps, budgets_ms)
+        return msgspec.convert(found.get("plan", found), Plan)
     except OSError as e:
         raise CannotRun(f"cannot read the plan {path}: {e.strerror}") from e
-    except (ValueError, KeyError, TypeError, AttributeError) as e:
-        raise CannotRun(f"{path} is not a plan: {e!r}; use the plan.json or report.json of an earlier run") from e
+    except (ValueError, AttributeError) as e:
+        raise CannotRun(f"{path} is not a plan: {e}; use the plan.json or report.json of an earlier run") from e

@@ -1,4 +1,4 @@
-"""Before anything is done: which faults these hosts can have, and whether the cluster is well."""
+"""Checks before a run which faults the hosts support, and whether the cluster is healthy."""
 
 from collections.abc import Iterable, Sequence
 
@@ -12,13 +12,13 @@ from chaos.plan import KILLS, Plan
 Name = tuple[str, str]  # kind and target, as in the registry
 
 _LOOK_EVERY_SECONDS = 0.25
-_LOOKS_AT_NOBODY = 5  # as often nobody answers before that is taken for a wrong place to look from
+_LOOKS_AT_NOBODY = 5  # attempts without any answer until the network counts as unreachable
 
 
 def read_faults(text: str) -> Sequence[Name]:
-    """What `--faults` means: "all", or kinds and "kind:target", with commas; "kill" alone: the usual mixture.
+    """Parse the option --faults: "all", or kinds and "kind:target" with commas. "kill" alone means the default mixture.
 
-    Raises CannotRun for what is not known.
+    Raises CannotRun for an unknown fault.
     """
     if text == "kill":
         return KILLS
@@ -34,7 +34,7 @@ def read_faults(text: str) -> Sequence[Name]:
 
 
 def read_budgets(words: Iterable[str]) -> dict[str, float]:
-    """By kind of fault, from "kind=ms". Raises CannotRun."""
+    """Parse texts such as "kill=200" into limits in ms, by kind of fault. Raises CannotRun."""
     found = {}
     for word in words:
         kind, _, ms = word.partition("=")
@@ -45,15 +45,26 @@ def read_budgets(words: Iterable[str]) -> dict[str, float]:
 
 
 def sort_out(remotes: Remotes, wanted: Iterable[Name]) -> tuple[tuple[Name, ...], tuple[str, ...]]:
-    """Those of the faults that these hosts can have, and a sentence for each of the others."""
+    """Return the faults that the hosts support, and a sentence for each of the others.
+
+    Raises CannotRun for faults that are impossible in the playground.
+    """
     wanted = tuple(wanted)
+    if remotes.inventory.is_playground:
+        _check_playground(wanted)
     reasons = {name: FAULTS[name].available(remotes) for name in dict.fromkeys(wanted)}
     possible = tuple(name for name in wanted if not reasons[name])
     return possible, tuple(f"{kind} of {target}: {why}" for (kind, target), why in reasons.items() if why)
 
 
+def _check_playground(wanted: Iterable[Name]) -> None:
+    kinds = dict.fromkeys(kind for kind, target in wanted if FAULTS[kind, target].needs_real_host)
+    if kinds:
+        raise CannotRun(f"{', '.join(kinds)}: only possible on real hosts; start some with `make demo`")
+
+
 def check_plan(remotes: Remotes, plan: Plan) -> None:
-    """Raises CannotRun unless the plan's faults are known, and these hosts can have them."""
+    """Raise CannotRun unless all faults of the plan are known, and the hosts support them."""
     names = [(step.kind, step.target) for step in plan.steps]
     unknown = [f"{kind} of {target}" for kind, target in names if (kind, target) not in FAULTS]
     if unknown:
@@ -64,28 +75,30 @@ def check_plan(remotes: Remotes, plan: Plan) -> None:
 
 
 def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
-    """Waits until all processes are well, and returns how they were then.
+    """Wait until the cluster is healthy, and return its status.
 
-    Raises CannotRun, also if nobody has said that this cluster may be hurt.
+    Raises CannotRun, for example if the inventory does not allow faults in this cluster.
     """
     silent = 0
-    cluster: ClusterView  # as it was last seen
+    cluster: ClusterView  # the newest status
+    remedy = "start `sns play` again" if inventory.is_playground else "deploy first (ansible-playbook deploy.yml)"
 
     def missing() -> str:
         nonlocal silent, cluster
         cluster = look(inventory)
         silent = 0 if _anybody(cluster) else silent + 1
         if silent == _LOOKS_AT_NOBODY:
-            raise CannotRun(
-                "no process of the service answers; deploy first (ansible-playbook deploy.yml), and run this where the"
-                " service's network can be reached, for the lab with `lab/hosts exec` in front of the command"
+            where = (
+                ", and run this where the service's network can be reached, for the lab with `lab/hosts exec` in front"
+                " of the command"
             )
+            raise CannotRun(f"no process of the service answers; {remedy}{'' if inventory.is_playground else where}")
         return "; ".join(cluster.problems())
 
     try:
         wait_until(missing, seconds, every_seconds=_LOOK_EVERY_SECONDS)
     except Deadline as e:
-        raise CannotRun(f"the cluster is not healthy {e}; deploy first (ansible-playbook deploy.yml)") from e
+        raise CannotRun(f"the cluster is not healthy {e}; {remedy}") from e
     for master in cluster.masters:
         if master.host.may_hurt not in (ANY, master.cluster_id):
             raise CannotRun(

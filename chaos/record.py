@@ -1,8 +1,14 @@
-"""The run's own record (run.jsonl): what the runner did and when; with the histories enough to judge after a crash."""
+"""Writes and reads run.jsonl, the record of what the runner did and when.
 
-from collections.abc import Mapping
+Together with the histories, it is enough for a report, even after the runner has crashed.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+
+import msgspec
 
 from chaos.cluster import ClusterView
 from chaos.faults import Process
@@ -14,7 +20,7 @@ FILE = "run.jsonl"
 
 @dataclass(frozen=True, slots=True)
 class FaultRecord:
-    """One window's fault. `asked_ns` 0: it was not injected; `recovered_ns` 0: it was never over."""
+    """The fault of one window. `asked_ns` 0: it was not injected. `recovered_ns` 0: the cluster did not recover."""
 
     window: int
     kind: str
@@ -26,18 +32,18 @@ class FaultRecord:
     host_clock: str = ""
     before: Process = field(default_factory=Process)
     after: Process = field(default_factory=Process)
-    problem: str = ""  # why it was not injected, is not over, or hit more than its target
-    healed_ns: int = 0  # 0: there was nothing to heal
-    evidence: str = ""  # that it really happened
-    waited_for: str = ""  # what was the last thing to become well
-    others: str = ""  # hosts that were hit with it, with blanks between them
-    bare_ms: float = 0.0  # what a client of a bare server waited in the same time
-    pace: float = 1.0  # of the machine in this window, see Bare.pace
+    problem: str = ""  # why it was not injected, did not end, or harmed more than its target
+    healed_ns: int = 0  # when it was undone; 0: nothing to undo
+    evidence: str = ""  # output of the host that proves the fault
+    waited_for: str = ""  # what recovered last
+    others: str = ""  # other hosts with the same fault, separated by blanks
+    bare_ms: float = 0.0  # the longest wait of the baseline's client in this time
+    pace: float = 1.0  # of the machine, see Bare.pace
 
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """A part of the run with one fault in it."""
+    """A part of the run with one fault."""
 
     number: int
     begin_ns: int
@@ -50,17 +56,17 @@ class Window:
 
 @dataclass(frozen=True, slots=True)
 class Leader:
-    """Who leads in a term, as some master said."""
+    """The leader of a term, as a master reported it."""
 
     term: int
     node: int
-    at_ns: int  # when that was first heard
-    host: str = ""  # of that node; empty: not known
+    at_ns: int  # when the runner first saw it
+    host: str = ""  # of that node; empty: unknown
 
 
 @dataclass(frozen=True, slots=True)
 class StateDigest:
-    """Of all that a master would show to clients, after the traffic."""
+    """A checksum of everything that a master shows to clients, taken after the traffic."""
 
     host: str
     applied_index: int
@@ -69,35 +75,35 @@ class StateDigest:
 
 @dataclass(frozen=True, slots=True)
 class RunRecord:
-    """All that the runner wrote down."""
+    """Everything that the runner recorded."""
 
     run: str = ""
     started: str = ""  # wall clock, for people
-    began_ns: int = 0  # the traffic's begin: second 0 of the report
-    ended_ns: int = 0  # the traffic's end, 0: not seen
+    began_ns: int = 0  # start of the traffic: second 0 of the report
+    ended_ns: int = 0  # end of the traffic; 0: not reached
     inventory: str = ""
     hosts: int = 0
     masters: tuple[str, ...] = ()
-    doors: Mapping[str, str] = field(default_factory=dict)  # by "address:port" of each router, the name of its host
-    clients: tuple[str, ...] = ()  # whose histories there must be
+    doors: Mapping[str, str] = field(default_factory=dict)  # host name of each router, by "address:port"
+    clients: tuple[str, ...] = ()  # clients that must have a history
     policy: str = ""  # of the routers
     revision: str = ""
     release: str = ""
     command: str = ""
-    floors_ms: tuple[float, ...] = ()  # what a client of a bare server waited when that was killed
+    floors_ms: tuple[float, ...] = ()  # waits of the baseline's client after kills of its server
     faults: tuple[FaultRecord, ...] = ()
     windows: tuple[Window, ...] = ()
-    left_out: tuple[str, ...] = ()  # faults that these hosts cannot have, and why
-    leaders: tuple[Leader, ...] = ()  # two in one term break what everything else stands on
+    left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
+    leaders: tuple[Leader, ...] = ()  # at most one in each term, or consensus is broken
     digests: tuple[StateDigest, ...] = ()
-    reread: tuple[str, ...] = ()  # hosts whose masters were read afresh, whole
-    problems: tuple[str, ...] = ()  # what else went wrong
-    finished: bool = False  # the runner came to its end
+    reread: tuple[str, ...] = ()  # hosts whose masters were read in full after the traffic
+    problems: tuple[str, ...] = ()  # other problems of the run
+    finished: bool = False  # the runner completed the run
     journal: Journal = field(default_factory=Journal)
 
 
 class RunRecorder:
-    """Writes the record while the run goes on."""
+    """Writes the record during the run."""
 
     def __init__(self, folder: Path) -> None:
         self._recorder = Recorder(folder / FILE)
@@ -105,19 +111,19 @@ class RunRecorder:
         self._hosts: dict[int, str] = {}  # by node
 
     def write(self, event: str, **fields: Field) -> None:
-        """One event of the runner's own."""
+        """Write an event of the runner."""
         self._recorder.write(event, **fields)
 
     def leaders(self, cluster: ClusterView) -> None:
-        """Whom the masters name as leader of which term, each once."""
-        self._hosts |= {master.node: master.host.name for master in cluster.masters}
+        """Write each new pair of term and leader that the masters report."""
+        self._hosts |= {master.node: master.name for master in cluster.masters}
         found = {(master.term, master.leader) for master in cluster.masters if master.leader}
         for term, node in sorted(found - self._leaders):
             self.write("leader", term=term, node=node, host=self._hosts.get(node, ""))
         self._leaders |= found
 
     def fault(self, fault: FaultRecord) -> None:
-        """What is known of a fault by now; the newest one of a window counts."""
+        """Write what is known of a fault. For each window, the last record counts."""
         flat: dict[str, Field] = {}
         for key, value in asdict(fault).items():
             flat |= {f"{key}_{k}": v for k, v in value.items()} if isinstance(value, dict) else {key: value}
@@ -128,99 +134,54 @@ class RunRecorder:
 
 
 def read_record(folder: Path) -> RunRecord:
-    """Reads what there is, also after a crash in the middle."""
-    started: Line = {}
-    began_ns = ended_ns = 0
-    clients: list[str] = []
-    floors_ms: list[float] = []
-    faults: dict[int, FaultRecord] = {}
-    windows: dict[int, Window] = {}
-    left_out: list[str] = []
-    leaders: list[Leader] = []
-    digests: list[StateDigest] = []
-    reread: list[str] = []
-    problems: list[str] = []
-    finished = False
+    """Read the record of a run, even if the runner has crashed."""
+    events = defaultdict[str, list[Line]](list)
     for line in lines_of(folder / FILE):
-        at_ns = number(line, "t")
-        match text(line, "e"):
-            case "started":
-                started = line
-            case "traffic":
-                began_ns = at_ns
-            case "window":
-                n = number(line, "number")
-                windows[n] = Window(n, at_ns, 0)
-            case "window over":
-                n = number(line, "number")
-                windows[n] = Window(n, windows[n].begin_ns, at_ns)
-            case "fault":
-                faults[number(line, "window")] = _fault(line)
-            case "traffic over":
-                ended_ns = at_ns
-            case "client":
-                clients.append(text(line, "name"))
-            case "floor":
-                floors_ms.append(real(line, "ms"))
-            case "left out":
-                left_out.append(text(line, "sentence"))
-            case "leader":
-                leaders.append(Leader(number(line, "term"), number(line, "node"), at_ns, text(line, "host")))
-            case "digest":
-                digests.append(StateDigest(text(line, "host"), number(line, "applied_index"), text(line, "sha256")))
-            case "reread":
-                reread.append(text(line, "host"))
-            case "problem":
-                problems.append(text(line, "sentence"))
-            case "finished":
-                finished = True
+        events[text(line, "e")].append(line)
+    started: Line = next(iter(events["started"]), {})
+    ends_ns = {number(line, "number"): number(line, "t") for line in events["window over"]}
+    begins_ns = {number(line, "number"): number(line, "t") for line in events["window"]}
+    faults = {fault.window: fault for fault in map(_fault, events["fault"])}  # the last record of a window counts
     return RunRecord(
         run=text(started, "run"),
         started=text(started, "started"),
-        began_ns=began_ns,
-        ended_ns=ended_ns,
+        began_ns=_when_ns(events["traffic"]),
+        ended_ns=_when_ns(events["traffic over"]),
         inventory=text(started, "inventory"),
         hosts=number(started, "hosts"),
         masters=tuple(text(started, "masters").split()),
         doors=dict(word.split("=") for word in text(started, "doors").split()),
-        clients=tuple(clients),
+        clients=tuple(text(line, "name") for line in events["client"]),
         policy=text(started, "policy"),
         revision=text(started, "revision"),
         release=text(started, "release"),
         command=text(started, "command"),
-        floors_ms=tuple(floors_ms),
+        floors_ms=tuple(real(line, "ms") for line in events["floor"]),
         faults=tuple(faults[n] for n in sorted(faults)),
-        windows=tuple(window for window in windows.values() if window.end_ns),
-        left_out=tuple(left_out),
-        leaders=tuple(leaders),
-        digests=tuple(digests),
-        reread=tuple(reread),
-        problems=tuple(problems),
-        finished=finished,
+        windows=tuple(Window(n, begin_ns, ends_ns[n]) for n, begin_ns in begins_ns.items() if n in ends_ns),
+        left_out=tuple(text(line, "sentence") for line in events["left out"]),
+        leaders=tuple(
+            Leader(number(line, "term"), number(line, "node"), number(line, "t"), text(line, "host"))
+            for line in events["leader"]
+        ),
+        digests=tuple(
+            StateDigest(text(line, "host"), number(line, "applied_index"), text(line, "sha256"))
+            for line in events["digest"]
+        ),
+        reread=tuple(text(line, "host") for line in events["reread"]),
+        problems=tuple(text(line, "sentence") for line in events["problem"]),
+        finished=bool(events["finished"]),
         journal=read_journal(folder),
     )
 
 
-def _fault(line: Line) -> FaultRecord:
-    def process(prefix: str) -> Process:
-        return Process(*(number(line, f"{prefix}_{key}") for key in ("pid", "incarnation", "term")))
+def _when_ns(events: Sequence[Line]) -> int:
+    return number(events[0], "t") if events else 0
 
-    return FaultRecord(
-        window=number(line, "window"),
-        kind=text(line, "kind"),
-        target=text(line, "target"),
-        host=text(line, "host"),
-        others=text(line, "others"),
-        asked_ns=number(line, "asked_ns"),
-        done_ns=number(line, "done_ns"),
-        healed_ns=number(line, "healed_ns"),
-        recovered_ns=number(line, "recovered_ns"),
-        host_clock=text(line, "host_clock"),
-        before=process("before"),
-        after=process("after"),
-        evidence=text(line, "evidence"),
-        waited_for=text(line, "waited_for"),
-        problem=text(line, "problem"),
-        bare_ms=real(line, "bare_ms"),
-        pace=real(line, "pace") or 1.0,
-    )
+
+def _fault(line: Line) -> FaultRecord:
+    processes = {
+        name: {key: number(line, f"{name}_{key}") for key in ("pid", "incarnation", "term")}
+        for name in ("before", "after")
+    }
+    return msgspec.convert(line | processes, FaultRecord)

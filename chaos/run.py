@@ -1,4 +1,7 @@
-"""A run: traffic on, one fault per window, traffic off, a fresh read of everything. Judged later, from the files."""
+"""Runs a plan: starts the clients, injects one fault in each window, stops the clients, and reads everything again.
+
+The verdict comes later, from the files.
+"""
 
 import contextlib
 import shlex
@@ -24,7 +27,7 @@ from chaos.record import RunRecorder
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.reread import reread
 from chaos.watch import Watch
-from chaos.window import Patience, Window
+from chaos.window import FaultWindow, Timeouts
 from tinysns.client.status import Digest
 
 _COMPARE_SECONDS = 60.0
@@ -34,16 +37,13 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """What a person chooses."""
-
     plan: Plan
     load: Load = field(default_factory=Load)
-    recover_seconds: float = 120.0  # a process that is not back by then never came back
-    healthy_seconds: float = 120.0  # how long to wait for a healthy cluster before each fault
+    timeouts: Timeouts = field(default_factory=Timeouts)
 
 
 def new_folder(parent: Path) -> Path:
-    """An empty run directory, named by the time."""
+    """Create an empty run directory, named after the time. Raises CannotRun."""
     folder = parent / datetime.now().strftime("%Y%m%d-%H%M%S")
     try:
         folder.mkdir(parents=True)
@@ -53,16 +53,16 @@ def new_folder(parent: Path) -> Path:
 
 
 def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out: Sequence[str] = ()) -> None:
-    """Fills `folder`. Raises CannotRun before anything was done; an interrupt ends the run in order.
+    """Run a plan, and write all records to `folder`. An interrupt ends the run in order. Raises CannotRun.
 
-    `left_out`: what the plan could not hold, a sentence for each fault.
+    `left_out`: a sentence for each fault that the hosts do not support.
     """
-    plan, patience = options.plan, Patience(options.recover_seconds, options.healthy_seconds)
+    plan = options.plan
     with contextlib.ExitStack() as stack:
         remotes = stack.enter_context(Remotes(inventory))
         check_plan(remotes, plan)
         stack.enter_context(Claim(remotes))
-        check_healthy(inventory, options.healthy_seconds)
+        check_healthy(inventory, options.timeouts.healthy_seconds)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         bare = stack.enter_context(Bare())
@@ -82,7 +82,7 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
         began_ns = time.monotonic_ns()
         bare.begin()
         steps = enumerate(plan.steps, 1)
-        windows = (Window(n, step, plan, patience, remotes, recorder, bare, say) for n, step in steps)
+        windows = (FaultWindow(n, step, plan, options.timeouts, remotes, recorder, bare, say) for n, step in steps)
         if why := _go_through(windows, Watch(folder, plan.budgets_ms)):
             recorder.write("problem", sentence=f"the run ended early: {why}")
             say(f"the run ends early: {why}")
@@ -92,8 +92,8 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
             say(problem)
 
 
-def _go_through(windows: Iterable[Window], watch: Watch) -> str:
-    """Empty, or why it ended before the last one."""
+def _go_through(windows: Iterable[FaultWindow], watch: Watch) -> str:
+    """Run the windows. Return "", or why the run ended early."""
     try:
         for window in windows:
             if why := watch.why_stop(window.run()):
@@ -123,16 +123,16 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
 
 
 def _revision() -> str:
-    """Of the clone that the runner stands in; empty outside one."""
+    """Return the Git revision of this clone; empty outside of a clone."""
     try:
         done = subprocess.run(("git", "describe", "--always", "--dirty"), capture_output=True, text=True)
     except OSError:
-        return ""  # no git: the release hash still says what was tested
+        return ""  # no git; the id of the release still shows what was tested
     return done.stdout.strip()
 
 
 def finish(inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRecorder, say: Say) -> None:
-    """Ends the clients in order, and writes down what every master holds then."""
+    """Stop the clients, then read the whole timeline from each master and compare their states."""
     say("clients stop; the last answers and deliveries come in")
     problems = traffic.stop_writers()
     writers, _ = history.read_all(folder)
@@ -154,21 +154,21 @@ def finish(inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRe
 
 
 def _reread(inventory: Inventory, user: str, host: Host, folder: Path, name: str) -> str:
-    """Empty, or a sentence that says why it could not be done."""
+    """Read the whole timeline of a user from one master. Return "", or why that failed."""
     reader = history.Recorder(folder / "history" / f"{name}.jsonl")
     problem = reread(inventory.router_addresses, user, host.master, reader)
     return f"{host.name} could not be read: {problem}" if problem else ""
 
 
 def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
-    """Writes down what all masters hold, at one place in the log if they can be caught there."""
+    """Record a checksum of each master's state, if possible at the same log index."""
     found: dict[str, Digest] = {}
 
     def apart() -> str:
         found.update(digests(inventory))
         return "" if len({one.applied_index for one in found.values()}) == 1 else "they are not at one place"
 
-    with contextlib.suppress(Deadline):  # the verdict says what was not seen
+    with contextlib.suppress(Deadline):  # the verdict reports it
         wait_until(apart, _COMPARE_SECONDS)
     for host, one in found.items():
         recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)

@@ -1,7 +1,7 @@
-"""The way to a host as OpenSSH would take it: its configuration is asked of `ssh -G`, never read here.
+"""Connects to a host as OpenSSH does, with the settings that `ssh -G` prints.
 
-So Include, Match, ProxyJump and whatever else a user has in ~/.ssh/config count, and what Ansible reaches is reached.
-What is connected here is handed to paramiko, which does the rest.
+This supports everything in ~/.ssh/config, such as Include, Match and ProxyJump. Any host that Ansible reaches can
+therefore be reached. The connected socket is passed to paramiko.
 """
 
 import itertools
@@ -27,22 +27,22 @@ Socket = socket.socket | paramiko.ProxyCommand
 
 @dataclass(frozen=True, slots=True)
 class Way:
-    """What `ssh -G` says about one host."""
+    """The settings that `ssh -G` prints for a host."""
 
     hostname: str
     port: int
     user: str
     keys: tuple[str, ...]  # only those that exist
-    known_hosts: tuple[str, ...]  # the same
-    key_alias: str  # the name under which the host's key is known, empty: its own
+    known_hosts: tuple[str, ...]  # only those that exist
+    key_alias: str  # the name of the host in the known_hosts files; empty: its own name
     trusts_new_keys: bool
     only_these_keys: bool
-    proxy: str  # a command that connects, empty: directly
-    proxy_passes_socket: bool  # it hands over a connected socket, and ends
+    proxy: str  # a command that connects; empty: connect directly
+    proxy_passes_socket: bool  # the command passes a connected socket, and ends
 
 
 def find_way(host: Host) -> Way:
-    """Raises CannotRun if OpenSSH does not understand how this host is to be reached."""
+    """Return the SSH settings of a host. Raises CannotRun if `ssh -G` fails."""
     words = list(host.ssh_arguments)
     words += ["-o", f"Port={host.port}"] if host.port else []
     words += ["-o", f"User={host.user}"] if host.user else []
@@ -58,7 +58,7 @@ def find_way(host: Host) -> Way:
 
 
 def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
-    """From the output of `ssh -G`; `arguments` are those that a jump host is reached with, too."""
+    """Parse the output of `ssh -G`. `arguments`: more options for ssh, of which a jump host needs some."""
     found: dict[str, list[str]] = {}
     for line in output.splitlines():
         key, _, value = line.partition(" ")
@@ -88,7 +88,7 @@ def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
 
 
 def connect(way: Way) -> Socket:
-    """A connection to the host's sshd. Raises OSError, with the proxy's own words if it has any."""
+    """Connect to the sshd of a host. Raises OSError, with the message of the proxy command if there is one."""
     if not way.proxy:
         sock = socket.create_connection((way.hostname, way.port), _CONNECT_SECONDS)
     elif way.proxy_passes_socket:
@@ -100,7 +100,7 @@ def connect(way: Way) -> Socket:
 
 
 def _passed_socket(proxy: str) -> socket.socket:
-    """See ProxyUseFdpass in ssh_config(5)."""
+    """Return the socket that the proxy command passes; see ProxyUseFdpass in ssh_config(5)."""
     ours, theirs = socket.socketpair()
     with ours, theirs:
         command, end = ("sh", "-c", f"exec {proxy}"), theirs.fileno()
@@ -113,11 +113,11 @@ def _passed_socket(proxy: str) -> socket.socket:
 
 
 def _jump(hops: str, arguments: Sequence[str]) -> str:
-    """ProxyJump as a ProxyCommand, as ssh itself does it."""
+    """Turn a ProxyJump into a ProxyCommand, as ssh does."""
     if not hops:
         return ""
     *before, last = hops.split(",")
-    # The configuration file counts for jump hosts as well; other options are for the host behind them.
+    # Jump hosts use the same configuration file. All other options are only for the target host.
     config = [word for pair in itertools.pairwise(arguments) if pair[0] == "-F" for word in pair]
     through = ["-J", ",".join(before)] if before else []
     return shlex.join(("ssh", *config, *through, "-W", "[%h]:%p", re.sub("^(?!ssh://)", "ssh://", last)))

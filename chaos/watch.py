@@ -1,6 +1,6 @@
-"""Whether a run may go on: looked at after each window, in what the clients have written down since the last look.
+"""Decides after each window whether the run continues, from the newest lines of the histories.
 
-The verdict comes later, and from everything. This only sees early what must not go on being done to a cluster.
+It ends a run early that has lost a post or exceeded a budget. The verdict comes later, from all lines.
 """
 
 from collections.abc import Mapping
@@ -12,7 +12,7 @@ from chaos.record import FaultRecord
 
 
 class Watch:
-    """Over the writers and followers of one run directory."""
+    """Watches the writers and followers of a run directory."""
 
     def __init__(self, folder: Path, budgets_ms: Mapping[str, float]) -> None:
         self._budgets_ms = budgets_ms
@@ -20,7 +20,7 @@ class Watch:
         self._followers = [_Follower(path) for path in sorted(folder.glob("history/follower-*.jsonl"))]
 
     def why_stop(self, fault: FaultRecord) -> str:
-        """Empty, or the sentence that ends the run after this fault."""
+        """Return "", or why the run must end after this fault."""
         acknowledged = set[int]().union(*(writer.look(Result.OK) for writer in self._writers))
         for follower in self._followers:
             if lost := follower.lost(acknowledged):
@@ -42,14 +42,14 @@ class Watch:
 
 
 class _Client:
-    """`times_ns`: of its successes since the last look, behind the last one before."""
+    """One history. `times_ns`: the successes that the last `look` found, after the last one before them."""
 
     def __init__(self, path: Path) -> None:
         self.name, self.times_ns = path.stem, list[int]()
         self._tail = Tail(path)
 
     def look(self, success: str) -> set[int]:
-        """The positions of the posts that it had success with since the last look."""
+        """Read the new events of the kind `success`, and return the positions of their posts."""
         lines = [line for line in self._tail.lines() if text(line, "e") == success]
         self.times_ns = [*self.times_ns[-1:], *(number(line, "t") for line in lines)]
         return {number(line, "p") for line in lines}
@@ -61,7 +61,7 @@ class _Follower(_Client):
         self._missing, self._early, self._last = set[int](), set[int](), 0
 
     def lost(self, acknowledged: set[int]) -> list[int]:
-        """What it has gone past without receiving it. `acknowledged`: since the last look."""
+        """Return the positions that it has skipped. `acknowledged`: positions since the last call."""
         received, expected = self.look("got") | self._early, self._missing | acknowledged
         self._last = max(self._last, max(received, default=0))
         self._missing, self._early = expected - received, received - expected

@@ -1,4 +1,4 @@
-"""One window of a run: a fault at its instant, healed where there is something to heal, and all well again."""
+"""Runs one window: injects a fault, undoes it, and waits until the cluster is healthy again."""
 
 import dataclasses
 import time
@@ -12,40 +12,40 @@ from chaos.hosts import Deadline, RemoteError, Remotes, wait_until
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
 
-# The probes of the runner cost CPU time on the machine of the clients; they must not disturb what they are there for.
+# Before the first health check, because it would compete with the clients for CPU time.
 _QUIET_SECONDS = 1.0
 _LOOK_EVERY_SECONDS = 0.25
-_HEAL_SECONDS = 15.0  # as long as healing is tried; then the host does it by itself, if it has its power
-_LONG_SECONDS = 5.0  # what takes longer wants a reason
-_FLOORS = 5  # as many times a bare server is killed
+_HEAL_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
+_LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
+_FLOORS = 5  # kills of the baseline server in a run
 
 
 @dataclass(frozen=True, slots=True)
-class Patience:
-    """How long the runner waits for the cluster, in seconds of a machine that has time for all (Bare.clock)."""
+class Timeouts:
+    """How long the runner waits for the cluster, in seconds of `Bare.clock`."""
 
-    recover_seconds: float = 120.0  # what is not back by then never came back
+    recover_seconds: float = 120.0  # after a fault; later counts as never
     healthy_seconds: float = 120.0  # before a fault
 
 
 @dataclass(slots=True)
-class Window:
-    """See the module. The next one begins when this one is over, and no earlier than all is well."""
+class FaultWindow:
+    """One window of a run, which takes at least `plan.window_seconds`."""
 
     number: int
     step: Step
     plan: Plan
-    patience: Patience
+    timeouts: Timeouts
     remotes: Remotes
     recorder: RunRecorder
     bare: Bare
     say: Callable[[str], None]
 
     def run(self) -> FaultRecord:
-        """Raises Deadline if the cluster was not well before: then nothing was done, and no other window can begin."""
+        """Run the window, and return its fault. Raises Deadline if the cluster is not healthy at the beginning."""
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
-        self._wait_until(lambda: "; ".join(self._look().problems()), self.patience.healthy_seconds)
+        self._wait_until(lambda: "; ".join(self._look().problems()), self.timeouts.healthy_seconds)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
         except (NotNow, RemoteError, Deadline) as e:
@@ -71,7 +71,7 @@ class Window:
         record = self._strike(fault, victim)
         _pause_until(time.monotonic() + _QUIET_SECONDS)
         catching_up, waited_for = CatchingUp(), ""
-        cluster: ClusterView  # as it was last seen: on a busy machine one that is well may not answer the next time
+        cluster: ClusterView  # the newest status; on a busy machine, another request could fail
 
         def missing() -> str:
             nonlocal waited_for, cluster
@@ -81,7 +81,7 @@ class Window:
             return found
 
         try:
-            self._wait_until(missing, self.patience.recover_seconds)
+            self._wait_until(missing, self.timeouts.recover_seconds)
         except Deadline as e:
             return dataclasses.replace(record, problem=str(e))
         return dataclasses.replace(
@@ -93,7 +93,10 @@ class Window:
         )
 
     def _choose(self, fault: Fault) -> Victim:
-        """Looks more than once: on a busy machine a master that is well may answer too late. Raises Deadline."""
+        """Choose the target. Raises Deadline.
+
+        This tries more than once, because a healthy master may answer too late on a busy machine.
+        """
         found: list[Victim] = []
 
         def missing() -> str:
@@ -103,11 +106,11 @@ class Window:
                 return str(e)
             return ""
 
-        self._wait_until(missing, self.patience.healthy_seconds)
+        self._wait_until(missing, self.timeouts.healthy_seconds)
         return found[0]
 
     def _strike(self, fault: Fault, victim: Victim) -> FaultRecord:
-        """Does it, lets it last, and heals it, whatever happens meanwhile."""
+        """Inject the fault, let it last, and undo it even if something fails in between."""
         seconds = self.plan.window_seconds * self.step.lasts if fault.lasts else 0.0
         try:
             injection = fault.inject(self.remotes, victim, seconds + _HEAL_SECONDS)
@@ -132,7 +135,7 @@ class Window:
         return dataclasses.replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
 
     def _heal(self, fault: Fault, victim: Victim) -> str:
-        """What the host says of the fault. That it could not be healed is no fault of the service."""
+        """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""
         evidence = ""
 
         def failure() -> str:
@@ -151,7 +154,7 @@ class Window:
         return evidence
 
     def _wait_until(self, condition: Callable[[], str], seconds: float) -> None:
-        """Raises Deadline."""
+        """Poll `condition` on the baseline's clock. Raises Deadline."""
         wait_until(condition, seconds, every_seconds=_LOOK_EVERY_SECONDS, clock=self.bare.clock)
 
     def _look(self) -> ClusterView:
@@ -172,5 +175,5 @@ class Window:
 
 
 def _pause_until(at: float) -> None:
-    """The windows' own pace; nothing is waited for."""
+    """Sleep until a planned time."""
     time.sleep(max(0.0, at - time.monotonic()))

@@ -1,27 +1,27 @@
-# Four machines of your own. Copy this, put your addresses in, and deploy with
-#   ansible-playbook -i inventory/my-hosts.yml deploy.yml
-# docs/deploying.md says what they need.
+# Four hosts. Copy this file to inventory/mine.yml, and write the addresses of your hosts into the copy. Then run:
+#   ansible-playbook -i inventory/mine.yml deploy.yml
+# docs/deploying.md describes what the hosts need.
 all:
   hosts:
     alpha:
       ansible_host: 192.0.2.11
-      # service_ip: 198.51.100.11  # the host's own address for clients and the other hosts, if that is another one
+      # service_ip: 198.51.100.11  # if clients and the other hosts need another address than SSH
     beta: {ansible_host: 192.0.2.12}
     gamma: {ansible_host: 192.0.2.13}
     delta: {ansible_host: 192.0.2.14}
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # three or four; their order gives them their node ids, so keep it
+    masters:  # three or four; you cannot change their names or number later
       hosts: {alpha: {}, beta: {}, gamma: {}, delta: {}}
-    slaves:  # every master has one
+    slaves:  # one for each master
       children: {masters: {}}
   vars:
-    ansible_user: admin
-    # Settings (roles/*/README.md lists them all):
-    # router_policy: balanced  # of the router and of the backup routers that all other hosts have
-    # master_dialect: fall2022  # the texts that clients of the course expect; see docs/course.md
-    # master_single_login: true
-    # router_course_clients: master  # do not send clients of the course over a router
-    # router_hold_seconds: 10
-    # slave_restart_delay_seconds: 25
+    ansible_user: admin  # your SSH user: root, or a user with sudo
+    # Examples of settings. roles/*/README.md lists all settings.
+    # router_policy: balanced  # clients use the least loaded master, not the leader
+    # master_dialect: fall2022  # the replies that your course clients expect; see docs/course.md
+    # master_single_login: true  # reject a second login while a user has a timeline open
+    # router_course_clients: master  # course clients connect to the leader, not through a router
+    # router_hold_seconds: 10  # how long a router waits for a master
+    # slave_restart_delay_seconds: 25  # between the end of a master and its restart

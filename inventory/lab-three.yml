@@ -1,4 +1,4 @@
-# The three-machine variant, on the hosts of `lab/hosts up --hosts 3`; LAB_PREFIX or LAB_STATE names another lab.
+# The three hosts that `lab/hosts up --hosts 3` starts on this machine. For another lab, set LAB_PREFIX or LAB_STATE.
 all:
   hosts:
     h1: {ansible_host: 10.66.0.11, service_ip: 10.67.0.11}
@@ -14,10 +14,10 @@ all:
   vars:
     lab_prefix: "{{ lookup('env', 'LAB_PREFIX') | default('tinysns-lab', true) }}"
     lab_state: "{{ lookup('env', 'LAB_STATE') | default('/var/lib/' ~ lab_prefix, true) }}"
-    pki_folder: "{{ lab_state }}/pki"  # with the hosts, so that any clone can deploy to them
-    power_off: "lab/hosts power-cut {{ inventory_hostname }}"  # for chaos runs
+    pki_folder: "{{ lab_state }}/pki"  # in the lab's own folder, so that every checkout can deploy to it
+    power_off: "lab/hosts power-cut {{ inventory_hostname }}"  # for the power faults of sns-chaos
     power_on: "lab/hosts boot {{ inventory_hostname }}"
-    chaos_cluster: any  # may be hurt
+    chaos_cluster: any  # sns-chaos can inject faults into every cluster of this lab
     ansible_ssh_common_args: "-F {{ lab_state }}/ssh_config"
     master_keep_entries: 1500
     master_compact_every_entries: 2500

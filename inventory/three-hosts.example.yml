@@ -1,8 +1,7 @@
-# Three machines of your own: the smallest cluster that outlives the loss of one. Copy this, put your addresses in, and
-# deploy with
-#   ansible-playbook -i inventory/my-hosts.yml deploy.yml
-# docs/deploying.md says what they need, four-hosts.example.yml what else can be set. Decide before the first deploy: a
-# cluster of three does not become one of four later.
+# Three hosts, the smallest cluster that survives the loss of one. Copy this file to inventory/mine.yml, and write the
+# addresses of your hosts into the copy. Then run:
+#   ansible-playbook -i inventory/mine.yml deploy.yml
+# docs/deploying.md describes what the hosts need. four-hosts.example.yml has examples of settings.
 all:
   hosts:
     alpha: {ansible_host: 192.0.2.11}
@@ -11,9 +10,9 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # their order gives them their node ids, so keep it
+    masters:  # you cannot change their names or number later
       hosts: {alpha: {}, beta: {}, gamma: {}}
-    slaves:  # every master has one
+    slaves:  # one for each master
       children: {masters: {}}
   vars:
-    ansible_user: admin
+    ansible_user: admin  # your SSH user: root, or a user with sudo

@@ -1,4 +1,4 @@
-# promtool test rules monitoring/alerts.test.yml: when each alert fires, and that it is quiet before.
+# Tests when each alert fires. Run: promtool test rules monitoring/alerts.test.yml
 rule_files: [alerts.yml]
 evaluation_interval: 5s  # promtool does not read the interval of the group
 tests:

@@ -1,7 +1,7 @@
-# Alerts for Prometheus (rule_files). What each means and what to run: docs/operations.md, "Alerts".
+# Alerts for Prometheus. The section "Alerts" in docs/operations.md explains each one.
 groups:
   - name: tinysns
-    interval: 5s  # as often as the metrics are read; by default alerts are looked at once a minute
+    interval: 5s  # as often as Prometheus reads the metrics; the default is one minute
     rules:
       - alert: TinySNSNoLeader
         expr: absent(tinysns_master_leading == 1)  # also if no master answers
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: A write of the log takes {{ $value | humanizeDuration }} on {{ $labels.instance }}
 
-      - alert: TinySNSDiskNearlyFull  # from master_reserve_mb (64) on the master only follows
+      - alert: TinySNSDiskNearlyFull  # below master_reserve_mb (64), the master cannot lead
         expr: tinysns_master_disk_free_bytes < 256 * 1024 * 1024
         labels: {severity: warning}
         annotations:

@@ -1,18 +1,19 @@
-# Copies the whole state to backups/ on this machine: from a standby, at one position of the log, while all goes on.
-# What was acknowledged before it began is in it. backup_folder, backup_room (a folder on the host) can be set.
+# Backs up all data to backups/ on this machine. The service continues.
+# A standby makes the copy. It contains every write that was acknowledged before the playbook started. To save it to
+# another folder, set backup_folder. The standby needs space for the copy in backup_room.
 - name: The state is backed up
   hosts: router:masters
   gather_facts: false
   vars:
     backup_folder: "{{ playbook_dir }}/../backups"
-    backup_room: /var/tmp  # on the standby, for as long as it takes
+    backup_room: /var/tmp  # on the standby, until the copy is here
     backup_answers: >-
       {{ ansible_play_hosts_all | map('extract', hostvars, 'backup_status') | selectattr('stdout', 'defined')
          | map(attribute='stdout') | select('match', '{') }}
     backup_cluster: "{{ backup_answers | default(['{}'], true) | first | from_json }}"
     backup_masters: "{{ backup_cluster.masters | default([]) }}"
     backup_leader: "{{ backup_masters | selectattr('name', 'eq', backup_cluster.leader | default('', true)) | first }}"
-    backup_away: >-  # from here; they may serve all the same
+    backup_away: >-  # unreachable from here, but they may serve
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.unreachable', 'defined')
          | map(attribute='inventory_hostname') }}
     backup_standbys: >-
@@ -66,7 +67,7 @@
             mode: "0700"
           delegate_to: localhost
           become: false
-          vars: &here  # these win over the same of the inventory, which are meant for the hosts
+          vars: &here  # overrides the values of the inventory, which are for the hosts
             ansible_become: false
             ansible_connection: local
 
@@ -74,7 +75,7 @@
           ansible.builtin.set_fact:
             backup_file: "{{ backup_folder | realpath }}/{{ backup_name }}"
 
-        - name: It comes here  # under its name only when it is whole
+        - name: It comes here  # as .part until it is complete
           ansible.builtin.fetch:
             src: "{{ backup_remote.path }}/sns.db"
             dest: "{{ backup_file }}.part"

@@ -1,5 +1,5 @@
-# Builds on the control machine what the hosts lack, one release for each Python and machine type among them. A part of
-# deploy.yml, upgrade.yml and replace.yml, before they touch a host: what cannot be built must stop them first.
+# Builds the missing releases on this machine, one for each Python version and machine type of the hosts.
+# A part of deploy.yml, upgrade.yml and replace.yml. It runs before they change a host, because a build can fail.
 - name: There is a release for every host
   hosts: router:masters:&taking_part
   gather_facts: false

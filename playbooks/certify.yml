@@ -1,5 +1,5 @@
-# Takes one step of replacing all certificates (scripts/make_certificates tells them), and restarts everything with what
-# it left. A part of rotate_certificates.yml, which has begun with preflight.yml.
+# Takes one step of replacing all certificates (see scripts/make_certificates), and restarts all processes.
+# A part of rotate_certificates.yml.
 - name: The hosts have the certificates of this step
   hosts: router:masters:&taking_part
   gather_facts: false

@@ -1,5 +1,5 @@
-# Brings the journals of all units here: a file for each host in build/logs/, and all.log, in which they are merged by
-# time (collect_logs_since: "-1h", "today", ...).
+# Collects the logs of all hosts in build/logs/. Each host has a file, and all.log has the lines of all hosts by time.
+# To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
 - name: Journals are collected
   hosts: router:masters
   gather_facts: false
@@ -28,7 +28,7 @@
       run_once: true
       delegate_to: localhost
       become: false
-      vars: &here  # these win over the same of the inventory, which are meant for the hosts
+      vars: &here  # overrides the values of the inventory, which are for the hosts
         ansible_become: false
         ansible_connection: local
 

@@ -1,4 +1,4 @@
-# Says on which hosts there is no service yet, in one sentence. A part of playbooks that need one.
+# Checks that the service is installed on all hosts. A part of playbooks that need it.
 - name: There is a service
   hosts: router:masters
   gather_facts: false

@@ -1,4 +1,5 @@
-# Removes the service AND ALL ITS DATA from every host: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
+# Removes the service and ALL ITS DATA from all hosts: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
+# It also removes the certificate authority from this machine, unless you use --limit or a host is down.
 - name: Nobody else is at work
   ansible.builtin.import_playbook: lock.yml
 
@@ -9,7 +10,7 @@
   vars:
     destroy_left: "{{ ansible_play_hosts_all | reject('in', ansible_play_hosts) }}"  # hosts that do not answer
   roles:
-    - cluster  # its settings name what there is to remove
+    - cluster  # for the paths to remove
   tasks:
     - name: It is meant
       ansible.builtin.assert:

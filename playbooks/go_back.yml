@@ -1,4 +1,4 @@
-# Puts back what ran before the last upgrade, and restarts what runs anything else. A part of rollback.yml, upgrade.yml.
+# Restores the release and settings from before the last upgrade. A part of rollback.yml and upgrade.yml.
 - name: What ran before is put back
   hosts: router:masters:&taking_part
   gather_facts: false

@@ -1,6 +1,6 @@
-# Puts release, configuration and units on the hosts, founds the cluster once, and starts what does not run.
-# What runs already is left alone: see refresh.yml. A part of deploy.yml: preflight.yml comes first, and has checked all
-# settings, so that no role does it again.
+# Installs the release and its settings, creates the cluster once, and starts processes that do not run.
+# A part of deploy.yml, upgrade.yml and replace.yml. Running processes stay as they are until a later play.
+# The roles do not check their settings again, because preflight.yml has done it.
 - name: The hosts have the release
   hosts: router:masters:&taking_part
   gather_facts: false

@@ -1,6 +1,7 @@
-# Keeps two playbooks from changing the service at once, until this one ends. A part of preflight.yml, and of playbooks
-# that do without that, also where nothing is deployed and hosts are down. It comes before all else that asks hosts:
-# once the first one is lost nobody would take the lock.
+# Locks the service until this playbook ends, so that no other playbook changes it.
+# A part of preflight.yml, and of playbooks that do not run preflight.yml, because hosts may be down.
+# It must come before all other plays that connect to hosts. If one of them lost the first host, no host would
+# take the lock.
 - name: Nobody else changes the service meanwhile
   hosts: router:masters
   gather_facts: false
@@ -11,13 +12,13 @@
       hold_lock:
         path: /run/tinysns-deploy
         who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}, since {{ now().strftime('%H:%M') }},"
-      # On the first host that answers: in a loop `lock_taken` is the outcome of the item before.
+      # Locks the first host that can be reached. In the loop, `lock_taken` is the result for the previous host.
       loop: "{{ (groups['router'] + groups['masters']) | unique }}"
       delegate_to: "{{ item }}"
       register: lock_taken
-      ignore_unreachable: true  # whatever comes next says it
+      ignore_unreachable: true  # the next play reports it
       any_errors_fatal: false
-      # not run_once, with which Ansible would end the play here
+      # not run_once, because an unreachable host would then end the play
       when: >-
         not ansible_check_mode and inventory_hostname == ansible_play_hosts_all | first
         and (lock_taken is not defined or lock_taken is unreachable)

@@ -1,7 +1,7 @@
-# Finds what would make a deploy fail, says it in one sentence, and changes nothing.
+# Checks the inventory, the settings and the hosts, and changes nothing.
 - name: The inventory and the settings are ones that work
-  # One of them, whatever the inventory and --limit say. Filter and test are there to be loaded: Ansible has all of them
-  # from here on, and does not load them again in each process that it forks for a task.
+  # This matches a host with any inventory and --limit. The filter and the test make Ansible load these plugins once,
+  # and not again in each process that it forks for a task.
   hosts: "{{ ['localhost', 'all'] | select('string') | join(':') }}"
   gather_facts: false
   any_errors_fatal: true
@@ -14,7 +14,7 @@
 - name: Nobody else is at work
   ansible.builtin.import_playbook: lock.yml
 
-- name: The hosts can be used  # those that can are in the group `taking_part` from now on
+- name: The hosts can be used  # adds reachable hosts to the group `taking_part`
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true

@@ -1,5 +1,5 @@
-# Restarts what is older than its files, one at a time; the next master waits until the last one serves again.
-# A part of deploy.yml: install.yml comes first.
+# Restarts processes that are older than their files. Each master must serve before the next one restarts.
+# A part of deploy.yml and replace.yml, after install.yml, and of renew.yml.
 - name: The router is as its files say
   hosts: router:&taking_part
   gather_facts: false

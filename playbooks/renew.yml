@@ -1,5 +1,5 @@
-# Restarts what is older than its files, without installing anything. A part of restart.yml and go_back.yml, which have
-# begun with preflight.yml.
+# Restarts processes that are older than their files, and installs nothing.
+# A part of restart.yml, certify.yml and go_back.yml. preflight.yml must have run.
 - name: What is older than its files is found on the slaves' hosts
   hosts: slaves:&taking_part
   gather_facts: false

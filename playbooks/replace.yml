@@ -1,6 +1,6 @@
-# Makes a host that lost its data, or a new machine under its name, a member again, while the others serve:
+# Replaces a host or its data disk while the other masters serve:
 #   ansible-playbook playbooks/replace.yml -e replace_host=h3
-# Whatever interrupts it, run it again. With -e replace_discard=yes data that cannot be used any more is thrown away.
+# If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
 - name: One host is named
   hosts: localhost:all
   gather_facts: false

@@ -1,5 +1,5 @@
-# Restarts every process, one at a time: the router, the standbys, and last the leader, which hands over first.
-# Interrupted, it is finished by itself or by deploy.yml: what is older than its files is restarted.
+# Restarts all processes, one host at a time: the router, the standbys, and then the leader.
+# If it is interrupted, run it or deploy.yml again. Both restart the processes that are older than their files.
 - name: Look at everything before changing anything
   ansible.builtin.import_playbook: preflight.yml
 

@@ -1,6 +1,6 @@
-# Founds the cluster anew with the state of a backup: ansible-playbook playbooks/restore.yml -e restore_from=FILE
-# The hosts must have been deployed. What they hold is put aside, and only if it has no users or is named:
-# -e restore_replaces=CLUSTER_ID. Interrupted anywhere, the same command finishes it.
+# Restores a backup into a new cluster: ansible-playbook playbooks/restore.yml -e restore_from=FILE
+# Run deploy.yml on the hosts first. If they hold a cluster with users, confirm with -e restore_replaces=CLUSTER_ID. The
+# old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
 - name: Nobody else is at work
   ansible.builtin.import_playbook: lock.yml
 
@@ -15,11 +15,11 @@
     restore_path: "{{ restore_from | default('') | realpath }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
     restore_hosts: "{{ ansible_play_hosts | map('extract', hostvars) }}"
-    restore_left: >-  # by runs that were interrupted
+    restore_left: >-  # the plans of interrupted runs
       {{ restore_hosts | map(attribute='restore_held.plan') | select
          | selectattr('backup', 'eq', restore_file.stat.checksum) }}
-    # Only a run that has replaced some hosts goes on. Before that a new plan costs nothing, and the log may have passed
-    # the old one; when all are founded and the log has gone on, that restore is done, and there may be new writes.
+    # Continue an interrupted run only if it has replaced the data of a host. Otherwise, make a new plan, because the
+    # log may have passed the old one. If all hosts are in the new cluster and its log has grown, that run is complete.
     restore_plans: >-
       {{ restore_left | selectattr('cluster_id', 'in', restore_hosts | map(attribute='restore_held.cluster_id'))
          | selectattr('applied_index', 'ge', restore_reached | int) }}
@@ -95,8 +95,8 @@
           That cluster was founded by a restore that was interrupted at its end: if it is what you wanted,
           playbooks/start.yml is all that is left to do.
 
-    # Positions that clients have seen do not come again: the log begins behind all that these hosts can have reached
-    # until they stop.
+    # The new log starts after every index that these hosts can reach before they stop, so that clients never see an
+    # index twice.
     - name: The new cluster has an id and a beginning
       ansible.builtin.set_fact:
         restore_plan: "{{ restore_plans | first | default(restore_new, true) }}"

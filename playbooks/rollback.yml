@@ -1,4 +1,4 @@
-# Goes back to what ran before the last upgrade.yml, release and configuration, one master at a time. Data stays.
+# Returns to the release and settings from before the last upgrade. Masters restart one at a time. All data stays.
 - name: Look at everything before changing anything
   ansible.builtin.import_playbook: preflight.yml
 

@@ -1,6 +1,7 @@
-# Replaces the authority and all certificates while the service goes on: three rounds in which one process restarts at a
-# time. Interrupted anywhere, run it again; a deploy in between does no harm. Clients over TLS that run elsewhere need
-# the new ca.pem before the second round: -e rotate_until=introduce ends after the first; then run it without that.
+# Replaces all certificates and the certificate authority. The service continues.
+# Processes restart one at a time, in three rounds. If the playbook is interrupted, run it again. You can deploy in
+# between. Clients with TLS on other machines need the new ca.pem before the second round. For them, first run the
+# playbook with -e rotate_until=introduce. Then copy ca.pem to the clients, and run it without this option.
 - name: Look at everything before changing anything
   ansible.builtin.import_playbook: preflight.yml
 
@@ -14,7 +15,7 @@
         that:
           - cluster_seen.tls == '1'
           - groups['taking_part'] | length == (groups['router'] + groups['masters']) | unique | length
-          - not ansible_check_mode  # each round needs what the one before has made
+          - not ansible_check_mode  # each round needs the files of the previous one
         fail_msg: >-
           Nothing was changed: certificates are replaced on all hosts together, without --limit, skip_unreachable
           and --check, and only where tinysns_mutual_tls is true.

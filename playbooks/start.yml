@@ -1,7 +1,7 @@
-# Starts what was stopped, as it was installed, and ends when the service answers.
+# Starts stopped processes with the installed settings, and waits until the service answers.
 - name: Nobody else is at work
   ansible.builtin.import_playbook: lock.yml
-  when: restore_from is not defined  # that playbook has the lock
+  when: restore_from is not defined  # restore.yml has the lock already
 
 - name: There is something to start
   ansible.builtin.import_playbook: deployed.yml

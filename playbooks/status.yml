@@ -1,4 +1,4 @@
-# What every process is, as `sns status` sees it from the first host that answers.
+# Shows the status of all processes, from the first host that answers.
 - name: The service is looked at
   hosts: router:masters
   gather_facts: false

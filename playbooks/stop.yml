@@ -1,7 +1,7 @@
-# Stops all processes in order: the slaves with their masters first, then the router. Data and configuration stay.
+# Stops all processes. Data and settings stay. The masters and slaves stop first, and then the router.
 - name: Nobody else is at work
   ansible.builtin.import_playbook: lock.yml
-  when: restore_from is not defined  # that playbook has the lock
+  when: restore_from is not defined  # restore.yml has the lock already
 
 - name: There is something to stop
   ansible.builtin.import_playbook: deployed.yml
@@ -36,4 +36,4 @@
           - "stopped    all processes on {{ ansible_play_hosts | join(', ') }}; data and configuration stay"
           - "next       playbooks/start.yml starts them as they were, deploy.yml as the inventory says"
       run_once: true
-      when: not ansible_check_mode and restore_from is not defined  # that playbook goes on by itself
+      when: not ansible_check_mode and restore_from is not defined  # restore.yml continues

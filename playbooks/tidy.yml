@@ -1,4 +1,4 @@
-# Removes old releases, and says who was left out. The last part of deploy.yml and replace.yml.
+# Removes old releases, and lists the hosts that were skipped. The last part of deploy.yml and replace.yml.
 - name: Nothing is left over
   hosts: router:masters:&taking_part
   gather_facts: false
@@ -10,7 +10,7 @@
         name: release
         tasks_from: prune.yml
 
-    # On all hosts or none, or they would go back to different releases.
+    # On all hosts or on none. Otherwise, the next rollback would give them different releases.
     - name: An upgrade that was interrupted is over
       ansible.builtin.import_role:
         name: release

@@ -1,5 +1,6 @@
-# Brings the release of this checkout to a cluster that serves, one host at a time. The leader's comes last, and a
-# client looks on: if a master does not come back, or that client waits longer than upgrade_budget_ms, all goes back.
+# Upgrades a running cluster to the release of this checkout. It upgrades one host at a time, the leader last.
+# A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
+# back, all hosts return to the previous release.
 - name: Look at everything before changing anything
   ansible.builtin.import_playbook: preflight.yml
 
@@ -12,7 +13,7 @@
       ansible.builtin.assert:
         that:
           - (groups['router'] + groups['masters']) | difference(groups['taking_part']) == []
-          - not ansible_check_mode  # in which no client can look on
+          - not ansible_check_mode  # the probe client cannot run with it
         fail_msg: >-
           Nothing was changed: an upgrade is of all hosts, without --limit, skip_unreachable and --check. deploy.yml can
           bring this release to one of them, and with --check tell what it would change.
@@ -50,7 +51,7 @@
           run_units:
             units: [tinysns-probe]
             state: stopped
-          failed_when: false  # there is none
+          failed_when: false  # it may not exist
           changed_when: false
 
         - name: It asks for something all the time
@@ -149,7 +150,7 @@
       delegate_to: "{{ groups['router'] | first }}"
       run_once: true
       register: upgrade_seen
-      failed_when: false  # it may be the very thing that did not work
+      failed_when: false  # the client itself may have failed
 
     - name: What was done, and what comes next
       ansible.builtin.debug:

@@ -1,4 +1,4 @@
-# Ends well only when one master leads, all serve, and slaves and routers answer; else it shows the journals.
+# Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
 - name: The service answers
   hosts: router:masters
   gather_facts: false
@@ -6,7 +6,7 @@
   become: true
   vars:
     verify_seconds: 60
-    # Who does not answer, is outside of --limit, or was lost in a play before this one, as in start.yml.
+    # Masters that are unreachable, left out by --limit, or lost in an earlier play.
     verify_absent: "{{ groups['left_out'] | default([]) + groups['masters'] | difference(ansible_play_hosts) }}"
     verify_asker: "{{ ansible_play_hosts | reject('in', verify_absent) | first }}"
     verify_backup_routers: "{{ groups['slaves'] | difference(groups['router']) }}"
@@ -18,13 +18,13 @@
     verify_rest_is_well: >-
       {{ verify_absent | length > 0 and verify_found.leader | default('', true) != ''
          and groups['masters'] | difference(verify_serving + verify_absent) | length == 0 }}
-    verify_missing: "{{ verify_status.stderr is search('/usr/local/bin/sns: not found') }}"  # the command itself
+    verify_missing: "{{ verify_status.stderr is search('/usr/local/bin/sns: not found') }}"  # not deployed
     verify_said: >-
       The service did not answer as it should within {{ verify_seconds }} s; the journals of its hosts are above. If it
       was stopped, playbooks/start.yml starts it. {{ verify_status.stderr }}
   tasks:
     - name: It answers, or says why not
-      # What a dry run did not install cannot answer; and one host's view is enough.
+      # With --check, the service may not be installed. The status of one host is enough.
       when: not ansible_check_mode and inventory_hostname == verify_asker
       block:
         - name: Every process is up, one master leads, all serve, and every backup router answers
@@ -46,7 +46,7 @@
           loop: "{{ (groups['router'] + groups['masters']) | unique }}"
           delegate_to: "{{ item }}"
           register: verify_journals
-          failed_when: false  # a host without one, or one that does not answer, would end it here, without a word
+          failed_when: false  # otherwise, a host without a journal would end the play without a message
           ignore_unreachable: true
           any_errors_fatal: false
           when: not verify_missing

@@ -1,1 +1,1 @@
-"""Benchmarks of a deployed cluster, as its clients see it; `python -m chaos.bench`, which `make bench` calls."""
+"""Benchmarks of a cluster, as its clients see it. `make bench` runs them on a deployed one."""

@@ -1,38 +1,44 @@
-"""`python -m chaos.bench`: measures, prints, writes build/bench/<measure>.json and summary.json."""
+"""Benchmarks a deployed cluster, and writes build/bench/<measure>.json and summary.json."""
 
-from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 
 import click
 
+from chaos.bench.batches import posts_per_second
 from chaos.bench.deploys import deploy_fresh, deploy_second
-from chaos.bench.kills import kill_gap
-from chaos.bench.latency import post_to_follower
-from chaos.bench.measure import Measure
-from chaos.bench.memory import idle_master
+from chaos.bench.idle import idle
+from chaos.bench.kills import kill_available
+from chaos.bench.measure import Sink
+from chaos.bench.measured import Deployed
 from chaos.bench.newcomers import new_client
+from chaos.bench.posts import lone_100
+from chaos.bench.session import Bench, Effort, Lost, Session
 from chaos.bench.spread import balanced_spread
 from chaos.bench.summary import write_summary
-from chaos.bench.throughput import posts_per_second
+from chaos.claim import Claim
 from chaos.command import inventory_option, run_cli
-from chaos.inventory import Inventory, read_inventory
+from chaos.errors import CannotRun
+from chaos.hosts import Remotes
+from chaos.inventory import read_inventory
 from chaos.preflight import check_healthy
 
-Bench = Callable[[Inventory, Path, Callable[[str], None]], list[Measure]]
-
-# Memory first, while nothing has happened yet in this run.
+# Memory comes first, before the other benchmarks load the masters.
 BENCHES: dict[str, Bench] = {
-    "idle_master_mib": idle_master,
-    "post_to_follower": post_to_follower,
+    "idle_master_mib": idle,
+    "post_to_follower": lone_100,
     "posts_per_second": posts_per_second,
     "new_client_without_router": new_client,
-    "available_kill_write_gap": kill_gap,
+    "available_kill_write_gap": kill_available,
     "balanced_spread": balanced_spread,
     "deploy_second": deploy_second,
     "deploy_fresh": deploy_fresh,
 }
-# One needs another routing policy than the usual one, the other hosts on which nothing was ever deployed.
+# balanced_spread needs another routing policy, and deploy_fresh needs hosts without a deployment.
 _ONLY_WHEN_ASKED = {"balanced_spread", "deploy_fresh"}
+_NAMES = {"post_to_follower_ms": "post_to_follower"}  # names in the files of this command
+_EFFORT = Effort(rounds=1, kills=20, lone_seconds=20.0, batches=1600)
 _HEALTHY_SECONDS = 10.0
 
 
@@ -41,16 +47,26 @@ _HEALTHY_SECONDS = 10.0
 @click.option("--only", type=click.Choice(list(BENCHES)), multiple=True, help="may be given several times")
 @click.option("-o", "--output", type=click.Path(path_type=Path), default=Path("build/bench"), show_default=True)
 def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
-    """Measures a deployed cluster."""
-    hosts = read_inventory(inventory)
-    if only != ("deploy_fresh",):
-        # And may be hurt: it is filled with posts, and loses its router and its leaders.
-        check_healthy(hosts, _HEALTHY_SECONDS)
+    """Measure a deployed cluster, and write the figures to files."""
     measures = []
-    for name in only or (name for name in BENCHES if name not in _ONLY_WHEN_ASKED):
-        for measure in BENCHES[name](hosts, output, click.echo):
-            click.echo(measure.write(output))
-            measures.append(measure)
+    with ExitStack() as stack:
+        remotes = stack.enter_context(Remotes(read_inventory(inventory)))
+        cluster = Deployed(remotes)
+        if only != ("deploy_fresh",):
+            # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
+            check_healthy(cluster.inventory, _HEALTHY_SECONDS)
+            stack.enter_context(Claim(remotes))
+        session = Session(cluster, _EFFORT, output / "runs", click.echo)
+        for name in only or (name for name in BENCHES if name not in _ONLY_WHEN_ASKED):
+            session.sink = Sink()
+            try:
+                BENCHES[name](session)
+            except Lost as e:
+                raise CannotRun(f"{e}. The figures of this run are worth nothing") from e
+            for found in session.sink.measures():
+                measure = replace(found, name=_NAMES.get(found.name, found.name))
+                click.echo(measure.write(output))
+                measures.append(measure)
     write_summary(output, (), measures)
 
 

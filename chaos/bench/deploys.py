@@ -1,48 +1,43 @@
-"""deploy_fresh, deploy_second: how long ansible-playbook deploy.yml takes, and that a second run changes nothing."""
+"""Measures how long deploy.yml takes, on new hosts and on deployed ones."""
 
 import re
 import subprocess
 import time
-from collections.abc import Callable
-from pathlib import Path
 
-from chaos.bench.measure import Measure
+from chaos.bench.session import Session
 from chaos.errors import CannotRun
-from chaos.inventory import Inventory, beside_python
+from chaos.inventory import beside_python
 
 _RUNS = 3
 
 
-def deploy_fresh(inventory: Inventory, output: Path, say: Callable[[str], None]) -> list[Measure]:
-    """One run, onto hosts that had nothing. Raises CannotRun if it turns out that they had."""
-    seconds, changed = _deploy(inventory, say)
-    if changed < len(inventory.hosts):
+def deploy_fresh(session: Session) -> None:
+    """Deploy to new hosts. Raises CannotRun if they were deployed already."""
+    seconds, changed = _deploy(session)
+    if changed < len(session.cluster.inventory.hosts):
         raise CannotRun(
             "this deploy found everything in its place; deploy_fresh needs hosts that are new (lab/hosts purge, up)"
         )
-    return [Measure("deploy_fresh", "s", [seconds])]
+    session.sink.add("deploy_fresh", "s", [seconds])
 
 
-def deploy_second(inventory: Inventory, output: Path, say: Callable[[str], None]) -> list[Measure]:
-    """Runs that find everything in its place. Raises CannotRun if one changes something."""
-    values = []
+def deploy_second(session: Session) -> None:
+    """Deploy to deployed hosts several times. Raises CannotRun if a deploy changes something."""
     for _ in range(_RUNS):
-        seconds, changed = _deploy(inventory, say)
+        seconds, changed = _deploy(session)
         if changed:
             raise CannotRun(f"a deploy onto a deployed cluster changed {changed} things; deploy, then measure again")
-        values.append(seconds)
-    return [Measure("deploy_second", "s", values)]
+        session.sink.add("deploy_second", "s", [seconds])
 
 
-def _deploy(inventory: Inventory, say: Callable[[str], None]) -> tuple[float, int]:
-    """(seconds, how many tasks changed something)"""
+def _deploy(session: Session) -> tuple[float, int]:
+    """Run the playbook, and return (seconds, number of changed tasks). Raises CannotRun if it fails."""
+    command = (beside_python("ansible-playbook"), "-i", str(session.cluster.inventory.path), "deploy.yml")
     begin = time.monotonic()
-    done = subprocess.run(
-        (beside_python("ansible-playbook"), "-i", str(inventory.path), "deploy.yml"), capture_output=True, text=True
-    )
+    done = subprocess.run(command, capture_output=True, text=True)
     seconds = time.monotonic() - begin
     if done.returncode != 0:
         raise CannotRun(f"the deploy failed: {done.stdout.strip()[-500:]} {done.stderr.strip()[-500:]}")
     changed = sum(int(found) for found in re.findall(r"\bchanged=(\d+)", done.stdout))
-    say(f"deploy: {seconds:.1f} s, changed={changed}")
+    session.say(f"deploy: {seconds:.1f} s, changed={changed}")
     return seconds, changed

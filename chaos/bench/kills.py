@@ -1,32 +1,59 @@
-"""available_kill_write_gap: a chaos run of nothing but kills of the Available master. Counts only if the run passes."""
+"""Kills masters, and measures how long clients wait and how long the next master needs to serve."""
 
-from collections.abc import Callable
-from pathlib import Path
+import os
+import random
+import signal
+import time
 
-from chaos.bench.measure import Measure
-from chaos.checks.verdict import Word
-from chaos.errors import CannotRun
-from chaos.inventory import Inventory
-from chaos.plan import make_plan
-from chaos.report import build
-from chaos.run import Options, new_folder, run
-from chaos.traffic.processes import Load
+from chaos.bare import FAULT_NS, wait_ms
+from chaos.bench.batches import fill
+from chaos.bench.session import Session
+from chaos.bench.traffic import lone_posts
 
-_KILLS = 20
-_WINDOW_SECONDS = 5.0
-_SEED = 1
-_LOAD = Load(writers=1, followers=1)
+_EVERY_MS = 5.0
+_CALM_SECONDS = 1.0  # with a healthy cluster, before the kill
+_JITTER_SECONDS = 0.2  # so that kills do not synchronise with timers of the service
+_FLOOR = "floor_kill"
 
 
-def kill_gap(inventory: Inventory, output: Path, say: Callable[[str], None]) -> list[Measure]:
-    """Raises CannotRun if the run did not pass: a figure of a run that lost something is worth nothing."""
-    folder = new_folder(output / "runs")
-    plan = make_plan(_SEED, _KILLS, _WINDOW_SECONDS, (("kill", "available"),))
-    run(inventory, Options(plan, _LOAD), folder, say)
-    _, verdict = build(folder)
-    if verdict.word is not Word.PASS:
-        raise CannotRun(f"the run in {folder} ended with {verdict.word!r}: {'; '.join(verdict.reasons)}")
-    return [
-        Measure("available_kill_write_gap", "ms", [judged.writes_ms for judged in verdict.faults]),
-        Measure("available_kill_timeline_gap", "ms", [judged.timeline_ms for judged in verdict.faults]),
+def kill_available(session: Session) -> None:
+    """Kill the leader several times, and add the waits of a writer and of a follower for each kill.
+
+    The follower reads from a standby, which may become the next leader.
+    """
+    cluster = session.cluster
+    kills: list[tuple[int, int, int]] = []  # times: before the kill, after it, and when the new master served
+    with lone_posts(session, "kills", _EVERY_MS, cluster.standby().host.master) as run:
+        for n in range(session.effort.kills):
+            run.traffic.move_followers(cluster.standby(n).host.master)
+            victim = cluster.leader()
+            time.sleep(_CALM_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
+            kills.append((*cluster.kill_leader(victim), cluster.wait_serving(victim)))
+        time.sleep(_CALM_SECONDS)  # until the wait after the last kill has ended
+    acknowledged = sorted(write.answered_ns for write in run.acknowledged)
+    delivered = sorted(delivery.at_ns for delivery in run.follower.deliveries)
+    writes = [wait_ms(acknowledged, asked, until_ns=killed + FAULT_NS) for asked, killed, _ in kills]
+    timeline = [
+        wait_ms(delivered, asked, until_ns=killed + FAULT_NS, within=acknowledged) for asked, killed, _ in kills
     ]
+    back = [wait_ms(acknowledged, asked, until_ns=served) for asked, _, served in kills]
+    session.sink.add("available_kill_write_gap", "ms", writes, of=_FLOOR)
+    session.sink.add("available_kill_timeline_gap", "ms", timeline, of=_FLOOR)
+    session.sink.add("available_kill_write_gap_until_back", "ms", back, of=_FLOOR)
+    session.say(f"kills: a writer waited {', '.join(f'{value:.0f}' for value in writes)} ms")
+
+
+def restart_to_serving(session: Session) -> None:
+    """Kill standbys, and add how long each one needs to serve again, with at least `state_posts` posts in its state."""
+    if (missing := session.effort.state_posts - session.posts) > 0:
+        session.say(f"restart: {missing:,} posts first, so that there are {session.effort.state_posts:,}")
+        fill(session, missing)
+    values = []
+    for n in range(session.effort.restarts):
+        victim = session.cluster.standby(n)
+        time.sleep(_CALM_SECONDS)  # a pause between two restarts
+        killed_ns = time.monotonic_ns()
+        os.kill(victim.pid, signal.SIGKILL)
+        values.append((session.cluster.wait_serving(victim) - killed_ns) / 1e6)
+    session.sink.add("restart_to_serving_ms", "ms", values, parts={"posts in the state": session.posts})
+    session.say(f"restarts: {', '.join(f'{value:.0f}' for value in values)} ms")

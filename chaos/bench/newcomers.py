@@ -1,15 +1,12 @@
-"""new_client, new_client_without_router: from a new client's first try until the service has answered its first call.
-
-The second one while the router is stopped, over a minute: the backup routers let clients in.
-"""
+"""Measures how long a new client waits for its first answer, with the router and while it is stopped."""
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 
-from chaos.bench.measure import Measure
+from chaos.bench.measured import Deployed
+from chaos.bench.session import Session
 from chaos.hosts import Remotes
 from chaos.inventory import Inventory
 from chaos.loop import complete
@@ -19,23 +16,23 @@ _UNIT = "tinysns-router"
 _RUNS = 30
 _DEAD_SECONDS = 60.0
 _CALM_SECONDS = 15.0
-_UNDONE_SECONDS = 120  # by the host itself, should we die
+_UNDONE_SECONDS = 120  # then the host starts the router itself, if the runner has died
 
 
-def new_client(inventory: Inventory, output: Path, say: Callable[[str], None]) -> list[Measure]:
-    """One value for each client. Raises SnsError if one does not get in."""
-    with Remotes(inventory) as remotes:
-        say(f"{_RUNS} clients come within {_CALM_SECONDS:g} s")
-        with_router = complete(_come(inventory, _CALM_SECONDS))
-        say(f"and {_RUNS} more within the {_DEAD_SECONDS:g} s in which the router is stopped")
-        with _router_stopped(inventory, remotes):
-            without = complete(_come(inventory, _DEAD_SECONDS))
-    return [Measure("new_client", "ms", with_router), Measure("new_client_without_router", "ms", without)]
+def new_client(session: Session) -> None:
+    """Add the wait of each new client, first with the router, then without it. Raises SnsError if a client fails."""
+    assert isinstance(session.cluster, Deployed), "systemd stops and starts the router"
+    inventory = session.cluster.inventory
+    session.say(f"{_RUNS} clients come within {_CALM_SECONDS:g} s")
+    session.sink.add("new_client", "ms", complete(_come(inventory, _CALM_SECONDS)))
+    session.say(f"and {_RUNS} more within the {_DEAD_SECONDS:g} s in which the router is stopped")
+    with _router_stopped(session.cluster.remotes):
+        session.sink.add("new_client_without_router", "ms", complete(_come(inventory, _DEAD_SECONDS)))
 
 
 @contextmanager
-def _router_stopped(inventory: Inventory, remotes: Remotes) -> Iterator[None]:
-    hosts = [remotes[host.name] for host in inventory.routers]
+def _router_stopped(remotes: Remotes) -> Iterator[None]:
+    hosts = [remotes[host.name] for host in remotes.inventory.routers]
     for host in hosts:
         host.run(f"sudo -n systemd-run --quiet --collect --on-active={_UNDONE_SECONDS} systemctl start {_UNIT}")
         host.run(f"sudo -n systemctl stop {_UNIT}")
@@ -47,7 +44,7 @@ def _router_stopped(inventory: Inventory, remotes: Remotes) -> Iterator[None]:
 
 
 async def _come(inventory: Inventory, seconds: float) -> list[float]:
-    """How long each had to wait, in ms. One more comes before them: this process's first, which loads libraries."""
+    """Return how long each client waited, in ms. One more client comes first, because it also loads libraries."""
     loop, user = asyncio.get_running_loop(), f"bench-{time.time_ns()}"
     due, waits_ms = loop.time(), []
     for _ in range(1 + _RUNS):
@@ -56,5 +53,5 @@ async def _come(inventory: Inventory, seconds: float) -> list[float]:
             await client.session().login(user)
             waits_ms.append((time.monotonic() - begin) * 1000)
         due += seconds / _RUNS
-        await asyncio.sleep(due - loop.time())  # the pace; nothing is waited for
+        await asyncio.sleep(due - loop.time())  # keeps the pace
     return waits_ms[1:]

@@ -1,18 +1,18 @@
-"""balanced_spread: how many of 400 idle timelines each master holds under the policy `balanced`.
+"""balanced_spread: counts how many of 400 idle timelines each master has with the policy `balanced`.
 
-Their clients ask router and backup routers in turn, and open their timelines where they are told, 10 at a time.
+The clients ask the router and the backup routers in turn. They open their timelines at the returned masters, 10 at a
+time.
 """
 
 import asyncio
 import itertools
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import AsyncExitStack
-from pathlib import Path
 
 import grpc
 
-from chaos.bench.measure import Measure
+from chaos.bench.session import Session
 from chaos.cluster import observe
 from chaos.errors import CannotRun
 from chaos.inventory import Inventory
@@ -27,11 +27,11 @@ _ANSWER_SECONDS = 10.0
 _BALANCED = "balanced"
 
 
-def balanced_spread(inventory: Inventory, output: Path, say: Callable[[str], None]) -> list[Measure]:
-    """One value for each master. Raises CannotRun under another policy."""
-    counts = complete(_measure(inventory))
-    say("timelines: " + ", ".join(f"{host} {count}" for host, count in counts.items()))
-    return [Measure("balanced_spread", "timelines", list(counts.values()))]
+def balanced_spread(session: Session) -> None:
+    """Add the number of timelines on each master. Raises CannotRun with another policy."""
+    counts = complete(_measure(session.cluster.inventory))
+    session.say("timelines: " + ", ".join(f"{host} {count}" for host, count in counts.items()))
+    session.sink.add("balanced_spread", "timelines", [*counts.values()])
 
 
 async def _measure(inventory: Inventory) -> dict[str, int]:
@@ -55,7 +55,7 @@ async def _measure(inventory: Inventory) -> dict[str, int]:
 async def _open(
     user: str, routers: Iterator[grpc.aio.Channel], masters: dict[str, grpc.aio.Channel], room: asyncio.Semaphore
 ) -> "grpc.aio.UnaryStreamCall[sns_pb2.TimelineRequest, sns_pb2.Posts]":
-    """Of one client; returns once its master has it."""
+    """Open the timeline of one client, and return it once its master has accepted it."""
     async with room:
         route = await calls.route(next(routers))(router_pb2.RouteRequest(), timeout=_ANSWER_SECONDS)
         if route.policy != _BALANCED:
@@ -69,5 +69,5 @@ async def _open(
 
 
 async def _open_streams(inventory: Inventory) -> dict[str, int]:
-    """By host."""
+    """Return the number of open streams on each host."""
     return {master.host.name: master.open_streams for master in (await observe(inventory)).masters}

@@ -1,8 +1,9 @@
-"""summary.json: all figures of one run, as multiples of the yardsticks of that run, and against another commit."""
+"""Writes summary.json: the figures of a run, compared with its baselines and with another commit."""
 
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from statistics import median
 
 from chaos.bench.measure import Measure
 from chaos.checks.summary import summarise
@@ -12,12 +13,12 @@ Entry = dict[str, str | int | float | dict[str, float]]
 
 
 def entries(measures: Sequence[Measure]) -> dict[str, Entry]:
-    """One entry for each measure. Multiples are of the yardstick's p50, where there is that yardstick."""
+    """Return an entry for each measure. Multiples are relative to the p50 of its baseline, if that was measured."""
     found = {measure.name: measure for measure in measures}
     return {measure.name: _entry(measure, found.get(measure.of)) for measure in measures}
 
 
-def _entry(measure: Measure, floor: Measure | None) -> Entry:
+def _entry(measure: Measure, baseline: Measure | None) -> Entry:
     figures = summarise(measure.values)
     entry: Entry = {
         "unit": measure.unit,
@@ -26,16 +27,16 @@ def _entry(measure: Measure, floor: Measure | None) -> Entry:
         "p99": figures.p99,
         "max": figures.max,
     }
-    if floor is not None and (one := summarise(floor.values).p50) > 0:
+    if baseline is not None and (one := summarise(baseline.values).p50) > 0:
         entry |= {"multiple_p50": round(figures.p50 / one, 3), "multiple_p99": round(figures.p99 / one, 3)}
-        entry["of"] = floor.name
+        entry["of"] = baseline.name
     if measure.parts:
-        entry["parts"] = {name: round(value, 3) for name, value in measure.parts.items()}
+        entry["parts"] = {name: round(median(values), 3) for name, values in measure.parts.items()}
     return entry
 
 
 def ratios(ours: Sequence[Measure], theirs: Sequence[Measure]) -> dict[str, float]:
-    """Ours / theirs, of the p50, for each measure that both have and of which theirs is not nothing."""
+    """Return the ratio of the medians, ours / theirs, for each measure that both have. Skip those where theirs is 0."""
     others = {measure.name: summarise(measure.values).p50 for measure in theirs}
     return {
         measure.name: round(summarise(measure.values).p50 / others[measure.name], 3)
@@ -46,17 +47,22 @@ def ratios(ours: Sequence[Measure], theirs: Sequence[Measure]) -> dict[str, floa
 
 def write_summary(
     folder: Path,
-    floors: Sequence[Measure],
+    baselines: Sequence[Measure],
     ours: Sequence[Measure],
     *,
     commit: str = "",
     theirs: Sequence[Measure] = (),
     notes: Sequence[str] = (),
 ) -> Path:
-    """`commit`, `theirs`: what it was measured against; `notes`: what could not be known, in sentences."""
-    summary: dict[str, object] = {**entries((*floors, *ours))}
+    """Write summary.json, and return its path.
+
+    `commit`, `theirs`: the other commit, and its measures. `notes`: sentences about what could not be measured.
+    """
+    summary: dict[str, object] = {**entries((*baselines, *ours))}
     if commit:
-        theirs_entries = {k: v for k, v in entries((*floors, *theirs)).items() if k not in {f.name for f in floors}}
+        theirs_entries = {
+            k: v for k, v in entries((*baselines, *theirs)).items() if k not in {one.name for one in baselines}
+        }
         summary["against"] = {"commit": commit, "ratios": ratios(ours, theirs), "theirs": theirs_entries}
     if notes:
         summary["notes"] = list(notes)
@@ -67,7 +73,7 @@ def write_summary(
 
 
 def lines(measures: Mapping[str, Entry]) -> list[str]:
-    """For people, one line for each measure, and one below it for its parts."""
+    """Return the lines of a table for the terminal: one for each measure, and one for its parts."""
     found = []
     for name, entry in measures.items():
         line = f"{name:34} {_number(entry['p50']):>9} {_number(entry['p99']):>9} {_number(entry['max']):>9}"

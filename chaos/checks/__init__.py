@@ -1,1 +1,1 @@
-"""Judgement: histories in, findings out. Pure functions with a model of their own of what is right."""
+"""Checks the histories of a run against a model of correct behaviour. All functions are pure."""

@@ -1,4 +1,4 @@
-"""Whether the masters agree: one leader in each term, and equal state at an equal place in the log."""
+"""Checks that each term has one leader, and that masters have equal states at equal log indexes."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -7,7 +7,7 @@ from chaos.record import Leader, StateDigest
 
 
 def two_leaders(leaders: Sequence[Leader]) -> list[str]:
-    """A sentence for each term that has more than one."""
+    """Return a sentence for each term with more than one leader."""
     nodes: defaultdict[int, set[int]] = defaultdict(set)
     for leader in leaders:
         nodes[leader.term].add(leader.node)
@@ -19,7 +19,7 @@ def two_leaders(leaders: Sequence[Leader]) -> list[str]:
 
 
 def different_states(digests: Sequence[StateDigest]) -> list[str]:
-    """A sentence for each place in the log at which masters hold different things."""
+    """Return a sentence for each log index at which the states of masters differ."""
     states: defaultdict[int, defaultdict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for digest in digests:
         states[digest.applied_index][digest.sha256].append(digest.host)
@@ -31,5 +31,5 @@ def different_states(digests: Sequence[StateDigest]) -> list[str]:
 
 
 def compared(digests: Sequence[StateDigest], masters: Sequence[str]) -> bool:
-    """Whether the states of all masters were seen at one place in the log."""
+    """Check whether the states of all masters were recorded at the same log index."""
     return {digest.host for digest in digests} == set(masters) and len({d.applied_index for d in digests}) == 1

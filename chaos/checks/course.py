@@ -1,7 +1,7 @@
-"""What became of the posts of course clients, who are told nothing: the timelines tell.
+"""Checks the posts of course clients. These receive no acknowledgements, so only the timelines show what was stored.
 
-While its timeline is open, all that such a client types is stored. When its timeline ends with the router that owns it,
-the last posts may be lost with that; those before the last one that was stored never, and none for any other reason.
+Every post that a client types into an open timeline must be stored. There is one exception: if a fault ends the
+timeline together with its router, the last posts may be lost. All posts before the last stored one must be there.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -13,17 +13,17 @@ from chaos.history import CourseHistory, ReaderHistory, Result, Stay, Write, Wri
 
 @dataclass(frozen=True, slots=True)
 class CoursePosts:
-    """Of all course clients together."""
+    """The result for all course clients together."""
 
     typed: int
     lost: tuple[Finding, ...]
-    lost_with_router: int  # the end of a timeline whose router was hit
+    lost_with_router: int  # last posts of timelines whose router was a target
 
 
 def judge_course(
     clients: Sequence[CourseHistory], readers: Sequence[ReaderHistory], excused: Callable[[Stay], bool]
 ) -> CoursePosts:
-    """`excused`: whether the router of that stay was hit by a fault when it ended."""
+    """Check the posts of all course clients. `excused`: whether a fault hit the router of that stay when it ended."""
     whole = [reader for reader in readers if reader.ended and not reader.live]
     stored = {delivery.text for reader in whole for delivery in reader.deliveries}
     typed = lost_with_router = 0
@@ -44,13 +44,13 @@ def judge_course(
 
 
 def as_writers(clients: Sequence[CourseHistory]) -> Iterator[WriterHistory]:
-    """For the judge of deliveries: posts that may arrive or not, but once, in order and at one position."""
+    """Return the posts as writes with an unknown result: they may be missing, but not duplicated or out of order."""
     for client in clients:
-        for n, stay in enumerate(client.stays, 1):  # a post that was on its way may come behind those of the next stay
+        for n, stay in enumerate(client.stays, 1):  # a post in flight may be stored after those of the next stay
             writes = (Write(text, number, 0, result=Result.UNKNOWN) for number, text in enumerate(stay.typed, 1))
             yield WriterHistory(f"{client.name}, stay {n}", client.author, tuple(writes), client.ended)
 
 
 def _end(stay: Stay, stored: set[str]) -> int:
-    """Behind the last post of this stay that was stored."""
+    """Return the number of the last stored post of this stay, or 0."""
     return max((number for number, text in enumerate(stay.typed, 1) if text in stored), default=0)

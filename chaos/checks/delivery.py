@@ -1,14 +1,16 @@
-"""Whether each acknowledged post arrived exactly once and in order, at every reader.
+"""Checks that every reader received each acknowledged post exactly once and in order.
 
-The model, in full:
-    acknowledged write   every reader receives its post, at the position that the writer was told
-    unknown write        a reader may receive its post or not, but all agree on its position
-    refused write        no reader ever receives its post
-    any post             at most once at each reader, and nobody receives what nobody wrote
-    order                each reader receives in growing positions, all have the same post at a position, the posts of
-                         one author come in the order in which that author wrote them, and a post that was tried after
-                         another one was acknowledged comes behind it
-A reader that was cut short is judged on what it had received by then.
+The complete model:
+
+    acknowledged write   every reader receives its post, at the acknowledged position
+    unknown write        readers may receive its post or not, but all at the same position
+    refused write        no reader receives its post
+    any post             a reader receives it at most once, and only if an author wrote it
+    order                positions grow at each reader, and each position has the same post for all readers;
+                         the posts of one author keep the order in which they were written;
+                         a post that was sent after another one was acknowledged has a higher position
+
+If the history of a reader ends early, only the part before its end is checked.
 """
 
 from collections import Counter
@@ -20,7 +22,7 @@ from chaos.history import ReaderHistory, Result, Write, WriterHistory
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One post that is not where it should be, with a sentence about it."""
+    """A wrong post, with a sentence that says what is wrong."""
 
     text: str
     sentence: str
@@ -28,13 +30,13 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Delivered:
-    """What was found. Each of the tuples is empty if all is well."""
+    """The result. Each tuple is empty if all posts are right."""
 
     acknowledged: int
     lost: tuple[Finding, ...]
     duplicated: tuple[Finding, ...]
     disordered: tuple[Finding, ...]
-    invented: tuple[Finding, ...]  # refused or never written, and received all the same
+    invented: tuple[Finding, ...]  # received, although refused or never written
 
     @property
     def right(self) -> bool:
@@ -42,7 +44,7 @@ class Delivered:
 
 
 def judge_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
-    """Compares what writers were told with what readers received."""
+    """Compare the answers that writers received with the posts that readers received."""
     written = {write.text: write for writer in writers for write in writer.writes}
     sources = {write.text: writer.name for writer in writers for write in writer.writes}
     acknowledged = [write for write in written.values() if write.result is Result.OK]
@@ -78,7 +80,7 @@ def _twice(readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
 
 
 def _two_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
-    """One write that took effect twice: one reader (or the writer) knows it from elsewhere than another."""
+    """Find writes that took effect twice: readers, or a reader and the writer, know different positions of the post."""
     known = {write.text: (write.position, "its writer was told") for write in acknowledged}
     for reader in readers:
         for delivery in reader.deliveries:
@@ -90,7 +92,7 @@ def _two_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistor
 
 
 def _shared_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
-    """Two posts at one position: readers do not see the same sequence."""
+    """Find positions at which readers received different posts."""
     known = {write.position: write.text for write in acknowledged}
     for reader in readers:
         for delivery in reader.deliveries:
@@ -112,7 +114,7 @@ def _not_growing(reader: ReaderHistory) -> Iterator[Finding]:
 def _not_as_written(
     written: dict[str, Write], sources: dict[str, str], readers: Sequence[ReaderHistory]
 ) -> Iterator[Finding]:
-    """Positions against the order of the writers' own numbers."""
+    """Find posts that do not follow the order in which their author wrote them."""
     places: dict[str, int] = {text: write.position for text, write in written.items() if write.result is Result.OK}
     for reader in readers:
         for delivery in reader.deliveries:
@@ -128,7 +130,7 @@ def _not_as_written(
 
 
 def _against_time(acknowledged: Sequence[Write]) -> Iterator[Finding]:
-    """A post that was tried when another one was acknowledged already stands behind that one, whoever wrote them."""
+    """Find posts with a lower position than a post that was acknowledged before they were sent."""
     answered = sorted(acknowledged, key=lambda write: write.answered_ns)
     known, highest = 0, Write("", 0, 0)
     for write in sorted(acknowledged, key=lambda write: write.invoked_ns):
@@ -143,7 +145,10 @@ def _against_time(acknowledged: Sequence[Write]) -> Iterator[Finding]:
 
 
 def _invented(reader: ReaderHistory, written: dict[str, Write], writers: Sequence[WriterHistory]) -> Iterator[Finding]:
-    """What a writer wrote behind the end of a record that was cut short cannot be told, and is let through."""
+    """Find posts that were received, although they were refused or never written.
+
+    If the history of a writer ends early, unknown posts of this author are allowed.
+    """
     authors = {write.text: writer.author for writer in writers for write in writer.writes}
     cut_short = {writer.author for writer in writers if not writer.ended}
     for delivery in reader.deliveries:
@@ -159,7 +164,7 @@ def _invented(reader: ReaderHistory, written: dict[str, Write], writers: Sequenc
 
 
 def _once_per_post(findings: Iterator[Finding] | Sequence[Finding]) -> tuple[Finding, ...]:
-    """The first finding about each post: a post lost for four readers is one lost post."""
+    """Keep the first finding about each post: a post that four readers miss is one lost post."""
     first: dict[str, Finding] = {}
     for finding in findings:
         first.setdefault(finding.text, finding)

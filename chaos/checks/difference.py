@@ -1,6 +1,6 @@
-"""Whether two runs differ by more than noise: the ratio of their medians, with its bootstrap interval.
+"""Checks whether two runs differ by more than noise, with a bootstrap interval for the ratio of their medians.
 
-In trials with equal sides one comparison in fifty called a difference that was none.
+If both sides are equal, about one comparison in fifty still reports a difference.
 """
 
 from collections.abc import Sequence
@@ -11,8 +11,8 @@ import numpy
 
 from chaos.checks.bootstrap import medians
 
-LEAST_VALUES = 5  # on each side; fewer cannot tell
-_CONFIDENCE = 0.99  # high, as there are many comparisons in a table
+LEAST_VALUES = 5  # on each side
+_CONFIDENCE = 0.99  # high, because a table has many comparisons
 
 
 class Change(StrEnum):
@@ -24,7 +24,7 @@ class Change(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """Medians of both sides; between `low` and `high` their ratio, after / before, lies with 99 % confidence."""
+    """The medians of both sides. With 99 % confidence, their ratio (after / before) lies between `low` and `high`."""
 
     before: float
     after: float
@@ -34,10 +34,10 @@ class Difference:
 
 
 def difference(before: Sequence[float], after: Sequence[float], *, more_is_better: bool = False) -> Difference:
-    """Of positive values. Raises ValueError if there are none on a side."""
+    """Compare two sets of positive values. Raises ValueError if one is empty."""
     if not before or not after:
         raise ValueError("nothing was measured")
-    random = numpy.random.default_rng(1)  # the same answer each time
+    random = numpy.random.default_rng(1)  # a fixed seed
     old, new = medians(before, random), medians(after, random)
     low, high = map(float, numpy.quantile(new / old, ((1 - _CONFIDENCE) / 2, (1 + _CONFIDENCE) / 2)))
     if min(len(before), len(after)) < LEAST_VALUES:

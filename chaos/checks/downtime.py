@@ -1,8 +1,8 @@
-"""Downtime as clients saw it: the longest span between two successes of one that tried all the time.
+"""Computes downtime as clients saw it: the longest time between two successes of a client that tries all the time.
 
-A span counts for a fault if any of it lies between the fault and the moment when all was seen well again. So it
-holds the wait before the fault, at most the clients' own pace, and whatever happened until the victim was back. A
-machine that is short of CPU time makes spans without any fault: `calm_ms` says how long they were just before it.
+A span counts for a fault if it overlaps the time from the fault until the cluster was healthy again. It may begin
+before the fault, by at most the pace of the client. If a machine lacks CPU time, long spans also occur without a fault.
+`calm_ms` returns the longest one just before the fault.
 """
 
 from bisect import bisect_left, bisect_right
@@ -15,13 +15,13 @@ _NS_PER_MS = 1e6
 
 
 def writes_downtime_ms(writers: Sequence[WriterHistory], fault_ns: int, end_ns: int) -> float:
-    """Over all writers the longest span between two successive acknowledgements of one of them."""
+    """Return the longest time between two acknowledgements of one writer."""
     spans_ns = [longest_ns(writer.answered_ns, fault_ns, end_ns) for writer in writers]
     return max(spans_ns, default=0) / _NS_PER_MS
 
 
 def calm_ms(writers: Sequence[WriterHistory], begin_ns: int, fault_ns: int) -> float:
-    """What `writes_downtime_ms` would be without a fault: for the part of the window before it."""
+    """Return the longest time between two acknowledgements of one writer from `begin_ns` until the fault."""
     spans_ns = [
         longest_ns(writer.answered_ns[: bisect_right(writer.answered_ns, fault_ns)], begin_ns, fault_ns)
         for writer in writers
@@ -32,7 +32,7 @@ def calm_ms(writers: Sequence[WriterHistory], begin_ns: int, fault_ns: int) -> f
 def timeline_downtime_ms(
     readers: Sequence[ReaderHistory], writers: Sequence[WriterHistory], fault_ns: int, end_ns: int
 ) -> float:
-    """Over all followers the longest span between two deliveries in which posts were acknowledged."""
+    """Return the longest time between two deliveries to one follower, if a post was acknowledged in it."""
     answered_ns = sorted(at for writer in writers for at in writer.answered_ns)
     spans_ns = [
         longest_ns(reader.received_ns, fault_ns, end_ns, within=answered_ns) for reader in readers if reader.live
@@ -41,19 +41,19 @@ def timeline_downtime_ms(
 
 
 def reads_downtime_ms(visitors: Sequence[VisitorHistory], fault_ns: int, end_ns: int) -> float:
-    """Over all visitors the longest span between two successive answers to one of them."""
+    """Return the longest time between two answers to one visitor."""
     return max((longest_ns(v.reads_ns, fault_ns, end_ns) for v in visitors), default=0) / _NS_PER_MS
 
 
 def arrivals_downtime_ms(visitors: Sequence[VisitorHistory], fault_ns: int, end_ns: int) -> float:
-    """The longest that one took to get in who tried at any moment between the fault and its end."""
+    """Return the longest login of a new client that overlaps the time between the fault and its end."""
     arrivals = ((begin, end or end_ns) for visitor in visitors for begin, end in visitor.arrivals_ns)
     waits_ns = [end - begin for begin, end in arrivals if begin < end_ns and end > fault_ns]
     return max(waits_ns, default=0) / _NS_PER_MS
 
 
 def longest_ns(successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None) -> int:
-    """How long `longest_span` is."""
+    """Return the length of the `longest_span`."""
     begin, end = longest_span(successes, begin_ns, end_ns, within=within)
     return end - begin
 
@@ -61,10 +61,10 @@ def longest_ns(successes: Sequence[int], begin_ns: int, end_ns: int, *, within: 
 def longest_span(
     successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None
 ) -> tuple[int, int]:
-    """The longest span between neighbours of the sorted `successes` that overlaps begin to end.
+    """Return the longest span between neighbours in `successes` that overlaps the time from `begin_ns` to `end_ns`.
 
-    Without a success before `begin_ns` (or behind `end_ns`) the span begins (ends) there. `within`: only spans that
-    hold at least one of these instants, sorted too.
+    Without a success before `begin_ns`, the first span begins there. Without one after `end_ns`, the last span ends
+    there. With `within`, only spans that contain one of these instants count. Both sequences are sorted.
     """
     first = max(0, bisect_right(successes, begin_ns) - 1)
     last = bisect_left(successes, end_ns)
@@ -80,7 +80,7 @@ def longest_span(
 
 
 def visible_ms(readers: Sequence[ReaderHistory], writers: Sequence[WriterHistory]) -> list[float]:
-    """How long it took from the first try of each post until each follower had it."""
+    """Return how long each post took from its first attempt to each follower."""
     invoked_ns = {write.text: write.invoked_ns for writer in writers for write in writer.writes}
     return [
         (delivery.at_ns - invoked_ns[delivery.text]) / _NS_PER_MS
@@ -92,6 +92,6 @@ def visible_ms(readers: Sequence[ReaderHistory], writers: Sequence[WriterHistory
 
 
 def acknowledged(writers: Sequence[WriterHistory], begin_ns: int, end_ns: int) -> int:
-    """How many posts, of all writers together."""
+    """Return how many posts of all writers were acknowledged in this time."""
     times = (writer.answered_ns for writer in writers)
     return sum(bisect_left(answered, end_ns) - bisect_left(answered, begin_ns) for answered in times)

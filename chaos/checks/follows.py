@@ -1,8 +1,7 @@
-"""Whether follows hold what they promise: linearizable, and a timeline has just the posts that they entitle to.
+"""Checks that follows are linearizable, and that timelines contain exactly the posts that the follows allow.
 
-A post of an author is in the timeline of a user if the last change of that follow below its position was a follow. That
-is said by the positions which the clients were told, so it is exact; behind a change whose fate is unknown nothing is
-judged.
+A timeline must contain a post if the last change of the follow before its position was a follow. The clients know all
+these positions from acknowledgements, so the check is exact. It ends at the first change with an unknown result.
 """
 
 from bisect import bisect_left
@@ -16,7 +15,7 @@ _NEVER_NS = 1 << 62
 
 
 def judge_follows(mixers: Sequence[MixerHistory], writers: Sequence[WriterHistory]) -> tuple[Finding, ...]:
-    """Everything that is wrong with the follows of these users."""
+    """Return everything that is wrong with the follows of these users."""
     return tuple(finding for mixer in mixers for finding in (*_answers(mixer), *_entitlements(mixer, writers)))
 
 
@@ -28,7 +27,7 @@ def _answers(mixer: MixerHistory) -> Iterator[Finding]:
 
 
 def calls_about(mixer: MixerHistory, author: str) -> list[Call]:
-    """As the judge of linearizability knows them. A change that was refused has no effect."""
+    """Return the calls about one author, for `wrong_answer`. Refused changes have no effect, and are left out."""
     calls = []
     for change in mixer.changes:
         if change.author != author or change.result is Result.FAIL:
@@ -49,7 +48,7 @@ def calls_about(mixer: MixerHistory, author: str) -> list[Call]:
 
 def _entitlements(mixer: MixerHistory, writers: Sequence[WriterHistory]) -> Iterator[Finding]:
     if not mixer.timeline.ended:
-        return  # what it has not read cannot be missing; the verdict says that it was not read
+        return  # an incomplete timeline proves nothing; the verdict reports it
     received = {delivery.text for delivery in mixer.timeline.deliveries}
     for writer in writers:
         changes = sorted(
@@ -69,7 +68,7 @@ def _entitlements(mixer: MixerHistory, writers: Sequence[WriterHistory]) -> Iter
 
 
 def _certain(mixer: MixerHistory, writer: WriterHistory) -> Iterator[Write]:
-    """The acknowledged posts that were answered before any change came whose fate is unknown."""
+    """Yield the posts that were acknowledged before the first change with an unknown result."""
     unknown = (
         change.invoked_ns
         for change in mixer.changes

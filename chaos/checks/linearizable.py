@@ -1,12 +1,13 @@
-"""Whether one bit is linearizable: that a user follows an author. Wing and Gong's question, asked for each such pair.
+"""Checks whether one bit is linearizable: whether a user follows an author.
 
-Every call must seem to take effect at one instant between its
-invocation and its answer, and its answer must be true at that instant. So all orders are tried that the times allow, as
-a set of possible worlds that grows when calls may have taken effect and shrinks with each answer ("just-in-time
-linearization", Lowe 2017). When no world is left, the answer that ended the last one is wrong.
+Every call must take effect at one instant between its invocation and its answer, and the answer must be right at that
+instant. The check tries all orders that the times allow (Wing and Gong 1993), with "just-in-time linearization" (Lowe
+2017). It keeps a set of possible worlds. A call that may have taken effect adds worlds, and an answer removes those
+that contradict it. If none is left, this answer is wrong.
 
-A call without an answer may take effect at any time later, or never. Such calls of a kind are all alike, so a world
-counts how many it has used; of two worlds that differ in nothing else, the thriftier one can do all that the other can.
+A call without an answer may take effect at any later time, or never. Such calls are all alike, so a world only counts
+how many it has used. If two worlds differ only in these counts, the one with the lower counts is enough: it can do
+everything that the other one can.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -15,18 +16,18 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call about the pair. It takes effect where `needs` is so (None: anywhere), and `leaves` is so then."""
+    """A call about the follow. It takes effect only if the bit is `needs` (None: always), and sets it to `leaves`."""
 
     name: str
     invoked_ns: int
-    answered_ns: int  # 0: no answer came, and it may take effect at any time
+    answered_ns: int  # 0: no answer, so it may take effect at any later time
     needs: bool | None
-    leaves: bool | None  # None: as it was
+    leaves: bool | None  # None: unchanged
 
 
 @dataclass(frozen=True, slots=True)
 class _World:
-    """What may be so: the bit, which of the calls in progress have taken effect, and how many lost calls were used."""
+    """A possible state: the bit, the pending calls that took effect, and how many calls without an answer did."""
 
     follows: bool
     done: frozenset[Call]
@@ -34,7 +35,7 @@ class _World:
     lost_unfollows: int = 0
 
     def after(self, call: Call) -> "_World | None":
-        """None if the call cannot take effect here."""
+        """Return the world after this call; None if the call cannot take effect here."""
         if call.needs not in (None, self.follows):
             return None
         follows = self.follows if call.leaves is None else call.leaves
@@ -42,13 +43,13 @@ class _World:
 
 
 def wrong_answer(calls: Sequence[Call]) -> Call | None:
-    """The first call whose answer fits no order of all calls before it; None: the pair is linearizable.
+    """Return the first call whose answer fits no order of the calls before it; None if the bit is linearizable.
 
-    At first the user does not follow the author.
+    At first, the user does not follow the author.
     """
     worlds = {_World(False, frozenset())}
     pending: set[Call] = set()
-    lost = [0, 0]  # unfollows, follows: by what they leave
+    lost = [0, 0]  # calls without an answer: unfollows, follows
     for _, answers, call in sorted(_events(calls), key=lambda event: event[:2]):
         if answers:
             worlds = _thriftiest({_forget(world, call) for world in _until(call, worlds, pending, lost)})
@@ -63,7 +64,7 @@ def wrong_answer(calls: Sequence[Call]) -> Call | None:
 
 
 def _events(calls: Iterable[Call]) -> Iterator[tuple[int, bool, Call]]:
-    """(when, whether it is the answer, call); of one instant the invocation comes first, which allows more."""
+    """Yield (time, whether it is the answer, call). At equal times, invocations come first: this allows more orders."""
     for call in calls:
         yield call.invoked_ns, False, call
         if call.answered_ns:
@@ -71,7 +72,7 @@ def _events(calls: Iterable[Call]) -> Iterator[tuple[int, bool, Call]]:
 
 
 def _until(call: Call, worlds: set[_World], pending: set[Call], lost: Sequence[int]) -> Iterator[_World]:
-    """All worlds that can come of these in which the call has taken effect."""
+    """Yield all worlds that these can become by the time at which the call has taken effect."""
     seen, rest = set(worlds), list(worlds)
     while rest:
         world = rest.pop()
@@ -94,7 +95,7 @@ def _forget(world: _World, call: Call) -> _World:
 
 
 def _thriftiest(worlds: set[_World]) -> set[_World]:
-    """Without those that another one surpasses."""
+    """Remove worlds that differ from another one only in higher counts of calls without an answer."""
 
     def surpassed(world: _World) -> bool:
         return any(

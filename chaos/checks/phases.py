@@ -1,6 +1,5 @@
-"""What the writers' longest wait consisted of, if it was for a new leader, by the words of the masters."""
+"""Splits the longest wait of the writers into its parts, if a leader was elected in it, with the masters' events."""
 
-import re
 from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -8,22 +7,19 @@ from dataclasses import dataclass
 from chaos.checks.downtime import longest_span
 from chaos.history import WriterHistory
 from chaos.journal import Journal
+from tinysns.domain.events import Elected
 
-# How each master tells of an election (native/member/src/failover.rs): without the first part it had not lost a leader.
-_ELECTED = re.compile(
-    r"master: (?:.*after (?P<ms>[\d.]+) ms: )?leader \S+(?P<itself> \(this member\))? in term (?P<term>\d+)"
-)
 _NS_PER_MS = 1e6
 
 
 @dataclass(frozen=True, slots=True)
 class Phases:
-    """In ms since the last acknowledgement before the wait."""
+    """Times in ms since the last acknowledgement before the wait."""
 
-    noticed: float  # by the first of the masters
+    noticed: float  # a master noticed the fault
     elected: float
-    first_answer: float  # to any writer
-    last_answer: float  # to the one that waited for the longest
+    first_answer: float  # to the first writer
+    last_answer: float  # to the writer with the longest wait
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +29,7 @@ class _Election:
 
 
 def phases(journal: Journal, writers: Sequence[WriterHistory], fault_ns: int, end_ns: int) -> Phases | None:
-    """Of the longest wait that has anything to do with that fault; None if no leader was elected in it."""
+    """Return the parts of the longest wait that overlaps this fault; None if no leader was elected in it."""
     waits = [longest_span(writer.answered_ns, fault_ns, end_ns) for writer in writers]
     begin_ns, answered_ns = max(waits, key=lambda wait: wait[1] - wait[0], default=(0, 0))
     elections = [
@@ -42,7 +38,7 @@ def phases(journal: Journal, writers: Sequence[WriterHistory], fault_ns: int, en
     if not elections:
         return None
     noticed_ns = max(begin_ns, elections[-1].noticed_ns)
-    elected_ns = min(elections[-1].elected_ns, answered_ns)  # the journal may hear of it later than a client
+    elected_ns = min(elections[-1].elected_ns, answered_ns)  # the clocks of two hosts differ a little
     behind = [writer.answered_ns[bisect_left(writer.answered_ns, elected_ns) :][:1] for writer in writers]
     first_ns = min((at for answers in behind for at in answers), default=answered_ns)
     instants = (noticed_ns, elected_ns, first_ns, answered_ns)
@@ -50,13 +46,13 @@ def phases(journal: Journal, writers: Sequence[WriterHistory], fault_ns: int, en
 
 
 def _elections(journal: Journal, begin_ns: int, end_ns: int) -> list[_Election]:
-    """In the order of their terms."""
+    """Return the elections in this time, sorted by term."""
     noticed_ns: dict[int, int] = {}
     elected_ns: dict[int, int] = {}
     for said in journal.between(begin_ns, end_ns):
-        if found := _ELECTED.fullmatch(said.text):
-            term, lost_ns = int(found["term"]), said.at_ns - round(float(found["ms"] or 0) * _NS_PER_MS)
-            noticed_ns[term] = min(lost_ns, noticed_ns.get(term, lost_ns))
-            if found["itself"]:
-                elected_ns[term] = said.at_ns
+        if isinstance(event := said.event, Elected):
+            lost_ns = said.at_ns - round(event.lost_ms * _NS_PER_MS)
+            noticed_ns[event.term] = min(lost_ns, noticed_ns.get(event.term, lost_ns))
+            if event.here:
+                elected_ns[event.term] = said.at_ns
     return [_Election(noticed_ns[term], elected_ns[term]) for term in sorted(elected_ns)]

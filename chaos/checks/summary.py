@@ -1,4 +1,4 @@
-"""The figures that stand for many runs: how many, the least, the middle, the 99th percentile, the most."""
+"""Summarises measured values: their number, minimum, median, 99th percentile and maximum."""
 
 import math
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ class Summary:
 
 
 def summarise(values: Sequence[float]) -> Summary:
-    """Percentiles by the nearest rank: each is a value that was really measured. Raises ValueError without values."""
+    """Summarise the values. Each percentile is a measured value (nearest rank). Raises ValueError without values."""
     if not values:
         raise ValueError("nothing was measured")
     ordered = sorted(values)

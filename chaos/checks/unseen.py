@@ -1,4 +1,4 @@
-"""What a run had to see to be able to fail, and did not see; each a sentence. With any of them it is no pass."""
+"""Finds what a run should have tested, and did not. A run passes only if nothing is missing."""
 
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,13 +9,13 @@ from chaos.history import Histories, Result
 from chaos.plan import Plan
 from chaos.record import RunRecord, Window
 
-LEAST_POSTS = 10  # in each second in which the service could take any, of a machine that has time for all
+LEAST_POSTS = 10  # in each second without downtime, at the full pace of the machine
 LEAST_CHANGES = 20  # of follows, by each mixer
-ARRIVAL_SECONDS = 5.0  # in which a new client must have come in; one tries each second
+ARRIVAL_SECONDS = 5.0  # windows of this length need a login of a new client; one tries every second
 
 
 def unseen(plan: Plan, record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> list[str]:
-    """In the order in which a person wants to know it. `waits_ms`: of writers, by window."""
+    """Return a sentence for each missing part, the most important first. `waits_ms`: the wait of writers, by window."""
     windows = _idle_windows(record, seen, waits_ms)
     return [*_faults(plan, record), *windows, *_clients(record, seen), *_masters(record, seen)]
 
@@ -58,7 +58,7 @@ def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, flo
 
 
 def _any_in(window: Window, times_ns: Sequence[int]) -> bool:
-    """`times_ns`: sorted."""
+    """Check whether one of the times, which are sorted, is in this window."""
     return bisect_left(times_ns, window.begin_ns) < bisect_left(times_ns, window.end_ns)
 
 

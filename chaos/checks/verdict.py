@@ -1,11 +1,12 @@
-"""The verdict: one word with its reasons. "pass" is said only by a run that saw enough to be able to fail.
+"""Gives a run one of four verdicts, with its reasons.
 
-fail        a guarantee was broken: an acknowledged post was lost, doubled or moved; a course client lost what it typed;
-            a follow was not what its user was told; masters disagree; or what was hit did not come back, or took
-            something along
-too slow    nothing of that, but clients waited for longer than the budget of that kind of fault
-no verdict  nothing of that, but something that had to be seen was not
-pass        nothing of that
+    fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, masters
+                disagree, a target did not recover, or a fault harmed another process
+    too slow    no guarantee was broken, but clients waited longer than the budget for this kind of fault allows
+    no verdict  nothing was wrong, but the run did not test everything (unseen.py)
+    pass        everything was tested, and nothing was wrong
+
+The last posts of a course client may be lost if a fault hits its router.
 """
 
 from collections.abc import Sequence
@@ -40,7 +41,7 @@ class Word(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class JudgedFault:
-    """A fault that was injected, and what clients saw of it."""
+    """A fault that was injected, and the longest waits of clients for it."""
 
     fault: FaultRecord
     window: Window
@@ -50,50 +51,52 @@ class JudgedFault:
     arrivals_ms: float  # of new clients
     calm_ms: float  # the longest wait of a writer in this window before the fault
     posts_per_second: float
-    phases: Phases | None  # of the writers' wait, if it was for a new leader
+    phases: Phases | None  # of the writers' wait, if a leader was elected in it
 
     @property
     def longest_ms(self) -> float:
-        """Of all clients."""
+        """The longest wait of any client."""
         return max(self.writes_ms, self.timeline_ms, self.reads_ms, self.arrivals_ms)
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Everything that is said about a run."""
+    """The verdict on a run, with everything that was found."""
 
     word: Word
     reasons: tuple[str, ...]
     delivered: Delivered
     course: CoursePosts
     follows: tuple[Finding, ...]
-    disagreements: tuple[str, ...]
+    two_leaders: tuple[str, ...]  # a sentence for each term that has them
+    different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[JudgedFault, ...]
 
 
 def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
-    """Judges what was written down."""
+    """Check the records of a run, and return the verdict."""
     delivered = judge_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers)
     course = judge_course(seen.courses, seen.readers, lambda stay: _router_was_hit(record, stay))
     follows = judge_follows(seen.mixers, seen.writers)
-    disagreements = (*two_leaders(record.leaders), *different_states(record.digests))
+    leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     faults = tuple(_judge_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),
-        *disagreements,
+        *leaders,
+        *states,
         *_not_recovered(record),
     )
     waits_ms = {judged.fault.window: judged.writes_ms for judged in faults}
     slow, missing = _over_budget(plan, faults), unseen(plan, record, seen, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
-    return Verdict(word, reasons, delivered, course, follows, disagreements, faults)
+    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults)
 
 
 def _judge_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> JudgedFault:
     window = next((w for w in record.windows if w.number == fault.window), None)
-    if window is None:  # the runner ended in it
+    if window is None:  # the runner ended during this window
         last = max((w.answered_ns for writer in seen.writers for w in writer.acknowledged), default=fault.done_ns)
         window = Window(fault.window, fault.asked_ns, max(last, fault.done_ns))
     end_ns = fault.recovered_ns or window.end_ns
@@ -126,7 +129,7 @@ def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
 
 
 def _router_was_hit(record: RunRecord, stay: Stay) -> bool:
-    """Whether this timeline ended with a fault on the host of its router."""
+    """Check whether a fault on the host of its router explains the end of this timeline."""
     return any(
         fault.asked_ns <= stay.ended_ns <= _last_news_ns(fault, stay)
         for fault in record.faults
@@ -135,10 +138,10 @@ def _router_was_hit(record: RunRecord, stay: Stay) -> bool:
 
 
 def _last_news_ns(fault: FaultRecord, stay: Stay) -> int:
-    """When a client hears at the latest that its connection did not survive this fault.
+    """Return the latest time at which a client notices that this fault has broken its connection.
 
-    Of a host that was silent until the fault was healed it hears with its next try to send. TCP waits longer and longer
-    between those, up to as long as the silence had lasted by then.
+    If the host was silent, the client notices at its next retransmission after the fault was undone. TCP increases the
+    time between retransmissions, up to the length of the silence.
     """
     if not fault.recovered_ns:
         return stay.ended_ns
@@ -154,7 +157,7 @@ def _not_recovered(record: RunRecord) -> list[str]:
 
 
 def _over_budget(plan: Plan, faults: Sequence[JudgedFault]) -> list[str]:
-    """What a client of a bare server waited in the same time is the machine's, and does not count."""
+    """Return a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
     return [
         f"window {judged.fault.window}, {judged.fault.kind} of {judged.fault.target}: clients waited for"
         f" {judged.longest_ms:.0f} ms, the budget is {budget_ms:.0f} ms"

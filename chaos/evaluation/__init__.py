@@ -1,10 +1,11 @@
-"""The assignment's own evaluation: how fast posts travel, and what the death of a process costs; docs/evaluation.md.
+"""The evaluation that the assignment asks for: how fast posts travel, and how kills affect clients.
 
-Authors sit on one host of the cluster, their followers on another one. All interfaces are used side by side, so that
-they see the same machine and the same kills, and so is a bare server, which replicates nothing and stores nothing.
+It writes docs/evaluation.md. Authors run on one host of the cluster, and their followers on another. All interfaces are
+measured side by side, so that they see the same machine and the same kills. A bare gRPC server, which replicates and
+stores nothing, is measured with them.
 
     talker.py    one author, one follower, or the bare server; runs on the hosts
-    measure.py   starts them there, kills processes, and brings home what they saw
-    figures.py   what that means
-    report.py    docs/evaluation.md and its pictures
+    measure.py   starts the talkers, kills processes, and collects the records
+    figures.py   computes the figures
+    report.py    writes the page and its pictures
 """

@@ -1,4 +1,4 @@
-"""`python -m chaos.evaluation`: the whole evaluation, into docs/; `make evaluation` calls it."""
+"""Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
 
 import os
 import tempfile
@@ -6,8 +6,9 @@ from pathlib import Path
 
 import click
 
-from chaos.bench.loopback.floors import FLOORS
-from chaos.bench.loopback.session import Effort, Sink
+from chaos.bench.baselines import BASELINES
+from chaos.bench.measure import Sink
+from chaos.bench.session import Effort
 from chaos.claim import Claim
 from chaos.cluster import look
 from chaos.command import inventory_option, run_cli
@@ -19,7 +20,7 @@ from chaos.inventory import read_inventory
 
 _PER_SECOND = 50
 _FULL_SECONDS = 5.0
-_KILL_SECONDS = 8.0  # from one to the next
+_KILL_SECONDS = 8.0  # between two kills
 
 
 @click.command()
@@ -27,13 +28,13 @@ _KILL_SECONDS = 8.0  # from one to the next
 @click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="of each target")
 @click.option("-o", "--output", type=click.Path(path_type=Path, exists=True), default=Path("docs"), show_default=True)
 def evaluate(inventory: Path, kills: int, output: Path) -> None:
-    """Measures a deployed cluster as the assignment asks for it, and writes evaluation.md."""
+    """Evaluate a deployed cluster as the assignment asks, and write evaluation.md."""
     hosts = read_inventory(inventory)
     load = os.getloadavg()[0]
     sink = Sink()
-    with tempfile.TemporaryDirectory(dir=output) as folder:  # on the disk that the page is written to
-        for name, floor in FLOORS.items():
-            click.echo(f"yardstick: {name}")
+    with tempfile.TemporaryDirectory(dir=output) as folder:  # on the disk of the page
+        for name, floor in BASELINES.items():
+            click.echo(f"baseline: {name}")
             floor(Effort(), sink, Path(folder))
     with Remotes(hosts) as remotes, Claim(remotes):
         evaluation = Evaluation(remotes, click.echo)

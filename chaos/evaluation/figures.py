@@ -1,4 +1,4 @@
-"""What authors and followers saw, in figures."""
+"""Computes the figures of the evaluation from the records of authors and followers."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -7,12 +7,12 @@ from chaos.checks.downtime import longest_ns
 from chaos.checks.summary import Summary, summarise
 from chaos.evaluation.measure import CALM_SECONDS, Kill, Seen
 
-_BEFORE_SECONDS = 1.0  # what is typed just before a kill may be lost by it
+_BEFORE_SECONDS = 1.0  # a kill may lose posts that were typed this long before it
 
 
 @dataclass(frozen=True, slots=True)
 class Silences:
-    """Of a follower around the kills of one target: the longest one of each kill, in ms, and posts lost by them."""
+    """The longest time without a delivery for each kill of one target, in ms, and the number of posts lost by them."""
 
     target: str
     ms: Summary
@@ -21,7 +21,7 @@ class Silences:
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """Of one way, in ms where it is not said otherwise. `acknowledged`: None where the interface does not tell."""
+    """The figures of one way, with times in ms. `acknowledged`: None if the interface acknowledges no posts."""
 
     name: str
     posts_per_second: float
@@ -31,12 +31,12 @@ class Figures:
 
 
 def posts_per_second(seen: Seen, seconds: float) -> float:
-    """What arrived in time."""
+    """Return how many posts a second arrived in the first `seconds`."""
     return sum(at <= seconds for at in seen.received.values()) / seconds
 
 
 def figures(seen: Seen, kills: Sequence[Kill], seconds: float, rate: float) -> Figures:
-    """`seconds`: how long was posted; `rate`: from another run, in which that went as fast as it goes."""
+    """Compute the figures of one way. `seconds`: how long authors posted. `rate`: posts/s of a run at full speed."""
     calm = [number for number, at in seen.typed.items() if at < CALM_SECONDS - _BEFORE_SECONDS]
     acknowledged = [seen.acknowledged[n] - seen.typed[n] for n in calm if n in seen.acknowledged]
     return Figures(
@@ -52,7 +52,7 @@ def figures(seen: Seen, kills: Sequence[Kill], seconds: float, rate: float) -> F
 
 
 def _spans(target: str, kills: Sequence[Kill], seconds: float) -> list[tuple[float, float]]:
-    """Each from just before a kill of this target until just before the next kill."""
+    """Return a span for each kill of this target, from just before it until just before the next kill."""
     ends = [*(kill.at for kill in kills[1:]), seconds + _BEFORE_SECONDS]
     return [
         (kill.at - _BEFORE_SECONDS, end - _BEFORE_SECONDS)

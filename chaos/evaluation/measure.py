@@ -1,4 +1,4 @@
-"""Starts authors and followers on two hosts, kills processes meanwhile, and brings home what they saw."""
+"""Runs authors and followers on two hosts, kills processes at the same time, and collects the records."""
 
 import json
 import shlex
@@ -21,14 +21,14 @@ from tinysns.client import Client
 
 TARGETS = ("available", "slave", "router")
 _BARE_PORT = 3999
-_SOON_SECONDS = 1.0  # until all have heard when to begin
+_SOON_SECONDS = 1.0  # until all clients have received the start time
 _HEALTHY_SECONDS = 30.0
 CALM_SECONDS = 20.0  # before the first kill
 
 
 @dataclass(frozen=True, slots=True)
 class Way:
-    """An interface, and where its clients go."""
+    """An interface, and the addresses that its clients use."""
 
     name: str
     interface: str
@@ -38,7 +38,7 @@ class Way:
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What one author and one follower saw; times in seconds since the beginning, by the number of the post."""
+    """The records of one author and one follower: seconds since the start, by the number of the post."""
 
     way: Way
     typed: dict[int, float]
@@ -48,14 +48,14 @@ class Seen:
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """Of one process; `at` in seconds since the beginning."""
+    """The kill of one process. `at`: seconds since the start."""
 
     target: str
     at: float
 
 
 class Evaluation:
-    """The cluster under test, and the clients on its hosts."""
+    """Runs clients on the hosts of a cluster."""
 
     def __init__(self, remotes: Remotes, say: Callable[[str], None]) -> None:
         self._remotes, self._inventory, self._say = remotes, remotes.inventory, say
@@ -65,9 +65,9 @@ class Evaluation:
     def talk(
         self, ways: Sequence[Way], seconds: float, every_ms: float, kills: int = 0
     ) -> tuple[list[Seen], list[Kill]]:
-        """One author and one follower for each way, all at the same time.
+        """Run one author and one follower for each way, all at the same time. Raises CannotRun, RemoteError.
 
-        `kills`: so many of each target, after `CALM_SECONDS`, at equal distances. Raises CannotRun, RemoteError.
+        `kills`: how often to kill each target, at equal distances after `CALM_SECONDS`.
         """
         users = [(f"eval-{time.time_ns()}-a{n}", f"eval-{time.time_ns()}-f{n}") for n, _ in enumerate(ways)]
         complete(_log_in(self._inventory, users))
@@ -87,18 +87,21 @@ class Evaluation:
             for client in clients:
                 client.tell(f"{begin} {seconds} {every_ms}")
             killed = list(self._kill(begin, seconds, kills)) if kills else []
-            time.sleep(max(0.0, begin + seconds + LATE_SECONDS - time.time()))  # the clients' own time
+            time.sleep(max(0.0, begin + seconds + LATE_SECONDS - time.time()))  # until the clients have ended
             answers = [_answer(client) for client in clients]
         return [
             _seen(way, *pair) for way, pair in zip(ways, zip(answers[::2], answers[1::2], strict=True), strict=True)
         ], killed
 
     def _kill(self, begin: float, seconds: float, times: int) -> Iterator[Kill]:
-        """Those for which there is time: each waits until all is well after the one before it."""
+        """Kill the targets in turn, and yield each kill. Before each one, wait until the cluster is healthy.
+
+        If the time is over, leave out the remaining kills.
+        """
         targets = TARGETS * times
         distance = (seconds - CALM_SECONDS) / len(targets)
         for n, target in enumerate(targets):
-            time.sleep(max(0.0, begin + CALM_SECONDS + n * distance - time.time()))  # the plan's own pace
+            time.sleep(max(0.0, begin + CALM_SECONDS + n * distance - time.time()))  # until the next kill is due
             cluster = check_healthy(self._inventory, _HEALTHY_SECONDS)
             if time.time() > begin + seconds - LATE_SECONDS:
                 return
@@ -119,7 +122,7 @@ def _answer(client: Running) -> Any:
 
 def _ways(inventory: Inventory, cluster: ClusterView) -> list[Way]:
     leader = cluster.available
-    assert leader is not None  # all is well
+    assert leader is not None  # the cluster is healthy
     masters = (leader.host.master, *(host.master for host in inventory.masters if host != leader.host))
     routers, others = inventory.router_addresses, (*masters[1:], masters[0])
     return [
@@ -136,7 +139,7 @@ def _bare_way(inventory: Inventory) -> Way:
 
 
 def _start(remote: Remote, *words: str) -> Running:
-    """The talker, with the release of that host."""
+    """Start talker.py on a host, with the Python packages of the release there."""
     environment = remote.run("systemctl show -P Environment tinysns-slave").split()
     release = [word for word in environment if word.startswith("PYTHONPATH=")]
     program = (files("chaos.evaluation") / "talker.py").read_text(encoding="utf-8")
@@ -144,7 +147,7 @@ def _start(remote: Remote, *words: str) -> Running:
 
 
 async def _log_in(inventory: Inventory, pairs: Sequence[tuple[str, str]]) -> None:
-    """Authors and followers, who follow them."""
+    """Create all authors and followers, and let each follower follow its author."""
     async with Client(inventory.router_addresses) as client:
         session = client.session()
         for author, follower in pairs:

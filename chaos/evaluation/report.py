@@ -1,4 +1,4 @@
-"""docs/evaluation.md and its pictures."""
+"""Writes docs/evaluation.md and its pictures."""
 
 import platform
 import tempfile
@@ -28,7 +28,10 @@ def write_report(
     floors: Sequence[Measure],
     **facts: object,
 ) -> Path:
-    """The page and its pictures are new together, or stay as they were. `facts`: what else the page says."""
+    """Write the page and its pictures, and return its path. If this fails, the old files stay.
+
+    `facts`: more values for the template.
+    """
     with tempfile.TemporaryDirectory(dir=folder) as unfinished:
         _write(Path(unfinished), found, seen, kills, floors, facts)
         for file in sorted(Path(unfinished).iterdir()):
@@ -72,7 +75,7 @@ def _machine() -> str:
 
 
 def _draw_timeline(path: Path, seen: Sequence[Seen], kills: Sequence[Kill]) -> None:
-    """How long each post took, for each way."""
+    """Draw how long each post took, for each way."""
     figure, rows = pyplot.subplots(len(seen), 1, sharex=True, sharey=True, figsize=(10, 8), layout="constrained")
     for axes, one in zip(rows, seen, strict=True):
         numbers = sorted(one.received)
@@ -90,12 +93,12 @@ def _draw_timeline(path: Path, seen: Sequence[Seen], kills: Sequence[Kill]) -> N
         axes.spines[["top", "right"]].set_visible(False)
     rows[len(rows) // 2].set_ylabel("from typing to the follower, ms")
     rows[-1].set_xlabel("seconds")
-    figure.savefig(path, dpi=72, metadata={"Date": None})  # the dots are a bitmap, which is to stay small
+    figure.savefig(path, dpi=72, metadata={"Date": None})  # keeps the bitmap of the dots small
     pyplot.close(figure)
 
 
 def _draw_silences(path: Path, found: Sequence[Figures]) -> None:
-    """The longest silence of a follower at each kill, its median by way and target."""
+    """Draw the median of a follower's longest silences, by way and target."""
     figure, axes = pyplot.subplots(figsize=(10, 3.2), layout="constrained")
     places, width = numpy.arange(len(found)), 0.25
     for n, target in enumerate(silences.target for silences in found[0].silences):

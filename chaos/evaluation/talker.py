@@ -1,11 +1,13 @@
-"""One client of the evaluation, or the bare server. Runs on a host, with what the release has there and nothing else.
+"""One client of the evaluation, or the bare server. It runs on a host, and needs only the release there.
 
-    talker.py author|follower INTERFACE USER ADDRESS...    says "ready", hears "BEGIN SECONDS EVERY_MS"
-    talker.py serve ADDRESS                                says "ready", serves until its input ends
+    talker.py author|follower INTERFACE USER ADDRESS...    prints "ready", then reads "BEGIN SECONDS EVERY_MS"
+    talker.py serve ADDRESS                                prints "ready", and serves until its standard input ends
 
-BEGIN is a time of the hosts' clocks, which have to agree. EVERY_MS 0: as fast as it goes. Posts are numbers, from 0 on.
-An author answers with [typed, acknowledged] for each post, a follower with [number, received]; times are ms since
-BEGIN, and null where nothing was acknowledged.
+BEGIN is a time of the hosts' clocks, which must agree. With EVERY_MS 0, the author posts as fast as possible. The text
+of each post is its number, from 0.
+
+An author prints [typed, acknowledged] for each post, and a follower [number, received]. Times are in ms since BEGIN.
+They are null for posts that were not acknowledged.
 """
 
 import asyncio
@@ -24,23 +26,23 @@ from google.protobuf.message import Message as ProtoMessage
 
 from tinysns.client import Client
 from tinysns.domain.writes import Answer, Post
-from tinysns.wire.csce438.sns_pb2 import Message  # hw2 has the same one under its own name
+from tinysns.wire.csce438.sns_pb2 import Message  # hw2 has the same message in its own package
 
 OURS = "tinysns"
 PATHS = {"csce438": "/csce438.SNSService/Timeline", "hw2": "/hw2.MessengerServer/Chat"}
-LATE_SECONDS = 3.0  # how long posts may be on their way
+LATE_SECONDS = 3.0  # how long posts may take
 _IN_FLIGHT = 64
-_HELD = 256  # messages for one reader of the bare server; then its authors wait
+_HELD = 256  # messages for one reader of the bare server; at this limit, authors wait
 _AGAIN_SECONDS = 0.1
 
 Times = list[tuple[float, float | None]]
 
 
 class Pace:
-    """The numbers of all posts, each when it is due."""
+    """Yields the number of each post when it is due."""
 
     async def hear(self) -> None:
-        """When and how fast."""
+        """Print "ready", and read when to begin, for how long, and how fast to post."""
         print("ready", flush=True)
         words = (await asyncio.to_thread(sys.stdin.readline)).split()
         if not words:
@@ -65,7 +67,7 @@ class Pace:
 
 
 class CourseClient:
-    """As anybody writes one from the proto file. Who is thrown out enters again, by the next door."""
+    """A client written from the proto file alone. If its stream ends, it opens another one at the next address."""
 
     def __init__(self, interface: str, user: str, addresses: Sequence[str]) -> None:
         self._path, self._user, self._doors = PATHS[interface], user, itertools.cycle(addresses)
@@ -78,7 +80,7 @@ class CourseClient:
                 async for number in pace:
                     typed.append((pace.ms(time.time()), None))
                     await stream.write(Message(username=self._user, msg=str(number)))
-                await asyncio.sleep(LATE_SECONDS)  # to hang up overtakes what was typed
+                await asyncio.sleep(LATE_SECONDS)  # closing the stream could discard posts in flight
         return typed
 
     async def read(self, entered: asyncio.Event) -> AsyncIterator[str]:
@@ -97,11 +99,11 @@ class CourseClient:
                 await stream.write(Message(username=self._user, msg="Set Stream"))
                 yield stream
         except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
-            await asyncio.sleep(_AGAIN_SECONDS)  # a person is not faster
+            await asyncio.sleep(_AGAIN_SECONDS)
 
 
 class OurClient:
-    """The client library."""
+    """A client that uses the client library."""
 
     def __init__(self, user: str, routers: Sequence[str]) -> None:
         self._user, self._routers = user, routers
@@ -123,18 +125,18 @@ class OurClient:
 
     @staticmethod
     def _acknowledge(acknowledged: dict[int, float], number: int, answer: "asyncio.Future[Answer]") -> None:
-        answer.result()  # a failure is ours to tell
+        answer.result()  # raises if the post failed
         acknowledged[number] = time.time()
 
     async def read(self, entered: asyncio.Event) -> AsyncIterator[str]:
         async with Client(self._routers) as client:
-            entered.set()  # it reads from the first post on, whenever that was
+            entered.set()  # the timeline begins with the first post, even if that was earlier
             async for post in client.timeline(self._user):
                 yield post.text
 
 
 async def follow(client: CourseClient | OurClient, pace: Pace) -> Times:
-    """What arrives until nothing can come any more. What comes again, in the backlog of a timeline, counts once."""
+    """Return the posts that arrive until LATE_SECONDS after the end. Posts that a new stream repeats count once."""
     received: dict[int, float] = {}
     entered = asyncio.Event()
 
@@ -152,7 +154,7 @@ async def follow(client: CourseClient | OurClient, pace: Pace) -> Times:
 
 
 async def serve(address: str) -> None:
-    """Timelines of the course without users: each message goes to everybody else. It keeps nothing."""
+    """Serve the timelines of the course without users: pass each message on to all other streams, and store nothing."""
     everybody: set[asyncio.Queue[bytes]] = set()
 
     async def timeline(
@@ -166,7 +168,7 @@ async def serve(address: str) -> None:
                     await other.put(message)
 
         everybody.add(mine)
-        await context.send_initial_metadata(())  # the client is in
+        await context.send_initial_metadata(())  # tells the client that it is connected
         passing = asyncio.ensure_future(pass_on())
         try:
             while True:
@@ -187,7 +189,7 @@ async def serve(address: str) -> None:
 
 
 async def main(role: str, *words: str) -> None:
-    """Prints what it saw as JSON."""
+    """Run a client and print its record as JSON, or run the server."""
     if role == "serve":
         await serve(*words)
         return

@@ -1,8 +1,8 @@
-"""Faults, each a class of its own; `FAULTS` is the registry: (kind, target) -> fault."""
+"""The registry of faults: `FAULTS` maps (kind, target) to a fault."""
 
 from collections.abc import Callable
 
-from chaos.faults.base import Fault, Injection, NotNow, Process, Victim
+from chaos.faults.base import Fault, Injection
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
 from chaos.faults.kill import Kill, KillAgain
@@ -11,7 +11,7 @@ from chaos.faults.network import Clients, Deaf, Delay, Link, Loss, Mute, Narrow,
 from chaos.faults.pause import Pause
 from chaos.faults.power import Blackout, Power
 from chaos.faults.restart import Restart, Rolling
-from chaos.faults.targets import Target
+from chaos.faults.targets import NotNow, Process, Target, Victim
 
 __all__ = ["FAULTS", "Fault", "Injection", "NotNow", "Process", "Victim"]
 
@@ -26,6 +26,6 @@ _ALL: tuple[Fault, ...] = (
     *(Pause(target) for target in Target),
     *(Restart(target) for target in (Target.AVAILABLE, Target.STANDBY, Target.ROUTER)),
     *(fault(target) for fault in _OF_HOSTS for target in (Target.AVAILABLE, Target.STANDBY)),
-    *(fault(Target.AVAILABLE) for fault in (DisksSlow, Blackout, Rolling)),  # of all hosts
+    *(fault(Target.AVAILABLE) for fault in (DisksSlow, Blackout, Rolling)),  # these affect all hosts
 )
 FAULTS: dict[tuple[str, str], Fault] = {(fault.kind, fault.target): fault for fault in _ALL}

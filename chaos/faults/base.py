@@ -1,79 +1,64 @@
-"""What every fault is: it names its victim, strikes at a known instant, is healed, and proves that it happened."""
+"""The interface of all faults: choose a target, inject the fault, prove it, undo it, and check the recovery."""
 
-from dataclasses import dataclass, field
-from typing import Protocol
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from typing import ClassVar
 
 from chaos.cluster import ClusterView
+from chaos.faults import targets
+from chaos.faults.targets import Process, Target, Victim
 from chaos.hosts import Remotes
 
 
 @dataclass(frozen=True, slots=True)
-class Process:
-    """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
-
-    pid: int = 0
-    incarnation: int = 0
-    term: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class Victim:
-    """What a fault is going to hit."""
-
-    host: str
-    before: Process
-    bystander: Process = field(default_factory=Process)  # what must not notice: the master of a killed slave
-    apart_from: tuple[str, ...] = ()  # hosts that it cannot reach then; empty: none in particular
-    together_with: tuple[str, ...] = ()  # hosts that are hit with it
-
-
-@dataclass(frozen=True, slots=True)
 class Injection:
-    """When it was done: not before `asked_ns` and not after `done_ns` of the runner's monotonic clock."""
+    """The result of an injection. It happened between `asked_ns` and `done_ns` of the runner's monotonic clock."""
 
     asked_ns: int
     done_ns: int
-    host_clock: str  # what the host's own clock said, for its journal
-    evidence: str  # that it really happened, in the host's words
+    host_clock: str  # the time on the host, to find it in the host's journal
+    evidence: str  # output of the host that proves the fault
 
 
-class NotNow(Exception):
-    """The fault cannot be injected now; str() says why."""
+@dataclass(frozen=True)
+class Fault(ABC):
+    """A kind of fault with a target, for example a kill of the router. `lasts`: it lasts until it is undone.
 
+    The defaults are for faults that end a process, which the service must replace. See lasting.py for others.
+    """
 
-class Fault(Protocol):
-    """A kind of fault with a target, e.g. kill of the router. momentary.py and lasting.py have what they share."""
-
-    @property
-    def kind(self) -> str: ...
-
-    @property
-    def target(self) -> str: ...
-
-    @property
-    def lasts(self) -> bool:
-        """Whether it goes on until it is healed."""
+    target: Target
+    kind: ClassVar[str]
+    lasts: ClassVar[bool] = False
+    needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
 
     def available(self, remotes: Remotes) -> str:
-        """Empty, or one sentence that says why these hosts cannot have this fault. Changes nothing on them."""
+        """Return "", or why the hosts do not support this fault. This changes nothing on them."""
+        return targets.none_to_spare(self.target, remotes.inventory)
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
-        """The victim; `choice` (0 to 1) decides among several. Raises NotNow."""
+        """Choose the target process. `choice` (0 to 1) selects one of several. Raises NotNow."""
+        return targets.choose(self.target, cluster, choice)
 
+    @abstractmethod
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
-        """Checks once more that the victim is ours, and does it. Raises NotNow, RemoteError.
+        """Check that the process still belongs to the service, and inject the fault. Raises NotNow, RemoteError.
 
-        `undo_seconds`: the host undoes it by itself after that, whatever has become of the runner.
+        `undo_seconds`: after this time, the host undoes a lasting fault itself, whatever happens to the runner.
         """
 
     def heal(self, remotes: Remotes, victim: Victim) -> str:
-        """Undoes it; returns what the host says of it. May be called again. Raises RemoteError."""
+        """Undo the fault, and return the host's evidence. May be called again. Raises RemoteError."""
+        return ""
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
-        """Empty once the victim is back and that it was gone is proved; else what is still missing."""
+        """Return "" once the target has recovered, and the fault is proved. Until then, return what is missing."""
+        return targets.successor_missing(self.target, cluster, victim)
 
     def after(self, cluster: ClusterView, victim: Victim) -> Process:
-        """The victim, or its successor, for the proof."""
+        """Return the process that has the target's place after the fault, for the proof."""
+        return targets.now(self.target, cluster, victim.host)
 
     def harm(self, cluster: ClusterView, victim: Victim) -> str:
-        """Empty, or what it must not have done to anything but its victim."""
+        """Return "", or what the fault has done to other processes than its target."""
+        return ""

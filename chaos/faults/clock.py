@@ -1,7 +1,7 @@
-"""The clock of one host, by which nothing but display may go.
+"""Faults of the clock on one host. The service must use the time of day only for display.
 
-What it should be is known from the time since the boot, which nobody sets. The lab's hosts are containers, whose clock
-is that of their machine; so their service has one of its own, which is right but for the seconds in a file (LAB_CLOCK).
+The right time is computed from the uptime, which nobody can set. The lab's hosts are containers, which share the clock
+of their machine. There, the service uses a simulated clock, which adds the number of seconds in the file LAB_CLOCK.
 """
 
 import shlex
@@ -11,9 +11,9 @@ from chaos.faults.lasting import FOLDER, Lasting, Place
 from chaos.inventory import Host
 
 _MAY_SET_CLOCK = 25  # CAP_SYS_TIME, see capabilities(7)
-_DRIFTS = "sns-chaos-drifts"  # a unit of the host
+_DRIFTS = "sns-chaos-drifts"  # a systemd unit on the host
 
-# `ahead`: by how many seconds the service's time is ahead of the right one. `put_ahead`: that it is.
+# `ahead` prints by how many seconds the service's clock is ahead of the right time. `put_ahead` sets this.
 _CLOCK = f"""\
 environment=$(systemctl show -P Environment tinysns-slave)
 file=$(echo "$environment" | sed -n 's/.*LAB_CLOCK=\\([^ ]*\\).*/\\1/p')
@@ -30,7 +30,7 @@ put_ahead() {{
 
 
 class Clock(Lasting):
-    """The clock is an hour ahead."""
+    """The clock is one hour ahead."""
 
     kind: ClassVar[str] = "clock"
     ahead_seconds: ClassVar[int] = 3600
@@ -62,14 +62,14 @@ rm -f {FOLDER}/began"""
 
 
 class ClockBehind(Clock):
-    """The clock is an hour behind."""
+    """The clock is one hour behind."""
 
     kind: ClassVar[str] = "clock-behind"
     ahead_seconds: ClassVar[int] = -3600
 
 
 class ClockDrift(Clock):
-    """The clock gains a minute in each second."""
+    """The clock gains one minute every second."""
 
     kind: ClassVar[str] = "clock-drift"
 

@@ -1,16 +1,16 @@
-"""Faults of the disk that holds the data of one host's master."""
+"""Faults of the disk with the data of one host's master."""
 
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Victim
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
+from chaos.faults.targets import Victim
 from chaos.inventory import Host
 
 
 class _OfDisk(Lasting):
-    """What goes for both."""
+    """What all faults of the disk share."""
 
     def possible(self, host: Host) -> str:
         return f"""{_mount(host)}
@@ -19,7 +19,7 @@ command -v fsfreeze fallocate >/dev/null || {{ echo "fsfreeze is missing (packag
 
 
 class DiskFull(_OfDisk):
-    """The disk with the data has no byte left."""
+    """The data disk is full."""
 
     kind: ClassVar[str] = "disk-full"
 
@@ -41,7 +41,7 @@ rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2\""""
 
 
 class DiskStall(_OfDisk):
-    """Every write and every fsync to the disk with the data waits."""
+    """All writes and fsyncs on the data disk hang."""
 
     kind: ClassVar[str] = "disk-stall"
 
@@ -59,7 +59,7 @@ fsfreeze --unfreeze "$mount" 2>/dev/null || true"""
 
 
 class DiskSlow(_OfDisk):
-    """Writes and fsyncs to the disk with the data take up to 400 ms."""
+    """Writes and fsyncs on the data disk take up to 400 ms."""
 
     kind: ClassVar[str] = "disk-slow"
 
@@ -85,7 +85,7 @@ rm -f "$mount/.sns-chaos-3\""""
 
 
 class DisksSlow(DiskSlow):
-    """Writes and fsyncs take up to 400 ms on all hosts at once: no quorum is quick."""
+    """Writes and fsyncs take up to 400 ms on all hosts at once, so no quorum is fast."""
 
     kind: ClassVar[str] = "disks-slow"
 
@@ -94,7 +94,7 @@ class DisksSlow(DiskSlow):
 
 
 class Inodes(_OfDisk):
-    """The disk with the data takes no new file, though there is room."""
+    """The data disk accepts no new files, although it has free space."""
 
     kind: ClassVar[str] = "inodes"
     do_seconds: ClassVar[float] = DO_SECONDS
@@ -122,8 +122,8 @@ test "$left" -lt 10"""
 until rm -rf "$mount/.sns-chaos-inodes"; do :; done  # files may still be coming"""
 
 
-_SLOWER = "sns-chaos-slower"  # a unit of the host
-_MOST_INODES = 300_000  # as many as are made in a few seconds
+_SLOWER = "sns-chaos-slower"  # a systemd unit on the host
+_MOST_INODES = 300_000  # a host can create this many in a few seconds
 _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
 

@@ -1,26 +1,24 @@
-"""SIGKILL of one process. Nothing is healed: coming back is the service's own task."""
+"""Kills one process with SIGKILL. The service must restart it without help."""
 
 import time
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Injection, Victim
-from chaos.faults.momentary import Momentary
+from chaos.faults.base import Fault, Injection
 from chaos.faults.signals import signalling
+from chaos.faults.targets import Victim
 from chaos.hosts import Remotes
 
-_SUCCESSORS_SECONDS = 60.0  # until they have come
+_SUCCESSORS_SECONDS = 60.0  # until all successors have been killed
 
 
-class Kill(Momentary):
-    """The process is gone from one instant to the next."""
+class Kill(Fault):
+    """The process is killed with SIGKILL."""
 
     kind: ClassVar[str] = "kill"
-    ages_seconds: ClassVar[tuple[float, ...]] = ()  # at which its successors are killed, too
-
-    def available(self, remotes: Remotes) -> str:
-        return targets.none_to_spare(self.target, remotes.inventory)
+    needs_real_host: ClassVar[bool] = False
+    ages_seconds: ClassVar[tuple[float, ...]] = ()  # the age at which each successor is killed
 
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         remote = remotes[victim.host]
@@ -35,7 +33,7 @@ class Kill(Momentary):
 
 
 class KillAgain(Kill):
-    """The process is killed, and so are its next three successors, each a bit further on with its start."""
+    """The process is killed, and then its next three successors, each at a later stage of its start."""
 
     kind: ClassVar[str] = "kill-again"
     ages_seconds: ClassVar[tuple[float, ...]] = (0.0, 0.1, 0.3)

@@ -1,32 +1,42 @@
-"""Faults that go on until they are healed: one shell script does something to a host, as root, another one undoes it.
+"""Faults that last until they are undone. One shell script injects the fault as root, another one undoes it.
 
-The other one is written to the host and armed there, by a timer of systemd, before anything is done: the host heals by
-itself, whatever becomes of the runner, its machine or the way to the host. Healing runs the very same script.
+Before the fault begins, the host gets the second script, and a systemd timer that runs it. The host therefore recovers
+even if the runner, its machine or the network fails. The runner uses the same script to undo the fault.
 """
 
 import shlex
 import time
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults import targets
-from chaos.faults.base import Injection, Process, Victim
-from chaos.faults.targets import Target
+from chaos.faults.base import Fault, Injection
+from chaos.faults.targets import Target, Victim
 from chaos.hosts import Remote, RemoteError, Remotes, first_line
 from chaos.inventory import Host
 
-FOLDER = "/run/sns-chaos"  # of the scripts that undo something; each removes itself
-DO_SECONDS = 60.0  # most faults take none; a busy host needs many for one that fills a disk
+FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
+DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk
 _UNDO_SECONDS = 30.0
 
+_SYSTEMD_TIMER = """\
+systemd-run --quiet --collect --unit={name} --property=Type=oneshot \\
+  --on-active={undo_seconds:.1f} --timer-property=AccuracySec=100ms /bin/sh {folder}/{name}.sh
+"""
+# A later fault writes another pid, so the timer of an earlier one has no effect.
+_PLAYGROUND_TIMER = """\
+echo $$ > {folder}/{name}.timer
+(
+  sleep {undo_seconds:.1f}
+  test "$(cat {folder}/{name}.timer)" = $$ && sh {folder}/{name}.sh
+) </dev/null >/dev/null 2>&1 &
+"""
 _INJECT = """\
 mkdir -p {folder}
 printf %s {undo} > {folder}/{name}.sh
-systemd-run --quiet --collect --unit={name} --property=Type=oneshot \\
-  --on-active={undo_seconds:.1f} --timer-property=AccuracySec=100ms /bin/sh {folder}/{name}.sh
+{timer}
 date +%s.%N
 if sh -euc {do}; then
   for _ in 1 2 3 4 5 6 7 8 9 10; do
@@ -36,14 +46,14 @@ if sh -euc {do}; then
   sh -euc {proof} && exit
 fi
 sh {folder}/{name}.sh
-systemctl stop {name}.timer
+{stop_timer}
 exit 3
 """
 _HEAL = """\
 test -e {folder}/{name}.sh || exit 0
 sh -euc {proof} 2>/dev/null || true
 sh {folder}/{name}.sh
-systemctl stop {name}.timer
+{stop_timer}
 """
 _HEAL_ALL = """\
 for script in {folder}/*.sh; do
@@ -51,52 +61,55 @@ for script in {folder}/*.sh; do
   basename "$script" .sh
   sh "$script"
 done
-systemctl stop 'sns-chaos-*.timer'
+{stop_timer}
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a fault is done."""
+    """Where a fault is injected."""
 
     remote: Remote
     victim: Victim
-    others: tuple[Host, ...]  # the hosts that it is to be apart from, where that is the fault
+    others: tuple[Host, ...]  # the other hosts, or only those that the fault separates it from
 
     @property
     def host(self) -> Host:
         return self.remote.host
 
 
-@dataclass(frozen=True)
-class Lasting(ABC):
-    """A fault of your own needs `kind`, `do`, `proof` and `undo`, and its line in the registry (__init__.py)."""
+class Lasting(Fault):
+    """A fault that lasts until it is undone.
 
-    target: Target
-    kind: ClassVar[str]
+    To add one, define `kind`, `do`, `proof` and `undo`, and register it in __init__.py.
+    """
+
     lasts: ClassVar[bool] = True
-    do_seconds: ClassVar[float] = 0.0  # how long it may take to do it, before which nothing may undo it
+    do_seconds: ClassVar[float] = 0.0  # how long `do` may take; the timer of the host waits that much longer
 
     def possible(self, host: Host) -> str:
-        """A script that fails on a host that cannot have this fault, and says why on its standard error."""
+        """Return a script that fails on a host without support for this fault, with the reason on standard error."""
         return ""
 
     @abstractmethod
     def do(self, place: Place) -> str:
-        """The script that does it."""
+        """Return the script that injects the fault."""
 
     @abstractmethod
     def proof(self, place: Place) -> str:
-        """A script that fails unless the fault holds, and prints what shows it. It is tried for two seconds."""
+        """Return a script that fails unless the fault is active, and prints the evidence. It is tried for 2 s."""
 
     @abstractmethod
     def undo(self, place: Place) -> str:
-        """The script that undoes it; it may run twice, or when nothing was done. It must not need the runner."""
+        """Return the script that undoes the fault. It must not need the runner.
+
+        It may run twice, or without `do` before.
+        """
 
     def available(self, remotes: Remotes) -> str:
-        inventory = remotes.inventory
-        if why := targets.none_to_spare(self.target, inventory):
+        if why := super().available(remotes):
             return why
+        inventory = remotes.inventory
         for host in inventory.routers if self.target is Target.ROUTER else inventory.masters:
             try:
                 remotes[host.name].as_root(self.possible(host))
@@ -104,31 +117,31 @@ class Lasting(ABC):
                 return f"on {host.name}, {e.stderr.strip() or e}"
         return ""
 
-    def choose(self, cluster: ClusterView, choice: float) -> Victim:
-        return targets.choose(self.target, cluster, choice)
-
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 60) -> Injection:
-        """On the victim's own host last."""
+        """Inject the fault on all its hosts, on that of the target last."""
         for name in victim.together_with:
             self._inject(remotes, replace(victim, host=name), undo_seconds)
         return self._inject(remotes, victim, undo_seconds)
 
     def _inject(self, remotes: Remotes, victim: Victim, undo_seconds: float) -> Injection:
         place = _place(remotes, victim)
+        folder, undo_seconds = folder_of(place.host), undo_seconds + self.do_seconds
+        timer = _PLAYGROUND_TIMER if place.host.playground else _SYSTEMD_TIMER
         script = _INJECT.format(
-            folder=FOLDER,
+            folder=folder,
             name=self._name,
+            timer=timer.format(folder=folder, name=self._name, undo_seconds=undo_seconds),
+            stop_timer=_stop_timer(place.host, self._name),
             undo=shlex.quote(f'{self.undo(place)}\nrm -f "$0"\n'),
             do=shlex.quote(self.do(place)),
             proof=shlex.quote(self.proof(place)),
-            undo_seconds=undo_seconds + self.do_seconds,
         )
         asked_ns = time.monotonic_ns()
         output = place.remote.as_root(script, seconds=DO_SECONDS)
         return Injection(asked_ns, time.monotonic_ns(), first_line(output), _sentence(output.splitlines()[1:]))
 
     def heal(self, remotes: Remotes, victim: Victim) -> str:
-        """Of several hosts each is tried, whatever another one says."""
+        """Undo the fault on all its hosts, even if one of them fails."""
         said, failed = [], None
         for name in (victim.host, *victim.together_with):
             try:
@@ -141,28 +154,38 @@ class Lasting(ABC):
 
     def _heal(self, remotes: Remotes, victim: Victim) -> str:
         place = _place(remotes, victim)
-        script = _HEAL.format(folder=FOLDER, name=self._name, proof=shlex.quote(self.proof(place)))
+        script = _HEAL.format(
+            folder=folder_of(place.host),
+            name=self._name,
+            proof=shlex.quote(self.proof(place)),
+            stop_timer=_stop_timer(place.host, self._name),
+        )
         return _sentence(place.remote.as_root(script, seconds=_UNDO_SECONDS).splitlines())
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
         return "; ".join(cluster.problems())
-
-    def after(self, cluster: ClusterView, victim: Victim) -> Process:
-        return targets.now(self.target, cluster, victim.host)
-
-    def harm(self, cluster: ClusterView, victim: Victim) -> str:
-        return ""
 
     @property
     def _name(self) -> str:
         return f"sns-chaos-{self.kind}-{self.target}"
 
 
+def folder_of(host: Host) -> str:
+    """Return the folder for the runner's files on this host, quoted for a shell."""
+    return shlex.quote(f"{host.playground}/{host.name}/chaos" if host.playground else FOLDER)
+
+
+def _stop_timer(host: Host, names: str) -> str:
+    """Return the command that stops the timers with these names, which may be a pattern."""
+    return f"rm -f {folder_of(host)}/{names}.timer" if host.playground else f"systemctl stop '{names}.timer'"
+
+
 def heal_all(remotes: Remotes) -> list[str]:
-    """Undoes whatever a runner has left on the hosts; one sentence for each. Raises RemoteError."""
+    """Undo all faults that a runner has left on the hosts. Return a sentence for each. Raises RemoteError."""
     found = []
     for host in remotes.inventory.hosts:
-        names = remotes[host.name].as_root(_HEAL_ALL.format(folder=FOLDER), seconds=_UNDO_SECONDS).split()
+        script = _HEAL_ALL.format(folder=folder_of(host), stop_timer=_stop_timer(host, "sns-chaos-*"))
+        names = remotes[host.name].as_root(script, seconds=_UNDO_SECONDS).split()
         found += [f"{name.removeprefix('sns-chaos-')} on {host.name} was undone" for name in names]
     return found
 

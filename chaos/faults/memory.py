@@ -1,4 +1,4 @@
-"""The memory of one host's slave and master comes to its end."""
+"""Limits the memory of the slave and the master on one host."""
 
 from typing import ClassVar
 
@@ -6,7 +6,7 @@ from chaos.faults.lasting import DO_SECONDS, FOLDER, Lasting, Place
 
 
 class Memory(Lasting):
-    """Slave and master get no more memory than they have, until the kernel kills one that needs more, and then on."""
+    """Slave and master get no more memory, and the kernel kills one of them."""
 
     kind: ClassVar[str] = "memory"
     do_seconds: ClassVar[float] = DO_SECONDS
@@ -35,7 +35,7 @@ rm -f {_BEFORE}"""
 
     @property
     def _group(self) -> str:
-        """The unit's control group, of version 2 or 1."""
+        """A script that sets the paths of the unit's control group, for cgroup v2 or v1."""
         return f"""unit=$(systemctl show -P ControlGroup {self.target.unit})
 group=/sys/fs/cgroup$unit
 usage=$group/memory.current limit=$group/memory.max events=$group/memory.events
@@ -46,4 +46,4 @@ fi
 killed() {{ sed -n 's/^oom_kill //p' "$events"; }}"""
 
 
-_BEFORE = f"{FOLDER}/memory"  # who had been killed, and the limit
+_BEFORE = f"{FOLDER}/memory"  # the number of killed processes, and the limit

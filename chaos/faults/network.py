@@ -1,4 +1,4 @@
-"""Faults of the service network of one host. SSH is never cut, also where both networks are one."""
+"""Faults of the service network on one host. SSH keeps working, even if it uses the same network."""
 
 import ipaddress
 from abc import abstractmethod
@@ -8,8 +8,8 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Victim
 from chaos.faults.lasting import Lasting, Place
+from chaos.faults.targets import Victim
 from chaos.inventory import Host
 
 _LOST_PERCENT = 10  # of the packets in each direction
@@ -39,14 +39,14 @@ nft list table inet sns_chaos | sed -nE 's/.* packets ([1-9][0-9]*) .* drop$/\\1
 
 
 class Filtered(Lasting):
-    """Some packets of the host are dropped; `rules` says which."""
+    """Some packets of the host are dropped, as `rules` defines."""
 
     @abstractmethod
     def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
-        """Of nft, for what comes in and for what goes out."""
+        """Return the nft rules for incoming and for outgoing packets."""
 
     def possible(self, host: Host) -> str:
-        # A network of its own, which ends with the command: the kernel says whether it can, and nothing is changed.
+        # Tries the rules in a temporary network namespace, so nothing on the host changes.
         return f"""command -v nft >/dev/null || {{ echo "nft is missing (package nftables)" >&2; exit 1; }}
 unshare --net sh -eu <<'ALONE'
 {self._filter(host, (host,))}
@@ -67,7 +67,7 @@ ALONE"""
 
 
 class Partition(Filtered):
-    """The host and all other hosts do not hear each other; clients reach it."""
+    """The host cannot exchange packets with other hosts. Clients still reach it."""
 
     kind: ClassVar[str] = "partition"
 
@@ -76,7 +76,7 @@ class Partition(Filtered):
 
 
 class Deaf(Filtered):
-    """One way only: the host hears no other host, and all hear it."""
+    """The host receives nothing from other hosts. They still receive its packets."""
 
     kind: ClassVar[str] = "deaf"
 
@@ -85,7 +85,7 @@ class Deaf(Filtered):
 
 
 class Mute(Filtered):
-    """One way only: no other host hears the host, and it hears all."""
+    """Other hosts receive nothing from the host. It still receives their packets."""
 
     kind: ClassVar[str] = "mute"
 
@@ -94,7 +94,7 @@ class Mute(Filtered):
 
 
 class Partial(Partition):
-    """The host and one standby do not hear each other; both hear all others."""
+    """The host and one standby cannot exchange packets. Both still reach all others."""
 
     kind: ClassVar[str] = "partial"
 
@@ -106,7 +106,7 @@ class Partial(Partition):
 
 
 class Split(Partition):
-    """Half of the hosts and the other half do not hear each other: of four, no two are a quorum."""
+    """Half of the hosts cannot reach the other half. With four hosts, neither half is a quorum."""
 
     kind: ClassVar[str] = "split"
 
@@ -118,7 +118,7 @@ class Split(Partition):
 
 
 class Clients(Filtered):
-    """Only the other hosts reach the host: it serves on, and its clients have to go elsewhere."""
+    """Only other hosts reach the host. It keeps running, and its clients must change to another one."""
 
     kind: ClassVar[str] = "clients"
 
@@ -131,7 +131,7 @@ class Clients(Filtered):
 
 
 class Loss(Filtered):
-    """Every tenth packet is lost, to anybody and from anybody."""
+    """10 % of all packets from and to the host are lost."""
 
     kind: ClassVar[str] = "loss"
 
@@ -145,7 +145,7 @@ class Loss(Filtered):
 
 
 class Delay(Lasting):
-    """Every packet that leaves the host does so 100 ms later, give or take 20."""
+    """All packets from the host are delayed by 80 to 120 ms."""
 
     kind: ClassVar[str] = "delay"
 
@@ -165,7 +165,7 @@ tc qdisc show dev "$card" | grep netem"""
 
 
 class Narrow(Lasting):
-    """The host sends no more than 1 Mbit/s: packets wait for up to 400 ms, and then they are lost."""
+    """The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped."""
 
     kind: ClassVar[str] = "narrow"
 
@@ -186,7 +186,7 @@ tc -s qdisc show dev "$card" | tr '\\n' ' ' |
 
 
 class Link(Lasting):
-    """The network card is off: nobody reaches the host but by SSH, which needs another one."""
+    """The network card is off. Only SSH reaches the host, through another card."""
 
     kind: ClassVar[str] = "link"
 
@@ -220,7 +220,7 @@ def _card(host: Host) -> str:
 
 
 def _has_discipline(discipline: str) -> str:
-    """Fails unless the kernel has this queueing discipline."""
+    """Return a script that fails unless the kernel has this queueing discipline."""
     return f"""command -v tc >/dev/null || {{ echo "tc is missing (package iproute2)" >&2; exit 1; }}
 unshare --net tc qdisc add dev lo root {discipline} 2>/dev/null && exit
 echo "its kernel has no {discipline.split()[0]}" >&2

@@ -1,6 +1,9 @@
-"""Runs on a host, as root: sends a signal to a process that is proved to be ours. Needs nothing but its Python.
+"""Sends a signal to a process, after a check that it belongs to the service. Runs on a host as root:
 
-python3 -c "$(cat on_host.py)" SIGNAL PID MODULE USER CGROUP [AGE_SECONDS ...]
+    python3 -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
+
+GROUP is the control group of the process. In the playground, it is a variable that all its processes have, as
+"NAME=value". The script needs nothing but the host's Python.
 """
 
 import contextlib
@@ -11,20 +14,21 @@ import signal
 import sys
 import time
 
-_SUCCESSORS_SECONDS = 45.0  # less than the runner waits for all of this (kill.py)
-_EXEC_SECONDS = 5.0  # the kernel needs microseconds, unless others have the processor
+_SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (kill.py)
+_EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
 
 
-def main(name: str, pid: str, module: str, user: str, cgroup: str, *ages_seconds: str) -> None:
-    """Prints the time just before the signal. Ends with a sentence if the process is none of ours.
+def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds: str) -> None:
+    """Print the time just before the signal, and send it. Exit with a sentence if the process is not one of the
+    service.
 
-    `ages_seconds`: at which age each of its successors gets the signal, too. Whether any comes, the runner judges.
+    `ages_seconds`: the age at which each successor gets the signal. The runner checks whether all of them came.
     """
     end = time.monotonic() + _SUCCESSORS_SECONDS
     try:
-        # From here on this very process is meant: should it end and another one get its number, the signal fails.
+        # The descriptor means this process only. If it ends and another one gets its pid, the signal fails.
         descriptor = os.pidfd_open(int(pid))
-        words = check(pid, module, user, cgroup)
+        words = check(pid, module, user, group)
         print(f"{time.time():.9f}", flush=True)
         signal.pidfd_send_signal(descriptor, signal.Signals[name])
         for age_seconds in ages_seconds:
@@ -32,7 +36,7 @@ def main(name: str, pid: str, module: str, user: str, cgroup: str, *ages_seconds
                 print(f"no other successor came within {_SUCCESSORS_SECONDS:g} s")
                 return
             descriptor = os.pidfd_open(int(pid))
-            check(pid, module, user, cgroup)
+            check(pid, module, user, group)
             time.sleep(float(age_seconds))
             signal.pidfd_send_signal(descriptor, signal.Signals[name])
             print(f"to its successor {pid} after {age_seconds} s")
@@ -40,42 +44,47 @@ def main(name: str, pid: str, module: str, user: str, cgroup: str, *ages_seconds
         sys.exit(f"pid {pid} is gone")
 
 
-def check(pid: str, module: str, user: str, cgroup: str) -> list[str]:
-    """Returns the command line of the process. Ends with a sentence if the process is none of ours."""
-    words = started_command_line(pid)  # first: until it is there, /proc may name root as the owner
-    with open(f"/proc/{pid}/cgroup") as file:
-        groups = [line.strip().split(":", 2)[2] for line in file]
+def check(pid: str, module: str, user: str, group: str) -> list[str]:
+    """Return the command line of the process. Exit with a sentence if it is not one of the service."""
+    words = started_command_line(pid)  # first, because until exec is done, /proc may name root as the owner
     owner = pwd.getpwuid(os.stat(f"/proc/{pid}").st_uid).pw_name
     if ("-m", module) not in itertools.pairwise(words):
         sys.exit(f"pid {pid} is not {module}")
     if owner != user:
         sys.exit(f"pid {pid} does not belong to {user}")
-    if not cgroup or not any(group.endswith(cgroup) for group in groups):
-        sys.exit(f"pid {pid} is not in the control group {cgroup or 'of its unit, which is not active'}")
+    if group and not group.startswith("/"):
+        with open(f"/proc/{pid}/environ", "rb") as file:
+            if os.fsencode(group) not in file.read().split(b"\0"):
+                sys.exit(f"pid {pid} does not have {group}")
+        return words
+    with open(f"/proc/{pid}/cgroup") as file:
+        groups = [line.strip().split(":", 2)[2] for line in file]
+    if not group or not any(found.endswith(group) for found in groups):
+        sys.exit(f"pid {pid} is not in the control group {group or 'of its unit, which is not active'}")
     return words
 
 
 def successor(pid: str, words: list[str], end: float) -> str:
-    """Another process that was started by the same words; empty if none has come by then (monotonic)."""
+    """Return the pid of another process with the same command line; empty if none has come by `end` (monotonic)."""
     while time.monotonic() < end:
         for other in filter(str.isdecimal, os.listdir("/proc")):
-            with contextlib.suppress(ProcessLookupError, FileNotFoundError):  # it is gone already
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):  # it has ended
                 if other != pid and command_line(other) == words:
                     return other
-        time.sleep(0.002)  # nothing tells of it
+        time.sleep(0.002)  # no event reports it
     return ""
 
 
 def started_command_line(pid: str) -> list[str]:
-    """The command line, also of a process that has just been started: exec leaves it empty for a moment."""
+    """Return the command line. If the process has just been started, wait for it: during exec, it is empty."""
     end = time.monotonic() + _EXEC_SECONDS
     while not any(words := command_line(pid)) and os.path.exists(f"/proc/{pid}/exe") and time.monotonic() < end:
-        time.sleep(0.001)  # nothing tells of it
+        time.sleep(0.001)  # no event reports it
     return words
 
 
 def command_line(pid: str) -> list[str]:
-    with open(f"/proc/{pid}/cmdline", errors="replace") as file:  # anybody's: it may be no text
+    with open(f"/proc/{pid}/cmdline", errors="replace") as file:  # other programs may have any bytes in it
         return file.read().split("\0")
 
 

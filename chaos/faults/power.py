@@ -1,7 +1,7 @@
-"""A host loses its power, and gets it back, by commands of the inventory: only its owner knows where the switch is.
+"""Switches hosts off and on, with the commands `power_off` and `power_on` of the inventory.
 
-`power_off` and `power_on` are for the machine that the runner is on: of an IPMI tool, of virtual machines, of the lab.
-No timer of the host can undo this one: if the runner is killed meanwhile, somebody has to switch the host on.
+The runner's machine executes them. They can call an IPMI tool, a manager of virtual machines, or the lab. A host
+without power cannot undo this fault itself. If the runner is killed, switch the host on by hand.
 """
 
 import shlex
@@ -11,22 +11,22 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Injection, NotNow, Victim
-from chaos.faults.momentary import Momentary
+from chaos.faults.base import Fault, Injection
+from chaos.faults.targets import NotNow, Victim
 from chaos.hosts import RemoteError, Remotes
 from chaos.inventory import Host
 
 _SWITCH_SECONDS = 120.0  # until a host has booted
 
 
-class Power(Momentary):
-    """The host is dark from one instant to the next, and what it had not brought to disk is gone."""
+class Power(Fault):
+    """The host loses its power, and all data that is not on its disk."""
 
     kind: ClassVar[str] = "power"
     lasts: ClassVar[bool] = True
 
     def available(self, remotes: Remotes) -> str:
-        if why := targets.none_to_spare(self.target, remotes.inventory):
+        if why := super().available(remotes):
             return why
         without = [host.name for host in remotes.inventory.masters if not (host.power_off and host.power_on)]
         return f"the inventory has no power_off and power_on of {', '.join(without)}" if without else ""
@@ -44,7 +44,7 @@ class Power(Momentary):
 
 
 class Blackout(Power):
-    """All hosts lose their power, one right after the other: only what was on their disks is left."""
+    """All hosts lose their power, one right after the other. Only the data on their disks is left."""
 
     kind: ClassVar[str] = "blackout"
 
@@ -57,7 +57,7 @@ def _hosts(remotes: Remotes, victim: Victim) -> list[Host]:
 
 
 def _switch(host: str, command: str) -> str:
-    """What the command said. Raises RemoteError."""
+    """Run the command, and return its output. Raises RemoteError."""
     try:
         done = subprocess.run(shlex.split(command), capture_output=True, text=True, timeout=_SWITCH_SECONDS)
     except (OSError, subprocess.TimeoutExpired) as e:

@@ -1,4 +1,4 @@
-"""Restarts in order, as a person or an update does them: a slave takes its master along."""
+"""Restarts processes in order, as an operator or an update does."""
 
 import subprocess
 import time
@@ -7,8 +7,9 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Injection, NotNow, Victim
-from chaos.faults.momentary import Momentary
+from chaos.faults.base import Fault, Injection
+from chaos.faults.signals import signalling
+from chaos.faults.targets import NotNow, Victim
 from chaos.hosts import Remotes, first_line
 from chaos.inventory import beside_python
 
@@ -16,20 +17,26 @@ _PLAYBOOK = Path("playbooks/restart.yml")
 _ROLL_SECONDS = 600.0
 
 
-class Restart(Momentary):
-    """The unit that the target belongs to is restarted, in order."""
+class Restart(Fault):
+    """systemd restarts the unit of the process. A slave's unit includes its master."""
 
     kind: ClassVar[str] = "restart"
+    needs_real_host: ClassVar[bool] = False
 
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
-        asked_ns = time.monotonic_ns()
-        output = remotes[victim.host].as_root(f"date +%s.%N; systemctl restart --no-block {self.target.unit}")
+        remote = remotes[victim.host]
+        script = f"date +%s.%N; systemctl restart --no-block {self.target.unit}"
         evidence = f"systemctl restart {self.target.unit}"
+        if remote.host.playground:  # it has no systemd, but restarts each process that ends
+            script = signalling(remote, self.target, victim, "SIGTERM")
+            evidence = f"SIGTERM to pid {victim.before.pid}"
+        asked_ns = time.monotonic_ns()
+        output = remote.as_root(script)
         return Injection(asked_ns, time.monotonic_ns(), first_line(output), evidence)
 
 
-class Rolling(Momentary):
-    """Every process is restarted, one master at a time, as deploy.yml does it when something has changed."""
+class Rolling(Fault):
+    """All processes are restarted, one master at a time, as in a deploy that changes something."""
 
     kind: ClassVar[str] = "rolling"
 

@@ -1,25 +1,30 @@
-"""Signals to processes of the cluster, each proved to be ours by the host itself, at that moment (on_host.py)."""
+"""Sends signals to processes. on_host.py first checks on the host that each process belongs to the service."""
 
 import shlex
+import sys
 from importlib.resources import files
 
-from chaos.faults.base import NotNow, Victim
-from chaos.faults.targets import Target
+from chaos.faults.targets import NotNow, Target, Victim
 from chaos.hosts import Remote
+from tinysns.local import keeper
 
 
 def signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages_seconds: float) -> str:
-    """The shell command for root that sends it. Raises NotNow, RemoteError.
+    """Return the shell command that sends the signal, for root. Raises NotNow, RemoteError.
 
-    `ages_seconds`: at which age each of its successors gets it, too.
+    `ages_seconds`: the age at which each successor also gets the signal.
 
-    The pid comes from the process itself, by the cluster; of a unit's main process systemd must say the same.
+    The process itself has reported its pid. For the main process of a unit, systemd must report the same one.
     """
-    answer = remote.run(f"systemctl show -P MainPID -P ControlGroup {target.unit}").split()
-    unit_pid, cgroup = (*answer, "", "")[:2]
     pid = victim.before.pid
-    if not target.is_master and unit_pid != str(pid):
-        raise NotNow(f"the {target} of {victim.host} says that its pid is {pid}, systemd says {unit_pid}")
+    if remote.host.playground:
+        python, group = sys.executable, f"{keeper.VARIABLE}={remote.host.playground}"
+    else:
+        answer = remote.run(f"systemctl show -P MainPID -P ControlGroup {target.unit}").split()
+        unit_pid, group = (*answer, "", "")[:2]
+        if not target.is_master and unit_pid != str(pid):
+            raise NotNow(f"the {target} of {victim.host} says that its pid is {pid}, systemd says {unit_pid}")
+        python = "python3"
     program = (files("chaos.faults") / "on_host.py").read_text(encoding="utf-8")
-    arguments = (name, str(pid), target.module, remote.host.service_user, cgroup, *map(str, ages_seconds))
-    return shlex.join(("python3", "-ISE", "-c", program, *arguments))
+    arguments = (name, str(pid), target.module, remote.host.service_user, group, *map(str, ages_seconds))
+    return shlex.join((python, "-ISE", "-c", program, *arguments))

@@ -1,15 +1,40 @@
-"""Whom a fault hits: roles, not hosts, because who leads is known only at that moment."""
+"""Chooses the process for a fault by its role, because the leader is known only at that moment."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import TypeVar
 
-from chaos.cluster import ClusterView, MasterView, RouterView
-from chaos.faults.base import NotNow, Process, Victim
+from chaos.cluster import ClusterView
 from chaos.inventory import Inventory
+from tinysns.client.status import MasterState, RouterState, SlaveState
 
 _One = TypeVar("_One")
+State = MasterState | SlaveState | RouterState
+
+
+class NotNow(Exception):
+    """The fault cannot be injected now; str() says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
+
+    pid: int = 0
+    incarnation: int = 0
+    term: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Victim:
+    """The target of a fault."""
+
+    host: str
+    before: Process
+    bystander: Process = field(default_factory=Process)  # must not change: the master of a killed slave
+    apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
+    together_with: tuple[str, ...] = ()  # more hosts that get the fault
 
 
 class Target(StrEnum):
@@ -26,12 +51,12 @@ class Target(StrEnum):
 
     @property
     def unit(self) -> str:
-        """The systemd unit that it belongs to; masters are children of their slaves."""
+        """The systemd unit of the process. Masters run in the unit of their slave."""
         return "tinysns-router" if self is Target.ROUTER else "tinysns-slave"
 
     @property
     def module(self) -> str:
-        """What its command line names."""
+        """The module in its command line."""
         return "tinysns.master" if self.is_master else f"tinysns.{self}"
 
     @property
@@ -40,64 +65,63 @@ class Target(StrEnum):
 
 
 def none_to_spare(target: Target, inventory: Inventory) -> str:
-    """Empty, or why no standby can be hit."""
+    """Return "", or why no standby can be a target."""
     if target is Target.STANDBY and len(inventory.masters) < 3:
         return "with fewer than three masters none can be spared"
     return ""
 
 
 def choose(target: Target, cluster: ClusterView, choice: float) -> Victim:
-    """`choice` (0 to 1) decides among several. Raises NotNow, also if whom it needs did not answer this time."""
+    """Choose a process with this role. `choice` (0 to 1) selects one of several.
+
+    Raises NotNow, for example if a process does not answer.
+    """
     leader = cluster.available
     if leader is None:
         raise NotNow("no master leads")
+    candidates: Sequence[State]
     match target:
         case Target.AVAILABLE:
-            victim = Victim(leader.host.name, process_of(leader))
+            candidates = [leader]
         case Target.STANDBY:
-            master = pick([master for master in cluster.masters if master.host != leader.host], choice)
-            victim = Victim(master.host.name, process_of(master))
+            candidates = [master for master in cluster.masters if master is not leader]
         case Target.SLAVE:
-            slave = pick(cluster.slaves, choice)
-            master = next(master for master in cluster.masters if master.host == slave.host)
-            if not master.pid:  # nobody could say afterwards whether it outlived its slave
-                raise NotNow(f"the master of {slave.host.name} does not answer")
-            victim = Victim(slave.host.name, Process(slave.pid), process_of(master))
+            candidates = cluster.slaves
         case Target.ROUTER:
-            router = pick(cluster.routers, choice)
-            victim = Victim(router.host.name, Process(router.pid))
-    if not victim.before.pid:
-        raise NotNow(f"the {target.noun} of {victim.host} does not answer")
-    return victim
+            candidates = cluster.routers
+    state = pick(candidates, choice)
+    if not state.pid:
+        raise NotNow(f"the {target.noun} of {state.name} does not answer")
+    master = now(Target.STANDBY, cluster, state.name) if target is Target.SLAVE else Process()
+    if target is Target.SLAVE and not master.pid:  # its pid is needed to check that it outlives its slave
+        raise NotNow(f"the master of {state.name} does not answer")
+    return Victim(state.name, process_of(state), master)
 
 
-def everywhere(victim: Victim, processes: Iterable[MasterView | RouterView]) -> Victim:
-    """The same, with the hosts of all these."""
-    names = dict.fromkeys(process.host.name for process in processes)
+def everywhere(victim: Victim, processes: Iterable[State]) -> Victim:
+    """Return the victim, extended to the hosts of all these processes."""
+    names = dict.fromkeys(process.name for process in processes)
     return replace(victim, together_with=tuple(name for name in names if name != victim.host))
 
 
 def pick(several: Sequence[_One], choice: float) -> _One:
-    """Raises NotNow if there is none."""
+    """Return one of several, as `choice` (0 to 1) selects. Raises NotNow if there is none."""
     if not several:
         raise NotNow("there is nobody to choose from")
     return several[int(choice * len(several)) % len(several)]
 
 
 def now(target: Target, cluster: ClusterView, host: str) -> Process:
-    """Who has this role's place on that host by now; all zero: nobody."""
-    if target is Target.SLAVE:
-        return next((Process(s.pid) for s in cluster.slaves if s.host.name == host), Process())
-    if target is Target.ROUTER:
-        return next((Process(r.pid) for r in cluster.routers if r.host.name == host), Process())
-    return next((process_of(m) for m in cluster.masters if m.host.name == host), Process())
+    """Return the process that has this role on that host at present; all zero if there is none."""
+    others: dict[Target, Sequence[State]] = {Target.SLAVE: cluster.slaves, Target.ROUTER: cluster.routers}
+    return next((process_of(s) for s in others.get(target, cluster.masters) if s.name == host), Process())
 
 
 def successor_missing(target: Target, cluster: ClusterView, victim: Victim) -> str:
-    """Empty once another process has the victim's place, and the whole cluster is well."""
+    """Return "" once another process has replaced the victim and the cluster is healthy, else what is missing."""
     after, who = now(target, cluster, victim.host), f"the {target.noun} of {victim.host}"
     was = victim.before
-    if not after.pid or (after.pid, after.incarnation) == (was.pid, was.incarnation):  # a host that booted counts anew
+    if not after.pid or (after.pid, after.incarnation) == (was.pid, was.incarnation):  # pids can repeat after a boot
         return f"{who} is not back"
     if target.is_master and after.incarnation <= victim.before.incarnation:
         return f"{who} has a new pid but not a higher incarnation than {victim.before.incarnation}"
@@ -107,7 +131,7 @@ def successor_missing(target: Target, cluster: ClusterView, victim: Victim) -> s
 
 
 def harm_to_bystander(cluster: ClusterView, victim: Victim) -> str:
-    """Empty, or how the master of a slave that was hit did not outlive it."""
+    """Return "", or a sentence if the master of a killed slave did not outlive it."""
     was = victim.bystander
     master = now(Target.STANDBY, cluster, victim.host)
     if not was.pid or (master.pid, master.incarnation) == (was.pid, was.incarnation):
@@ -119,5 +143,6 @@ def harm_to_bystander(cluster: ClusterView, victim: Victim) -> str:
     )
 
 
-def process_of(master: MasterView) -> Process:
-    return Process(master.pid, master.incarnation, master.term)
+def process_of(state: State) -> Process:
+    """Return the process that has reported this state."""
+    return Process(state.pid, state.incarnation, state.term) if isinstance(state, MasterState) else Process(state.pid)

@@ -1,4 +1,4 @@
-"""Reports: what was judged, as files for people and programs, made from the run directory alone."""
+"""Writes the reports of a run."""
 
 from chaos.report.build import build, publish
 

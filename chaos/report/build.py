@@ -1,4 +1,4 @@
-"""Makes all reports of a run directory; from its files only, so that it works as well after the runner has crashed."""
+"""Creates all reports from the files of a run directory, even if the runner has crashed."""
 
 import os
 from pathlib import Path
@@ -15,7 +15,7 @@ from chaos.report.run import Run
 
 
 def build(folder: Path) -> tuple[Run, Verdict]:
-    """Writes report.json, junit.xml and report.html. Raises CannotRun if this is not a run directory."""
+    """Write report.json, junit.xml and report.html. Raises CannotRun if the files of the run are missing or damaged."""
     if not (folder / "plan.json").exists():
         raise CannotRun(f"{folder} is not a run directory: it has no plan.json")
     try:
@@ -30,7 +30,7 @@ def build(folder: Path) -> tuple[Run, Verdict]:
 
 
 def publish(folder: Path) -> Path:
-    """Makes `latest`, beside the run directory, point to it; returns its path."""
+    """Let the link `latest` beside the run directory point to it. Return the path of the link."""
     latest, new = folder.parent / "latest", folder.parent / f".latest-{os.getpid()}"
     new.unlink(missing_ok=True)
     new.symlink_to(folder.name)

@@ -1,4 +1,4 @@
-"""What got better or worse from one run to another, from their report.json."""
+"""Compares the report.json of two runs."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -15,12 +15,12 @@ from chaos.report.json import VERSION
 
 _STYLE = {Change.BETTER: "green", Change.WORSE: "red", Change.NOISE: "", Change.TOO_FEW: "dim"}
 
-Report = dict[str, Any]  # json.py says what is in it
+Report = dict[str, Any]  # see json.py for its fields
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One figure that both runs have. `of_service`: False if it tells of the machine only."""
+    """A figure that both runs have. `of_service`: False if it describes only the machine."""
 
     name: str
     difference: Difference
@@ -28,12 +28,12 @@ class Row:
 
     @property
     def got_worse(self) -> bool:
-        """Of the service."""
+        """Whether the service got worse."""
         return self.of_service and self.difference.change is Change.WORSE
 
 
 def read_report(path: Path) -> Report:
-    """Of a run directory, or a report.json itself. Raises CannotRun."""
+    """Read the report.json of a run directory, or a report.json itself. Raises CannotRun."""
     file = path / "report.json" if path.is_dir() else path
     try:
         found = json.loads(file.read_text())
@@ -45,7 +45,7 @@ def read_report(path: Path) -> Report:
 
 
 def compare(before: Report, after: Report) -> list[Row]:
-    """By kind of fault, in the order of the first run; then what all windows have."""
+    """Compare all figures: first by kind of fault, in the order of the first run, then those of all windows."""
     rows: list[Row] = []
     for kind, target in dict.fromkeys((fault["kind"], fault["target"]) for fault in before["faults"]):
         for what in ("writes", "timeline", "reads", "arrivals"):
@@ -57,7 +57,7 @@ def compare(before: Report, after: Report) -> list[Row]:
 
 
 def show_comparison(console: Console, rows: list[Row]) -> None:
-    """One table; then whether the machine was the same."""
+    """Print the table, and a warning if the speed of the machine differs between the runs."""
     table = Table(box=None)
     table.add_column("p50 of", no_wrap=True)
     for heading in ("before", "after", "ratio", "99 % between"):
@@ -83,7 +83,7 @@ def _row(
     more_is_better: bool = False,
     of_service: bool = True,
 ) -> Iterator[Row]:
-    """None if one of the runs did not measure it."""
+    """Yield a row if both runs have measured this figure."""
     old, new = values(before), values(after)
     if old and new:
         yield Row(name, difference(old, new, more_is_better=more_is_better), of_service)

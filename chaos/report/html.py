@@ -1,4 +1,4 @@
-"""report.html: the run for people, in one file that needs no other."""
+"""Writes report.html, the report for people. It is one file that works offline."""
 
 import json
 from dataclasses import asdict
@@ -16,14 +16,14 @@ from chaos.record import FaultRecord
 from chaos.report.plots import COLOURS, Picture, timeline
 from chaos.report.run import Run, checks, downtimes
 
-_MOST_MS = 10_000  # more are told in seconds
+_MOST_MS = 10_000  # longer waits are shown in seconds
 _MOST_LINES = 60  # of the journals, for each fault
-_LONG_NS = 30_000_000_000  # what is listened to behind a fault that was never over
+_LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
 _VICTIMS = {"available": "the Available master", "standby": "a standby", "slave": "a slave", "router": "the router"}
 
 
 def write_html(run: Run, verdict: Verdict) -> None:
-    """Everything in it comes from the run directory; text is escaped."""
+    """Write report.html from the records of the run. The template escapes all text."""
     environment = jinja2.Environment(
         autoescape=True, undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True
     )
@@ -51,14 +51,14 @@ def write_html(run: Run, verdict: Verdict) -> None:
 
 
 def _script_data(picture: Picture) -> Markup:
-    """What the page's script knows. No name in it can end the element that holds it."""
+    """Return the data for the page's script. `<` is escaped, so that no name can end the script element."""
     place = {"left": picture.left, "right": picture.right, "seconds": picture.seconds}
     data = json.dumps(place | asdict(picture.values), separators=(",", ":"))
     return Markup(data.replace("<", "\\u003c"))
 
 
 def _sentence(verdict: Verdict) -> str:
-    """What a person in a hurry reads."""
+    """Return the result in one sentence."""
     faults = "one fault" if len(verdict.faults) == 1 else f"{len(verdict.faults)} faults"
     match verdict.word:
         case Word.PASS:
@@ -72,16 +72,16 @@ def _sentence(verdict: Verdict) -> str:
 
 
 def _waited(verdict: Verdict) -> str:
-    """The longest that any client did, for people."""
+    """Return the longest wait of any client, as text."""
     longest_ms = max((judged.longest_ms for judged in verdict.faults), default=0)
     return f"{longest_ms:,.0f} ms" if longest_ms < _MOST_MS else f"{longest_ms / 1000:,.1f} s"
 
 
 def _meaning(kind: str, target: str) -> str:
-    """What a fault does; empty for one that this version does not know."""
+    """Return what a fault does; empty if this version does not have it."""
     return type(FAULTS[kind, target]).__doc__ or "" if (kind, target) in FAULTS else ""
 
 
 def _around(run: Run, fault: FaultRecord) -> list[Said]:
-    """What the hosts said from the fault until all was well."""
+    """Return the lines of the journals from the fault until the cluster was healthy."""
     return run.record.journal.between(fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS)[:_MOST_LINES]

@@ -1,4 +1,4 @@
-"""report.json: the run for programs."""
+"""Writes report.json, the report for programs."""
 
 import json
 from dataclasses import asdict
@@ -13,7 +13,7 @@ _MOST_FINDINGS = 100
 
 
 def write_json(run: Run, verdict: Verdict) -> None:
-    """docs/chaos.md says what each field means."""
+    """Write report.json. docs/chaos.md describes its fields."""
     record, delivered = run.record, verdict.delivered
     found = {f"{downtime.kind} {downtime.target}": downtime for downtime in downtimes(run, verdict)}
     report = {

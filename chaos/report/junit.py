@@ -1,4 +1,4 @@
-"""junit.xml: the run for a CI server; one test for each fault, one for each guarantee, one for the run as a whole."""
+"""Writes junit.xml, the report for CI servers: one test for each fault and each guarantee, and one for the run."""
 
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
@@ -7,7 +7,7 @@ from chaos.report.run import Run, checks
 
 
 def write_junit(run: Run, verdict: Verdict) -> None:
-    """A run without a verdict is an error, not a failure and not a pass."""
+    """Write junit.xml. A run without a verdict is an error, not a failure."""
     suite = TestSuite("chaos")
     for judged in verdict.faults:
         fault = judged.fault

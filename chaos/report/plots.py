@@ -1,4 +1,4 @@
-"""The time line of a run as one picture: who leads, throughput, write gaps and delivery gaps, every fault marked."""
+"""Draws the time line of a run: leaders, throughput, the waits of writers and followers, and all faults."""
 
 import io
 from collections.abc import Sequence
@@ -20,8 +20,8 @@ from chaos.report.values import Values, leaders, step_seconds, values
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
 _LEAST_GAP_MS = 1.0
-_MOST_NAMES = 24  # of faults; more would lie upon each other, and the page tells them under the pointer
-_MOST_POINTS = 4000  # of one client: the longest gaps; the picture stays small
+_MOST_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
+_MOST_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +36,7 @@ class Picture:
 
 
 def timeline(run: Run, verdict: Verdict) -> Picture:
-    """The picture, and the values behind it."""
+    """Draw the picture, and return it with its values."""
     pyplot.rcParams.update(
         {"svg.fonttype": "none", "font.family": "sans-serif", "font.size": 9, "svg.hashsalt": "chaos"}
     )
@@ -61,7 +61,7 @@ def timeline(run: Run, verdict: Verdict) -> Picture:
     timelines.set_xlabel("seconds since the clients began")
     file = io.StringIO()
     figure.savefig(file, format="svg", transparent=True, metadata={"Date": None})
-    place = rate.get_position()  # final only now that it is drawn
+    place = rate.get_position()  # final only after drawing
     pyplot.close(figure)
     text = file.getvalue()
     return Picture(
@@ -109,7 +109,7 @@ def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
 
 
 def _faults(axes: Axes, run: Run, verdict: Verdict) -> None:
-    """A line at each fault, and a shade until the victim was seen back."""
+    """Draw a line at each fault, and a shade until the cluster had recovered."""
     for judged in verdict.faults:
         fault = judged.fault
         at, colour = run.seconds(fault.asked_ns), COLOURS.get(fault.target, _OTHER)

@@ -1,4 +1,4 @@
-"""A run as its directory tells it, and what every report says of it."""
+"""What all reports share: the records of a run, the waits for each kind of fault, and the checked guarantees."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,7 +14,7 @@ from chaos.record import RunRecord
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """Everything that was written down."""
+    """All records of a run."""
 
     folder: Path
     plan: Plan
@@ -31,36 +31,36 @@ class Run:
 
     @property
     def floor(self) -> Summary | None:
-        """What a client waits, in ms, when the bare server that it uses is killed; None: not measured."""
+        """How long the baseline's client waits when its server is killed, in ms; None: not measured."""
         return summarise(self.record.floors_ms) if self.record.floors_ms else None
 
     @property
     def visible(self) -> Summary | None:
-        """How long posts took to their followers, in ms; None: there were none."""
+        """How long posts took to their followers, in ms; None: there were no posts."""
         found_ms = visible_ms(self.readers, self.writers)
         return summarise(found_ms) if found_ms else None
 
     def seconds(self, at_ns: int) -> float:
-        """Since the traffic began."""
+        """Convert a time to seconds since the start of the traffic."""
         return (at_ns - self.record.began_ns) / 1e9
 
 
 @dataclass(frozen=True, slots=True)
 class Downtime:
-    """Of all faults of one kind and target, in ms."""
+    """The waits of clients for all faults of one kind and target, in ms."""
 
     kind: str
     target: str
     writes: Summary
-    writes_p50_between: tuple[float, float] | None  # with 95 % confidence; None: too few to tell
+    writes_p50_between: tuple[float, float] | None  # with 95 % confidence; None: too few faults
     timeline: Summary
     reads_ms: float  # the longest
-    arrivals_ms: float  # the same
-    bare: Summary | None  # what the client of a bare server waited in the same time
+    arrivals_ms: float  # the longest
+    bare: Summary | None  # waits of the baseline's client in the same time
 
 
 def downtimes(run: Run, verdict: Verdict) -> list[Downtime]:
-    """In the order in which they first came."""
+    """Summarise the waits by kind and target, in the order in which these first occurred."""
     found = []
     for kind, target in dict.fromkeys((judged.fault.kind, judged.fault.target) for judged in verdict.faults):
         faults = [judged for judged in verdict.faults if (judged.fault.kind, judged.fault.target) == (kind, target)]
@@ -82,15 +82,15 @@ def downtimes(run: Run, verdict: Verdict) -> list[Downtime]:
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One guarantee. `problem`: empty if it held."""
+    """One guarantee. `problem`: empty if it was kept."""
 
     name: str
-    looked_at: str  # how much there was to judge; empty: nothing
+    looked_at: str  # how much data was checked; empty: none
     problem: str
 
 
 def checks(run: Run, verdict: Verdict) -> list[Check]:
-    """All guarantees, whether they were broken or not."""
+    """Return all guarantees, kept or broken."""
     seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
     wrong = (
         (delivered.lost, "lost"),
@@ -101,8 +101,6 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
-    leaders = [sentence for sentence in verdict.disagreements if sentence.startswith("term ")]
-    states = [sentence for sentence in verdict.disagreements if sentence not in leaders]
     problems = [judged.fault.problem for judged in verdict.faults if judged.fault.problem]
     with_router = f", {course.lost_with_router} gone with their router" if course.lost_with_router else ""
     return [
@@ -122,11 +120,11 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
             _together(_count(changes, "change"), _count(listings, "list")),
             "; ".join(finding.sentence for finding in verdict.follows[:3]),
         ),
-        Check("no term has two leaders", _count(len(terms), "term"), "; ".join(leaders)),
+        Check("no term has two leaders", _count(len(terms), "term"), "; ".join(verdict.two_leaders)),
         Check(
             "all masters hold the same",
             f"{len(record.digests)} masters at log entry {min(entries)}" if len(entries) == 1 else "",
-            "; ".join(states),
+            "; ".join(verdict.different_states),
         ),
         Check(
             "what is hit comes back, and takes nothing along",
@@ -137,10 +135,10 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
 
 
 def _count(number: int, noun: str) -> str:
-    """Empty if there is none."""
+    """Return a number with its noun; empty for 0."""
     return f"{number:,} {noun}{'s' if number > 1 else ''}" if number else ""
 
 
 def _together(*counts: str) -> str:
-    """Empty unless there is some of each."""
+    """Join the counts; empty if one of them is."""
     return ", ".join(counts) if all(counts) else ""

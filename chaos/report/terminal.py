@@ -1,4 +1,4 @@
-"""The report on a terminal."""
+"""Prints the report on a terminal."""
 
 from rich.console import Console
 from rich.table import Table
@@ -16,7 +16,7 @@ _STYLE = {
 
 
 def show(console: Console, run: Run, verdict: Verdict) -> None:
-    """Downtime by fault, then the verdict."""
+    """Print the waits by fault, the checked guarantees, and the verdict."""
     found = downtimes(run, verdict)
     only_kills = all(downtime.kind == "kill" for downtime in found)
     table = Table(title="Downtime that clients saw, in ms", title_justify="left")

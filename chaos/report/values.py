@@ -1,4 +1,4 @@
-"""What the page says of the moment under the pointer: the values behind the picture of the time line."""
+"""Computes the values that the page shows for the moment under the pointer."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -8,24 +8,24 @@ import numpy
 from chaos.checks.verdict import Verdict
 from chaos.report.run import Run
 
-_MOMENTS = 800  # about as many as the picture has pixels
+_MOMENTS = 800  # about the width of the picture in pixels
 _LEAST_SECONDS = 0.1
 
 
 @dataclass(frozen=True, slots=True)
 class Values:
-    """Three lists with one value for each `step` seconds of the run, and what was so from one second to another."""
+    """Three lists with one value for each `step` seconds, and the faults and leaders with their times in seconds."""
 
     step: float
     posts: list[int]  # acknowledged, per second
-    writes_ms: list[float]  # the longest wait of a writer that any part of the moment belongs to
-    deliveries_ms: list[float]  # the same of a follower
-    faults: list[tuple[float, float, str]]
-    leaders: list[tuple[float, str]]  # since when, and who
+    writes_ms: list[float]  # the longest wait of a writer that overlaps the step
+    deliveries_ms: list[float]  # the longest wait of a follower that overlaps the step
+    faults: list[tuple[float, float, str]]  # (begin, end, name)
+    leaders: list[tuple[float, str]]  # (since, host)
 
 
 def step_seconds(end: float) -> float:
-    """How long a moment is in a run of that many seconds, so that an hour needs no more of them than ten minutes."""
+    """Return the step for a run of `end` seconds. Long runs get longer steps, so that the page stays small."""
     return max(_LEAST_SECONDS, end / _MOMENTS)
 
 
@@ -36,7 +36,11 @@ def values(
     deliveries: Sequence[Sequence[float]],
     end: float,
 ) -> Values:
-    """`acknowledged` and `deliveries`: for each client the seconds of its successes, sorted; `end`: the last of all."""
+    """Compute the values of a run.
+
+    `acknowledged`, `deliveries`: for each client, the sorted times of its successes in seconds. `end`: the last of
+    them.
+    """
     step = step_seconds(end)
     moments = int(end / step) + 1
     counts = numpy.zeros(moments)
@@ -60,7 +64,7 @@ def values(
 
 
 def leaders(run: Run) -> list[tuple[float, str]]:
-    """Since when, and who, by terms; as the runner heard of it."""
+    """Return (since, host) for each leader, sorted by term. The times are those at which the runner noticed it."""
     return [
         (round(max(0.0, run.seconds(leader.at_ns)), 2), leader.host)
         for leader in sorted(run.record.leaders, key=lambda leader: leader.term)
@@ -77,6 +81,6 @@ def _longest_ms(clients: Sequence[Sequence[float]], step: float, moments: int) -
     for times in clients:
         waits, at = numpy.diff(times) * 1000, _moments(times, step)
         numpy.maximum.at(longest, at[1:], waits)
-        for n in numpy.flatnonzero(numpy.diff(at)):  # a wait that began in an earlier moment
+        for n in numpy.flatnonzero(numpy.diff(at)):  # a wait that began in an earlier step
             longest[at[n] : at[n + 1]] = numpy.maximum(longest[at[n] : at[n + 1]], waits[n])
     return [round(float(wait), 1) for wait in longest]

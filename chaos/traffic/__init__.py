@@ -1,14 +1,15 @@
-"""Clients under test: each a process of its own (`python -m chaos.traffic`), which writes down what it does and sees.
+"""The clients of a run. Each is a process (`python -m chaos.traffic`), which records what it does and sees.
 
-The runner speaks to them over their standard input and output, a word a line:
+The runner and the clients exchange lines through the clients' standard input and output:
 
-    writer                     follower                       runner
-    ready  (has logged in)     ready  (follows all, streams)
-                                                              go               to writers: begin
-                                                              stop             to writers: no more, wait for answers
-                                                              until POSITION   to followers: end once you have seen it
-    end                        end
+    writer                     follower                        runner
+    ready  (has logged in)     ready  (follows all authors)
+                                                               go               to writers: begin to post
+                                                               stop             to writers: wait for answers, and end
+                                                               on MASTER        to followers: read from this master
+                               moved
+                                                               until POSITION   to followers: end at this position
 
-Mixers and visitors do as writers do. So do clients of the course, but after `stop` they stay in their timeline until
-`leave`. The end of its input stops either of them too, so that none outlives a runner that crashed.
+Mixers and visitors work like writers. So do course clients, but after `stop` they keep their timelines open until
+`leave`. All clients also end when their standard input does, so that none outlives a runner that has crashed.
 """

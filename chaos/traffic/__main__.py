@@ -1,4 +1,4 @@
-"""`python -m chaos.traffic writer|follower|mixer|visitor|course ...`: one client process."""
+"""Runs one client process: `python -m chaos.traffic writer|follower|mixer|visitor|course ...`."""
 
 import sys
 from collections.abc import Callable
@@ -19,7 +19,7 @@ from tinysns.client import SnsError
 
 @click.group()
 def main() -> None:
-    """One client of a chaos run; started by it, not by hand."""
+    """Run one client of a chaos run. The runner starts these processes."""
 
 
 @main.command()
@@ -90,7 +90,7 @@ def visitor(routers: tuple[str, ...], user: str, history: Path) -> None:
 
 
 def _finish(work: Callable[[], None], recorder: Recorder) -> None:
-    """Writes the end down: without a problem, or with the sentence that says why it is early."""
+    """Run a client, and record its end. If it ends early, record the reason."""
     try:
         work()
     except (SnsError, Abandoned) as e:

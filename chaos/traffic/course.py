@@ -1,7 +1,6 @@
-"""A client of the course, as anybody writes one from its proto file: it types, and looks at no result and no status.
+"""A course client, written from the proto file alone: it posts, and ignores all results and status codes.
 
-It knows nothing of this service but port 3010 of its routers, one after the other. When its timeline ends, the person
-who sits at it notices, and enters again by the next one.
+It knows only the addresses of the routers. When its timeline ends, it opens another one at the next router.
 """
 
 import asyncio
@@ -12,11 +11,11 @@ import grpc
 
 from chaos.history import Recorder, text_of
 from chaos.traffic.orders import Orders
-from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # hw2 has the same ones under its own name
+from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # hw2 has the same messages in its own package
 
 LOGIN = {"csce438": "/csce438.SNSService/Login", "hw2": "/hw2.MessengerServer/Login"}
 _TIMELINE = {"csce438": "/csce438.SNSService/Timeline", "hw2": "/hw2.MessengerServer/Chat"}
-_EVERY_SECONDS = 0.05  # faster than anybody types
+_EVERY_SECONDS = 0.05  # faster than people type
 _CALL_SECONDS = 30.0
 _AGAIN_SECONDS = 0.2
 _OWN_CONNECTION = (("grpc.use_local_subchannel_pool", 1),)
@@ -25,7 +24,7 @@ Stream = grpc.aio.StreamStreamCall[Message, Message]
 
 
 class CourseClient:
-    """One person. `family`: the interface that they know, as in LOGIN."""
+    """One user of a course client. `family`: the interface, as in LOGIN."""
 
     def __init__(self, run: str, author: str, recorder: Recorder, family: str = "csce438") -> None:
         self._run, self._author, self._recorder, self._family = run, author, recorder, family
@@ -33,9 +32,9 @@ class CourseClient:
         self._stopped = asyncio.Event()
 
     async def use(self, routers: Sequence[str], orders: Orders) -> None:
-        """Types from `go` until `stop`, and stays until `leave`, as hanging up overtakes what was typed.
+        """Post from `go` until `stop`, and keep the timeline open until `leave`. Raises Abandoned.
 
-        Raises Abandoned.
+        Closing the timeline earlier could discard posts in flight.
         """
         doors = itertools.cycle(routers)
         door = next(doors)
@@ -65,7 +64,7 @@ class CourseClient:
             return True
 
     async def _stay(self, doors: "itertools.chain[str]") -> None:
-        """In timeline mode; thrown out of it, the person enters again."""
+        """Keep a timeline open. When it ends, open another one at the next router."""
         for door in doors:
             async with grpc.aio.insecure_channel(door, _OWN_CONNECTION) as channel:
                 self._recorder.write("enter", door=door)
@@ -80,12 +79,14 @@ class CourseClient:
                     await asyncio.sleep(_AGAIN_SECONDS)
                 finally:
                     typing.cancel()
-                    await asyncio.gather(typing, return_exceptions=True)  # it typed into nothing
+                    await asyncio.gather(
+                        typing, return_exceptions=True
+                    )  # ignores the error of a write to the ended stream
             if self._stopped.is_set():
                 return
 
     async def _watch(self, stream: Stream) -> None:
-        """Until the timeline ends, however it does."""
+        """Wait until the timeline ends, for any reason."""
         try:
             async for _ in stream:
                 pass
@@ -99,4 +100,4 @@ class CourseClient:
             self._recorder.write("typed", n=number)
             text = text_of(self._run, self._author, number)
             await stream.write(Message(username=self._author, msg=text))
-            await asyncio.sleep(_EVERY_SECONDS)  # the pace; nothing is waited for
+            await asyncio.sleep(_EVERY_SECONDS)  # keeps the pace

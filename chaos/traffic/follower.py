@@ -1,4 +1,4 @@
-"""A follower: follows all authors before they post, then receives; each delivery written down as it comes."""
+"""A follower: follows all authors before they post, and records each delivery."""
 
 import asyncio
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from chaos.history import Recorder
 from chaos.traffic.orders import PATIENT, Orders
 from tinysns.client import Client, SnsError
 
-_SILENT_SECONDS = 60.0  # who receives nothing for so long, and has not all, will never have; lagging behind is no loss
+_SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 
 
 async def follow(
@@ -19,9 +19,9 @@ async def follow(
     orders: Orders,
     only: Sequence[str] = (),
 ) -> None:
-    """Reads until the runner names the last position, and that was seen. Raises SnsError, Abandoned.
+    """Read until the position that the runner names at the end. Raises SnsError, Abandoned.
 
-    `only`: from these masters, until the runner names another one (`on`).
+    `only`: the masters to read from, until the runner names another one (`on`).
     """
     async with Client(routers, limits=PATIENT) as client:
         session = client.session()
@@ -41,21 +41,21 @@ async def follow(
             last = int(order[1])
             await seen.reached(last, reading)
         except TimeoutError:
-            recorder.write("late", last=last, seen=seen.position)  # what is missing is for the judge to say
+            recorder.write("late", last=last, seen=seen.position)  # the checks find out what is missing
         finally:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
 
 
 async def _ended(reading: "asyncio.Future[None]") -> None:
-    """Raises SnsError if it had failed before it was cancelled."""
+    """Wait for the end of a cancelled task. Raises SnsError if it had failed before."""
     (result,) = await asyncio.gather(reading, return_exceptions=True)
     if isinstance(result, Exception):
         raise result
 
 
 class _Seen:
-    """How far the follower is."""
+    """The last position that the follower has received."""
 
     def __init__(self) -> None:
         self.position = 0
@@ -66,7 +66,7 @@ class _Seen:
         self._moved.set()
 
     async def reached(self, position: int, reading: "asyncio.Future[None]") -> None:
-        """Returns once it is there. Raises SnsError if the reading ends before, TimeoutError if nothing comes."""
+        """Wait until this position is reached. Raises SnsError if the reading ends, TimeoutError if no post comes."""
         while self.position < position:
             self._moved.clear()
             moved = asyncio.ensure_future(self._moved.wait())

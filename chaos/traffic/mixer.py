@@ -1,7 +1,7 @@
-"""A mixer: one user whose follows change all the time, by two hands at once, while every master is asked for them.
+"""A mixer: a user who follows and unfollows authors all the time in two sessions, while every master lists the follows.
 
-Each call and its fate is written down for the judge of follows (checks/follows.py). The masters are asked in turn and
-directly: none may answer with what was so a moment ago, whoever else leads by now.
+Each call and its result are recorded for checks/follows.py. The masters are asked in turn and directly, because each of
+them must return the newest list, even if it does not lead.
 """
 
 import asyncio
@@ -20,12 +20,12 @@ from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import sns_pb2
 
 _HANDS = 2
-_EVERY_SECONDS = 0.05  # each hand, and whoever looks
+_EVERY_SECONDS = 0.05  # between the calls of each session, and between lists
 _LIST_SECONDS = 2.0
 
 
 class Mixer:
-    """One user's hands, and one who looks."""
+    """One user, with the sessions that change the follows and the task that lists them."""
 
     def __init__(self, user: str, authors: Sequence[str], recorder: Recorder) -> None:
         self._user, self._authors, self._recorder = user, authors, recorder
@@ -33,7 +33,7 @@ class Mixer:
         self._stopped = asyncio.Event()
 
     async def mix(self, routers: Sequence[str], masters: Sequence[str], orders: Orders) -> None:
-        """From `go` until `stop`; the answers still out are waited for. Raises SnsError, Abandoned."""
+        """Change follows from `go` until `stop`, then wait for the last answers. Raises SnsError, Abandoned."""
         async with Client(routers, limits=PATIENT) as client:
             await client.session().login(self._user)
             orders.tell("ready")

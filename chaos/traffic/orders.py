@@ -1,4 +1,4 @@
-"""What the runner tells a client process: words on its standard input, answered on its standard output."""
+"""Receives the runner's orders on standard input, and answers on standard output."""
 
 import asyncio
 import sys
@@ -6,28 +6,28 @@ import sys
 from tinysns.client import Limits
 
 PATIENT = Limits(connect_seconds=10.0)
-"""Of clients: all of a run get ready at once, and on a busy machine one of them may be late."""
+"""For all clients of a run. They connect at the same time, which can take long on a busy machine."""
 
 
 class Abandoned(Exception):
-    """The runner is gone."""
+    """The runner has ended."""
 
 
 class Orders:
-    """The client's end of the line to the runner."""
+    """The client's connection to the runner."""
 
     def __init__(self) -> None:
         self._reader: asyncio.StreamReader | None = None
 
     async def wait_for(self, word: str) -> str:
-        """What stands behind the next `word`. Raises Abandoned if the input ends before that."""
+        """Wait for the order `word`, and return what follows it. Raises Abandoned if the input ends before."""
         while True:
             got, rest = await self.next(f"before it said {word!r}")
             if got == word:
                 return rest
 
     async def next(self, before: str) -> tuple[str, str]:
-        """The next word, and what stands behind it. Raises Abandoned, which says `before`, if the input ends."""
+        """Return the next order, and what follows it. If the input ends, raise Abandoned with `before` in its text."""
         if self._reader is None:
             self._reader = asyncio.StreamReader()
             protocol = asyncio.StreamReaderProtocol(self._reader)
@@ -38,5 +38,5 @@ class Orders:
         return word, rest
 
     def tell(self, word: str) -> None:
-        """Says a word to the runner."""
+        """Send a line to the runner."""
         print(word, flush=True)

@@ -1,4 +1,4 @@
-"""The runner's side of the traffic: starts the client processes, tells them when, and waits for them."""
+"""Starts and controls the client processes of a run."""
 
 import contextlib
 import itertools
@@ -14,25 +14,25 @@ from chaos.errors import CannotRun
 from chaos.traffic.course import LOGIN
 from chaos.traffic.writer import Pace
 
-# Nobody is that slow but one that hangs; a busy machine needs many seconds to start them all.
+# A busy machine needs many seconds to start all clients. Only a client that hangs takes longer than this.
 _READY_SECONDS = 120.0
 _END_SECONDS = 300.0
 
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """How many clients there are, and how hard they work."""
+    """How many clients there are, and the pace of the writers."""
 
     writers: int = 3
     followers: int = 3
     pace: Pace = field(default_factory=Pace)
-    mixers: int = 0  # who follow and leave the writers all the time
-    visitors: int = 0  # who read all the time, and come as new clients again and again
-    course_clients: int = 0  # the families of interfaces in turn
+    mixers: int = 0  # follow and unfollow the writers all the time
+    visitors: int = 0  # read all the time, and log in again and again as new clients
+    course_clients: int = 0  # use the interfaces of the course in turn
 
 
 class Client:
-    """One client process. It does not get the terminal's Ctrl-C: the runner tells it when to stop."""
+    """One client process. It does not receive Ctrl-C from the terminal, because the runner stops it."""
 
     def __init__(self, name: str, arguments: Sequence[str], errors: Path) -> None:
         self.name, self._errors = name, errors
@@ -51,7 +51,7 @@ class Client:
         return self._process.pid
 
     def wait_ready(self, seconds: float, word: str = "ready") -> None:
-        """Raises CannotRun if it ends, or says nothing in time."""
+        """Wait until the client answers `word`. Raises CannotRun if it ends before, or after `seconds`."""
         output = self._process.stdout
         assert output is not None
         with selectors.DefaultSelector() as selector:
@@ -64,20 +64,20 @@ class Client:
             raise CannotRun(f"{self.name} could not begin: {self.last_words()}")
 
     def tell(self, words: str) -> None:
-        """A client that has died meanwhile hears nothing; its history shows that."""
+        """Send an order. If the client has ended, ignore that: its history shows it."""
         with contextlib.suppress(BrokenPipeError):
             assert self._process.stdin is not None
             self._process.stdin.write(words + "\n")
             self._process.stdin.flush()
 
     def hang_up(self) -> None:
-        """Says nothing any more."""
+        """Close the client's standard input."""
         if self._process.stdin:
             with contextlib.suppress(BrokenPipeError):
                 self._process.stdin.close()
 
     def wait_end(self, seconds: float) -> str:
-        """Empty, or one sentence that says how it failed."""
+        """Wait for the end of the process. Return "", or a sentence if it failed."""
         try:
             status = self._process.wait(seconds)
         except subprocess.TimeoutExpired:
@@ -95,13 +95,13 @@ class Client:
             self._process.stdout.close()
 
     def last_words(self) -> str:
-        """The last line of its standard error."""
+        """Return the last line of its standard error."""
         lines = self._errors.read_text(errors="replace").strip().splitlines()
         return lines[-1] if lines else "it did not say why"
 
 
 class Traffic:
-    """All clients of a run. Use as a context manager: none outlives it."""
+    """All clients of a run. Use as a context manager, which kills those that still run at its end."""
 
     def __init__(
         self,
@@ -114,7 +114,7 @@ class Traffic:
     ) -> None:
         """`followed_on`: the masters ("address:port") that followers read from, in turn; empty: any.
 
-        `masters`: those whom mixers ask.
+        `masters`: the masters that mixers ask.
         """
         self._folder, self._run, self._load = folder, run, load
         self._masters = [word for master in masters for word in ("--master", master)]
@@ -138,7 +138,7 @@ class Traffic:
             client.kill()
 
     def prepare(self) -> None:
-        """Authors log in, and followers follow them. Raises CannotRun."""
+        """Start all clients: authors log in, and followers follow them. Raises CannotRun."""
         pace = self._load.pace
         for n, author in enumerate(self.authors, 1):
             options = ["--run", self._run, "--author", author]
@@ -160,31 +160,31 @@ class Traffic:
         self._wait_ready((*self._mixers, *self._followers))
 
     def start(self) -> None:
-        """The authors begin."""
+        """Let all clients but the followers begin."""
         for client in (*self._writers, *self._course, *self._mixers):
             client.tell("go")
 
     @property
     def names(self) -> list[str]:
-        """Of the clients' histories: "writer-1", ..."""
+        """The names of the clients' histories: "writer-1", ..."""
         return [
             client.name.replace(" ", "-") for client in (*self._writers, *self._course, *self._mixers, *self._followers)
         ]
 
     def pids(self) -> dict[str, int]:
-        """Of all clients: "writer 1", ..., "follower 1", ..."""
+        """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
         return {client.name: client.pid for client in (*self._writers, *self._course, *self._mixers, *self._followers)}
 
     def move_followers(self, master: str) -> None:
-        """Lets them go on from another master ("address:port"), behind what they have. Raises CannotRun."""
+        """Let the followers continue at another master ("address:port"), after their last post. Raises CannotRun."""
         for follower in self._followers:
             follower.tell(f"on {master}")
             follower.wait_ready(_READY_SECONDS, "moved")
 
     def stop_writers(self) -> list[str]:
-        """Nobody writes any more, and all answers are there. Returns what went wrong.
+        """Stop all clients that write, and wait for their last answers. Return what went wrong.
 
-        The writers end last: whoever has seen their last post has seen all.
+        The writers end last, so a follower that has their last post has all posts.
         """
         for client in (*self._course, *self._mixers):
             client.tell("stop")
@@ -194,7 +194,7 @@ class Traffic:
         return problems + _wait_end(self._writers)
 
     def stop_followers(self, last_position: int) -> list[str]:
-        """Ends the followers once they have seen that position, then everybody. Returns what went wrong."""
+        """End the followers once they have reached that position, then the course clients. Return what went wrong."""
         for follower in self._followers:
             follower.tell(f"until {last_position}")
         problems = _wait_end(self._followers)
@@ -203,7 +203,7 @@ class Traffic:
         return problems + _wait_end(self._course)
 
     def abandon(self) -> list[str]:
-        """Closes the line to all clients, as the runner's death would. Returns their last words."""
+        """Close the standard input of all clients, as the runner's death would. Return what went wrong."""
         clients = (*self._writers, *self._course, *self._mixers, *self._followers)
         for client in clients:
             client.hang_up()

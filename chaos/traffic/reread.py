@@ -1,4 +1,4 @@
-"""The fresh read: a new client reads the whole timeline again, from one master only."""
+"""Reads a whole timeline from one master, with a new client."""
 
 from collections.abc import Sequence
 
@@ -6,13 +6,13 @@ from chaos.history import Recorder
 from chaos.loop import complete
 from tinysns.client import Client, Limits, SnsError
 
-# For each piece. What is there counts, not how fast it comes: behind an hour of follows and unfollows the first piece
-# of a timeline took a busy machine more than the usual ten seconds.
+# For each part of a timeline. After an hour of follows and unfollows, a busy machine can need more than the default of
+# ten seconds.
 _PATIENCE_SECONDS = 120.0
 
 
 def reread(routers: Sequence[str], user: str, master: str, recorder: Recorder) -> str:
-    """Writes down all that `master` ("address:port") shows to `user`. Returns "", or why it could not be read."""
+    """Record all posts that `master` ("address:port") shows to `user`. Return "", or why it could not be read."""
     recorder.write("reread", user=user, master=master)
     problem = ""
     try:

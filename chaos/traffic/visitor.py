@@ -1,4 +1,4 @@
-"""A visitor: reads all the time, and every second comes again as a new client, which knows nothing but the routers."""
+"""A visitor: reads all the time, and logs in every second as a new client, which knows only the routers."""
 
 import asyncio
 import contextlib
@@ -13,14 +13,14 @@ _COME_EVERY_SECONDS = 1.0
 
 
 class Visitor:
-    """One user. What fails is tried again at once, and only success is written down."""
+    """One user. Failed calls are repeated, and only successful ones are recorded."""
 
     def __init__(self, user: str, recorder: Recorder) -> None:
         self._user, self._recorder = user, recorder
         self._stopped = asyncio.Event()
 
     async def visit(self, routers: Sequence[str], orders: Orders) -> None:
-        """From `go` until `stop`. Raises SnsError, Abandoned."""
+        """Read and log in from `go` until `stop`. Raises SnsError, Abandoned."""
         async with Client(routers, limits=PATIENT) as client:
             await client.session().login(self._user)
             orders.tell("ready")
@@ -53,7 +53,7 @@ class Visitor:
             await self._pause(_COME_EVERY_SECONDS)
 
     async def _pause(self, seconds: float) -> None:
-        """The pace; `stop` ends it."""
+        """Keep the pace, but return at `stop`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._stopped.wait()

@@ -1,4 +1,4 @@
-"""A writer: one author, one post every few milliseconds, each attempt and its fate written down."""
+"""A writer: an author who posts every few milliseconds, and records each attempt and its result."""
 
 import asyncio
 import math
@@ -11,22 +11,22 @@ from chaos.traffic.orders import PATIENT, Abandoned, Orders
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Outcome, Post
 
-_LOOK_SECONDS = 1.0  # how often one that can only wait looks whether it is to stop
+_LOOK_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
 
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """How hard a writer tries."""
+    """How fast a writer posts."""
 
-    every_ms: float = 5.0  # the resolution of the downtime that it can see
-    window: int = 64  # most posts in flight; with that many unanswered it can only wait
-    steady: bool = False  # posts that could not be sent in time are sent later, not left out
+    every_ms: float = 5.0  # also the resolution of the measured downtime
+    window: int = 64  # most posts in flight; at this limit, the writer waits
+    steady: bool = False  # posts that are late are sent later, not left out
 
 
 async def write(routers: Sequence[str], run: str, author: str, pace: Pace, recorder: Recorder, orders: Orders) -> None:
-    """Logs in, posts from `go` until `stop`, and waits for the answers still out. Raises SnsError, Abandoned.
+    """Log in, post from `go` until `stop`, and wait for the last answers. Raises SnsError, Abandoned.
 
-    At a steady pace it posts until everything is sent that was due before `stop`.
+    At a steady pace, also send all posts that were due before `stop`.
     """
     async with Client(routers, limits=PATIENT) as client:
         session = client.session(pace.window)
@@ -46,7 +46,7 @@ async def write(routers: Sequence[str], run: str, author: str, pace: Pace, recor
         number, due = 0, loop.time()
         while due < end:
             try:
-                await session.room(_LOOK_SECONDS)  # a write whose deadline has passed still takes its place
+                await session.room(_LOOK_SECONDS)  # posts that have passed their deadline still count as in flight
             except Unreachable:
                 continue
             number += 1

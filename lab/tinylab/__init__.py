@@ -1,1 +1,1 @@
-"""The lab: systemd-nspawn hosts with two networks and a data disk each, on one machine; standard library only."""
+"""The lab: systemd-nspawn hosts on one machine, with two networks and a data disk each. Standard library only."""

@@ -1,4 +1,4 @@
-"""Which control group a host lives in, on machines whose PID 1 is systemd and on those where it is not."""
+"""Creates control groups for the hosts if PID 1 of this machine is not systemd."""
 
 from __future__ import annotations
 
@@ -10,24 +10,27 @@ from .process import wait_until
 from .settings import Host, Lab
 
 CGROUP_ROOT = Path("/sys/fs/cgroup")
-SYSTEMD = Path("/run/systemd/system").is_dir()  # a transient unit owns the host's group then
+SYSTEMD = Path("/run/systemd/system").is_dir()  # if so, the host's transient unit has its group
 UNIFIED = (CGROUP_ROOT / "cgroup.controllers").exists()  # cgroup v2
 REMOVE_SECONDS = 5.0
 
 
 def create(lab: Lab, host: Host) -> list[Path]:
-    """Without systemd: one group per host in every hierarchy, else all hosts would share one; the groups to enter."""
+    """Create the host's group in every hierarchy, and return the groups that the host must enter.
+
+    Without them, all hosts would share one group. With systemd, return none.
+    """
     groups = _of(lab, host)
     for group in groups:
         group.mkdir(exist_ok=True)
-        if group.parent.name == "cpuset":  # v1: no processor allowed until it is set
+        if group.parent.name == "cpuset":  # v1: a new group allows no processors
             for name in ("cpuset.cpus", "cpuset.mems"):
                 (group / name).write_text((group.parent / name).read_text())
     return groups
 
 
 def remove(lab: Lab, host: Host) -> None:
-    """Remove the groups with all that systemd made in them; those still busy are left to the next call."""
+    """Remove the host's groups, with all that its systemd has created in them. Groups in use stay for the next call."""
     for group in _of(lab, host):
         for folder, _, _ in os.walk(group, topdown=False):
             wait_until(partial(_removed, folder), REMOVE_SECONDS)
@@ -50,6 +53,6 @@ def _removed(folder: str) -> bool:
         os.rmdir(folder)
     except FileNotFoundError:
         return True
-    except OSError:  # busy: its last process is not gone yet
+    except OSError:  # busy: its last process has not ended yet
         return False
     return True

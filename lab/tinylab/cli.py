@@ -18,7 +18,7 @@ Needs root."""
 
 
 def main(arguments: list[str]) -> int:
-    """Run one command; the exit code. Every error is one sentence on stderr, with code 1."""
+    """Run one command, and return the exit code. Errors are one sentence on standard error, with code 1."""
     options = _parser().parse_args(arguments)
     try:
         preflight.check_root()
@@ -28,10 +28,10 @@ def main(arguments: list[str]) -> int:
     except LabError as error:
         print(f"lab: {error}", file=sys.stderr)
         return 1
-    except BrokenPipeError:  # the reader (head, a pager) has seen enough; without the next line Python would complain
+    except BrokenPipeError:  # a reader such as head has ended; the next line prevents another error at exit
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
-    except OSError as error:  # this machine refuses: a full or read-only disk; the text names the file
+    except OSError as error:  # for example a full or read-only disk; the text names the file
         print(f"lab: {error}; run the command again when that is repaired", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
@@ -68,7 +68,7 @@ def _change(lab: Lab, options: argparse.Namespace) -> None:
 
 
 def _words(words: list[str]) -> list[str]:
-    """argparse keeps a leading -- or not, depending on its version."""
+    """Remove a leading `--`, which only some versions of argparse keep."""
     return words[1:] if words[:1] == ["--"] else words
 
 

@@ -1,6 +1,6 @@
-// Preloaded by the service on the lab's hosts, which share this machine's clock and may not set it: adds the seconds in
-// the file LAB_CLOCK (a little-endian 64-bit number) to the time of day. Durations, which the monotonic clock tells, stay
-// what they are. (libfaketime 0.9.10 lets Python's time.sleep fail when it is told to leave that clock alone.)
+// Changes the time of day for the service on the lab's hosts, which share this machine's clock and may not set it. The
+// service preloads this library. It adds the seconds in the file LAB_CLOCK, a little-endian 64-bit number. The monotonic
+// clock stays right. (libfaketime 0.9.10 cannot replace this: if it leaves that clock alone, Python's time.sleep fails.)
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -26,7 +26,7 @@ __attribute__((constructor)) static void begin(void) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
-  int result = real ? real(clock, now) : (int)syscall(SYS_clock_gettime, clock, now);  // others may begin before us
+  int result = real ? real(clock, now) : (int)syscall(SYS_clock_gettime, clock, now);  // called before `begin`
   if (!result && shift_seconds && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) now->tv_sec += *shift_seconds;
   return result;
 }

@@ -1,4 +1,4 @@
-"""What each command of `lab/hosts` does with the whole lab.  The caller holds the lock for those that change it."""
+"""Runs the commands of `lab/hosts`. The caller holds the lock for those that change the lab."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from . import disks, image, machine, network, preflight, provision, ssh
 from .process import LabError, wait_until
 from .settings import MAX_HOSTS, Host, Lab
 
-ANSWER_SECONDS = 300.0  # a host boots in three; this machine may have much else to do
+ANSWER_SECONDS = 300.0  # a host boots in three, but this machine may be busy
 EXIT_NOT_ALL_ANSWER = 3
 
 
 def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
-    """The first host_count hosts answer, the others are off; running hosts and all data are left alone.
+    """Start the first `host_count` hosts and wait until they answer. Shut the others down.
 
-    `suites`: releases of Debian or Ubuntu that the hosts are of, in turn; without, those that are new are like this
-    machine.
+    Running hosts and all data are kept. `suites`: releases of Debian or Ubuntu for the hosts, in turn. By default, new
+    hosts get the usual suite (image.py).
     """
     preflight.check_tools()
     _have_state_folder(lab)
@@ -34,7 +34,7 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
     wanted, spare = lab.hosts[:host_count], lab.hosts[host_count:]
     _have_bases(lab, wanted, suites)
     if not network.exists(lab):
-        for host in lab.hosts:  # whatever still runs hangs on a switch that is gone
+        for host in lab.hosts:  # hosts that still run have lost their switch
             machine.stop(lab, host)
         network.remove(lab)
         network.create(lab)
@@ -51,14 +51,14 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
 
 
 def down(lab: Lab) -> None:
-    """Stop and remove the hosts with their data, and the switch; the built root file system stays."""
+    """Remove the hosts, their data and the switch. The built root file system stays."""
     started = time.monotonic()
     _remove_hosts(lab)
     print(f"lab: down after {time.monotonic() - started:.1f} s")
 
 
 def purge(lab: Lab) -> None:
-    """down, and remove everything else that the lab has made."""
+    """Remove the hosts, and everything else that the lab has created."""
     down(lab)
     if not lab.base_is_borrowed:
         for folder in lab.base.parent.glob(f"{lab.base.name}*"):
@@ -66,13 +66,13 @@ def purge(lab: Lab) -> None:
     shutil.rmtree(lab.state / "connections", ignore_errors=True)
     for name in ("id_ed25519", "id_ed25519.pub", "ssh_config", "known_hosts", "dial.py", "hosts-wanted"):
         (lab.state / name).unlink(missing_ok=True)
-    if lab.state.exists() and not any(lab.state.iterdir()):  # what is not ours is not removed
+    if lab.state.exists() and not any(lab.state.iterdir()):  # files that the lab has not created stay
         lab.state.rmdir()
     print("lab: purged")
 
 
 def status(lab: Lab) -> int:
-    """Print one line per host; the exit code: 3 unless all hosts of the lab answer."""
+    """Print a line for each host, and return the exit code: 3 unless all hosts answer."""
     if not _is_up(lab):
         print("lab: not up; run `lab/hosts up`")
         return EXIT_NOT_ALL_ANSWER
@@ -86,7 +86,7 @@ def status(lab: Lab) -> int:
 
 
 def open_ssh(lab: Lab, name: str, words: list[str], only_print: bool) -> None:
-    """Become ssh to a host, or print its command line. Returns only after printing."""
+    """Replace this process by ssh to a host. With `only_print`, only print the command line."""
     host = _require(lab, name)
     command = ssh.command(lab, host, words)
     if only_print:
@@ -98,7 +98,7 @@ def open_ssh(lab: Lab, name: str, words: list[str], only_print: bool) -> None:
 
 
 def execute(lab: Lab, words: list[str]) -> None:
-    """Become a command of this machine, inside the switch. Does not return."""
+    """Replace this process by a command that runs inside the switch."""
     _require_up(lab)
     if not words:
         raise LabError("exec needs a command: lab/hosts exec CMD ...")
@@ -109,7 +109,7 @@ def execute(lab: Lab, words: list[str]) -> None:
 
 
 def power_cut(lab: Lab, name: str) -> None:
-    """Take a running host's power away."""
+    """Cut the power of a running host."""
     host = _require(lab, name)
     if not machine.supervisor(lab, host):
         raise LabError(f"{name} is off already; `lab/hosts boot {name}` boots it")
@@ -119,7 +119,7 @@ def power_cut(lab: Lab, name: str) -> None:
 
 
 def boot(lab: Lab, name: str) -> None:
-    """Boot a host that is off, with the disks that it had."""
+    """Boot a host that is off. It keeps its disks."""
     host = _require(lab, name)
     started = time.monotonic()
     machine.start(lab, host)
@@ -130,7 +130,7 @@ def boot(lab: Lab, name: str) -> None:
 def _have_state_folder(lab: Lab) -> None:
     try:
         lab.state.mkdir(parents=True, exist_ok=True)
-        lab.state.chmod(0o755)  # ssh_config and known_hosts are for everybody to read
+        lab.state.chmod(0o755)  # all users may read ssh_config and known_hosts
     except OSError as error:
         raise LabError(
             f"the lab cannot keep its state in {lab.state} ({error.strerror}); set LAB_STATE to another folder"
@@ -138,7 +138,7 @@ def _have_state_folder(lab: Lab) -> None:
 
 
 def _have_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
-    """Every host stands on the root file system of its suite; what is missing of them is built."""
+    """Give every host the root file system of its suite. Build those that are missing."""
     standing = [base for host in lab.hosts if (base := disks.base(lab, host)).is_symlink()]
     if not all(map(image.is_built, standing)):
         print("lab: the recipe of the root file system has changed: the hosts are removed and made anew", flush=True)
@@ -166,13 +166,13 @@ def _remove_hosts(lab: Lab) -> None:
     _count_path(lab).unlink(missing_ok=True)
     for host in lab.hosts:
         provision.spoil(lab, host)
-    machine.kill_all(lab, lab.hosts)  # all at once, then tidy up one by one
+    machine.kill_all(lab, lab.hosts)  # all at once, then clean up one by one
     for host in lab.hosts:
         machine.stop(lab, host)
     network.remove(lab)
     if (lab.state / "hosts").exists():
         shutil.rmtree(lab.state / "hosts")
-    shutil.rmtree(lab.state / "pki", ignore_errors=True)  # the authority that deploy has made for them
+    shutil.rmtree(lab.state / "pki", ignore_errors=True)  # the certificate authority that a deploy has created for them
 
 
 def _count_path(lab: Lab) -> Path:

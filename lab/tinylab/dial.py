@@ -1,6 +1,7 @@
-"""ssh's ProxyCommand for the lab: connects inside the switch, hands the socket to ssh, and ends.
+"""The ProxyCommand of ssh for the lab: connects inside the switch, passes the socket to ssh, and ends.
 
-dial.py SWITCH HOST PORT; it runs as a copy in the lab's state, so it stands alone.
+It is called as `dial.py SWITCH HOST PORT`. A copy of this file runs in the state folder of the lab, so it must not
+import other modules of the lab.
 """
 
 import ctypes

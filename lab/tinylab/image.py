@@ -1,4 +1,4 @@
-"""The root file systems that hosts share, one for each suite (Debian's or Ubuntu's release), built with mmdebstrap."""
+"""Builds the root file systems that hosts share, one for each suite (a release of Debian or Ubuntu)."""
 
 from __future__ import annotations
 
@@ -14,12 +14,14 @@ from .settings import Lab
 
 CUSTOMISE = Path(__file__).resolve().parent / "rootfs.sh"
 PACKAGES = (
+    # the host itself
     "systemd",
     "systemd-sysv",
     "dbus",
     "libpam-systemd",
     "openssh-server",
-    "sudo",  # a host
+    "sudo",
+    # deploys and operators
     "python3",
     "tar",
     "gzip",
@@ -27,7 +29,8 @@ PACKAGES = (
     "sqlite3",
     "procps",
     "util-linux",
-    "e2fsprogs",  # for deploys and people
+    "e2fsprogs",
+    # networks, and their faults
     "iproute2",
     "iputils-ping",
     "nftables",
@@ -37,31 +40,31 @@ SHOWN_LINES_ON_FAILURE = 40
 
 
 def recipe() -> str:
-    """A hash that changes when the root file system must be built again."""
+    """Return a hash that changes when the root file system must be built again."""
     text = " ".join(PACKAGES) + CUSTOMISE.read_text() + Path("/etc/os-release").read_text()
     return hashlib.sha256(text.encode()).hexdigest()
 
 
 def usual_suite(lab: Lab) -> str:
-    """What hosts are of unless told otherwise: the first suite of LAB_APT, else this machine's own."""
+    """Return the default suite of hosts: the first one of LAB_APT, else that of this machine."""
     return _suite_of(lab.apt_lines[0]) if lab.apt_lines else _own_release()["VERSION_CODENAME"]
 
 
 def base_of(lab: Lab, suite: str) -> Path:
-    """Where the root file system of that suite is, built or not."""
+    """Return the folder for the root file system of this suite, even if it is not built yet."""
     return lab.base if suite == usual_suite(lab) else lab.base.with_name(f"{lab.base.name}-{suite}")
 
 
 def is_built(base: Path) -> bool:
-    """Whether the root file system in that folder is complete and of today's recipe."""
+    """Check whether the root file system in that folder is complete, and has the current recipe."""
     mark = _mark(base)
     return mark.exists() and mark.read_text() == recipe()
 
 
 def build(lab: Lab, suite: str) -> None:
-    """Build it; a killed build leaves only a folder under a temporary name, no process and no mount.
+    """Build the root file system of a suite. If mmdebstrap fails, raise LabError with its last lines.
 
-    Raises LabError when mmdebstrap fails, with its last lines.
+    A killed build leaves only a folder with a temporary name, but no process and no mount.
     """
     base = base_of(lab, suite)
     for old in (*base.parent.glob(base.name), *base.parent.glob(f"{base.name}.*")):
@@ -72,7 +75,7 @@ def build(lab: Lab, suite: str) -> None:
     new = base.with_name(f"{base.name}.{os.getpid()}")
     _mmdebstrap(suite, lines, new)
     _mark(new).write_text(recipe())
-    new.rename(base)  # only a complete one ever has this name
+    new.rename(base)  # only a complete one has this name
     print(f"lab: root file system built in {time.monotonic() - started:.0f} s", flush=True)
 
 
@@ -82,7 +85,7 @@ def _mark(folder: Path) -> Path:
 
 def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
     apt = ['APT::Install-Recommends "false"', 'Acquire::Languages "none"', *_own_apt_options()]
-    # In namespaces of its own, ended with us: whatever it mounts or starts goes away with them.
+    # Its own namespaces end with this process, and with them all that it has mounted or started.
     command = ["setpriv", "--pdeathsig", "KILL"]
     command += ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command += ["mmdebstrap", "--mode=root", "--variant=apt", f"--include={','.join(PACKAGES)}"]
@@ -103,7 +106,7 @@ def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
         assert process.stdout is not None
         for line in process.stdout:
             said.append(line)
-            if line.startswith("I: "):  # its stages; the rest is apt's and dpkg's chatter
+            if line.startswith("I: "):  # the stages; all other lines come from apt and dpkg
                 print(f"lab:   {line[3:].rstrip()}", flush=True)
     if process.returncode:
         tail = "".join(said[-SHOWN_LINES_ON_FAILURE:])
@@ -127,7 +130,7 @@ def _own_release() -> dict[str, str]:
 
 
 def _own_sources(suite: str) -> list[str]:
-    """This machine's own apt sources (main and universe) with another suite; apt reads both of its formats for us."""
+    """Return the apt sources of this machine (main and universe), for another suite."""
     release = _own_release()
     own, distribution = release["VERSION_CODENAME"], release["ID"]
     keyring = Path(f"/usr/share/keyrings/{distribution}-archive-keyring.gpg")
@@ -151,6 +154,6 @@ def _own_sources(suite: str) -> list[str]:
 
 
 def _own_apt_options() -> list[str]:
-    """Proxy, certificate and date-check settings of this machine's apt, which mmdebstrap does not read itself."""
+    """Return the options of this machine's apt that mmdebstrap does not read: proxy, certificates and date checks."""
     dump = run("apt-config", "dump", "--no-empty", "--format", '%F "%v";%n').stdout
     return [line for line in dump.splitlines() if line.startswith(KEPT_OPTIONS)]

@@ -1,4 +1,4 @@
-"""One change of the lab at a time, across clones and terminals."""
+"""Ensures that only one `lab/hosts` changes the lab at a time, across clones and terminals."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .settings import Lab
 
 @contextmanager
 def exclusive(lab: Lab) -> Iterator[None]:
-    """Hold the lab's lock; wait, and say so, while another `lab/hosts` has it.
+    """Hold the lab's lock. If another `lab/hosts` has it, print that, and wait.
 
-    The descriptor is inheritable: the short commands that we run hold the lock too (process.run), the hosts do not.
+    The commands that this process runs inherit the lock (process.run), but the hosts do not.
     """
     descriptor = os.open(lab.lock_path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
     try:

@@ -1,6 +1,6 @@
-"""One host as a running machine: start, stop, power cut.
+"""Starts and stops hosts, and cuts their power.
 
-A host is found by the command line of its systemd-nspawn, never by a pid file, which can be missing or stale.
+A host is found by the command line of its systemd-nspawn. A pid file could be missing or outdated.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from .settings import Host, Lab
 
 SHUTDOWN_SECONDS = 20.0
 KILL_SECONDS = 5.0
-STUCK_SECONDS = 60.0  # who is not gone by then never goes; to free the memory of a host takes a busy machine its time
+STUCK_SECONDS = 60.0  # a busy machine needs long to free a host's memory; after this time, the host is stuck
 
 
 def supervisor(lab: Lab, host: Host) -> int | None:
-    """Process id of the host's systemd-nspawn, or of what is about to become it.
+    """Return the process id of the host's systemd-nspawn, or of the process that becomes it; None if the host is off.
 
-    Raises LabError if it was started with another LAB_STATE: its disks are not where we would look.
+    Raises LabError if the host was started with another LAB_STATE, because its disks are elsewhere.
     """
     root = f"--directory={disks.root(lab, host)}".encode()
     for process in Path("/proc").iterdir():
@@ -40,7 +40,7 @@ def supervisor(lab: Lab, host: Host) -> int | None:
 
 
 def init(lab: Lab, host: Host) -> int | None:
-    """Process id, on this machine, of the host's PID 1."""
+    """Return the process id, on this machine, of the host's PID 1; None if the host is off."""
     pid = supervisor(lab, host)
     with suppress(OSError):  # it ended while we looked
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -53,11 +53,11 @@ def console_log(lab: Lab, host: Host) -> Path:
 
 
 def start(lab: Lab, host: Host) -> None:
-    """Boot the host unless it runs; returns once its cables are plugged in, before it answers."""
+    """Boot the host unless it runs. Return once its cables are plugged in, before it answers."""
     if provision.is_ready(lab, host) and init(lab, host) and not _ending(lab, host).exists():
         network.plug(lab, host)
         return
-    stop(lab, host)  # what a killed `up` or `down`, or the host's own poweroff, may have left
+    stop(lab, host)  # removes what a killed `up` or `down`, or a poweroff of the host, has left
     disks.create(lab, host)
     if not provision.is_ready(lab, host):
         provision.provision(lab, host)
@@ -69,7 +69,7 @@ def start(lab: Lab, host: Host) -> None:
 
 
 def kill_all(lab: Lab, hosts: tuple[Host, ...]) -> None:
-    """Begin the end of several hosts at once; stop() then finds them ended."""
+    """Kill several hosts at once, so that `stop` need not wait for each of them."""
     for host in hosts:
         if pid := supervisor(lab, host):
             disks.thaw(lab, host, pid)
@@ -77,7 +77,7 @@ def kill_all(lab: Lab, hosts: tuple[Host, ...]) -> None:
 
 
 def shut_down(lab: Lab, host: Host) -> None:
-    """Orderly: the host's own systemd stops everything first."""
+    """Shut the host down in order: its own systemd first stops everything."""
     ssh.hang_up(lab, host)
     if pid := supervisor(lab, host):
         with suppress(ProcessLookupError):
@@ -87,16 +87,16 @@ def shut_down(lab: Lab, host: Host) -> None:
 
 
 def cut_power(lab: Lab, host: Host) -> None:
-    """The host vanishes: its peers hear nothing, and its data disk keeps only what was fsynced."""
-    _ending(lab, host).touch()  # should we be killed: a host without a disk must not live on
-    network.unplug(lab, host)  # before the end: dying processes must not say goodbye
+    """Cut the host's power: its peers receive no FIN or RST, and its data disk loses what was not written yet."""
+    _ending(lab, host).touch()  # if this process is killed, `start` must not keep a host without a disk
+    network.unplug(lab, host)  # first, so that the ending processes cannot close their connections
     if pid := supervisor(lab, host):
         disks.cut(lab, host, pid)
     stop(lab, host)
 
 
 def stop(lab: Lab, host: Host) -> None:
-    """End the host, running or half started; its disks stay, unmounted."""
+    """End the host, even if it is only half started. Its disks stay, unmounted."""
     ssh.hang_up(lab, host)
     if pid := supervisor(lab, host):
         disks.thaw(lab, host, pid)
@@ -105,7 +105,7 @@ def stop(lab: Lab, host: Host) -> None:
             _kill(pid)
             if not wait_ended(pid, STUCK_SECONDS):
                 raise LabError(f"{host.name} does not end: its nspawn, process {pid}, is stuck; see `dmesg`")
-    if cgroups.SYSTEMD:  # else the unit's name may still be taken at the next start
+    if cgroups.SYSTEMD:  # frees the unit's name for the next start
         succeeds("systemctl", "stop", lab.machine(host))
     disks.wait_released(lab, host)
     cgroups.remove(lab, host)
@@ -115,7 +115,7 @@ def stop(lab: Lab, host: Host) -> None:
 
 
 def _ending(lab: Lab, host: Host) -> Path:
-    """There while the host's power is being cut."""
+    """Return the path of a file that exists while the host's power is being cut."""
     return lab.home(host) / "ending"
 
 
@@ -126,7 +126,10 @@ def _kill(pid: int | None) -> None:
 
 
 def _nspawn(lab: Lab, host: Host) -> list[str]:
-    """The command that is the host; run inside the switch, so that its cables' other ends appear beside the bridges."""
+    """Return the command that runs the host.
+
+    It starts inside the switch, so that the other ends of the host's cables appear there, beside the bridges.
+    """
     cables = [f"--network-veth-extra={network.cable(host, net)}:{net.interface}" for net in lab.networks]
     # cgroup v1 without systemd: lab-init makes the resource controllers writable, then becomes systemd (rootfs.sh)
     boot = ["--boot"] if cgroups.UNIFIED or cgroups.SYSTEMD else ["/usr/local/sbin/lab-init"]
@@ -167,7 +170,7 @@ def _run_detached(lab: Lab, host: Host) -> None:
             (group / "cgroup.procs").write_text("0")
 
     with open(console_log(lab, host), "a") as log:
-        # Never waited for: it outlives us. It keeps nothing of ours open, least of all the lab's lock.
+        # The host outlives this process, so it must not inherit open files, above all not the lab's lock.
         subprocess.Popen(
             _nspawn(lab, host),
             stdin=subprocess.DEVNULL,

@@ -1,6 +1,6 @@
-"""The switch: one network namespace that holds both networks as bridges.
+"""Manages the switch: one network namespace that contains both networks as bridges.
 
-This machine's own network gets none of the hosts' addresses, so nothing on it changes and nothing can collide with it.
+The hosts' addresses exist only there, so they cannot conflict with this machine's own network.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ Result = TypeVar("Result")
 
 
 def inside(lab: Lab, work: Callable[[], Result]) -> Result:
-    """The result of work(), run in a thread that has entered the switch.
+    """Run `work` in a thread inside the switch, and return its result.
 
-    setns holds for one thread only, and a socket stays in the namespace in which it was made.
-    Raises OSError if there is no switch, and what work raises.
+    setns affects only the calling thread, and a socket stays in the namespace in which it was created. Raises OSError
+    if there is no switch, and the errors of `work`.
     """
 
     def enter_and_work() -> Result:
@@ -39,13 +39,13 @@ def inside(lab: Lab, work: Callable[[], Result]) -> Result:
 
 
 def exists(lab: Lab) -> bool:
-    """Whether the switch is complete: its last step, the address of the service network, is done."""
+    """Check whether the switch is complete: `create` adds the address of the service network last."""
     shown = run("ip", "-n", lab.prefix, "-o", "address", "show", lab.service.bridge, check=False).stdout
     return f" {lab.service.gateway} " in shown
 
 
 def create(lab: Lab) -> None:
-    """Make the switch; what a killed call may have left of it must be removed before."""
+    """Create the switch. If a killed call may have left a part of it, call `remove` first."""
     run("ip", "netns", "add", lab.prefix)
     run("ip", "-n", lab.prefix, "link", "set", "lo", "up")
     for network in lab.networks:
@@ -61,12 +61,12 @@ def remove(lab: Lab) -> None:
 
 
 def cable(host: Host, network: Network) -> str:
-    """Name of the switch's end of a host's cable."""
+    """Return the name of the switch's end of a host's cable."""
     return f"{host.name}-{network.bridge}"
 
 
 def plug(lab: Lab, host: Host) -> None:
-    """Put a starting host's cables into the bridges."""
+    """Connect the cables of a starting host to the bridges."""
     for network in lab.networks:
         command = ("ip", "-n", lab.prefix, "link", "set", cable(host, network), "master", network.bridge, "up")
         if not wait_until(partial(succeeds, *command), CABLE_SECONDS):
@@ -74,6 +74,6 @@ def plug(lab: Lab, host: Host) -> None:
 
 
 def unplug(lab: Lab, host: Host) -> None:
-    """Cut a host's cables at the switch: nothing of it is heard any more, no FIN and no RST."""
+    """Disconnect a host's cables at the switch, so that not even a FIN or RST of the host gets through."""
     for network in lab.networks:
         run("ip", "-n", lab.prefix, "link", "set", cable(host, network), "down", check=False)

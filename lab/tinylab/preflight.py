@@ -1,4 +1,4 @@
-"""What this machine lacks for the lab, in one sentence that says what to do; asked before anything is changed."""
+"""Checks whether this machine can run the lab, before anything is changed. Each error says what to do."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ OVERLAY = """cd "$1" && mkdir lower upper work merged &&
 
 
 def check_root() -> None:
-    """Raises LabError unless we are root."""
+    """Raise LabError unless this process runs as root."""
     if os.geteuid():
         raise LabError("root is needed, for namespaces and mounts; run it with sudo")
 
 
 def check_tools() -> None:
-    """Raises LabError with the exact installation line if a program is missing."""
+    """Raise LabError if programs are missing, with the command that installs them."""
     if sys.platform != "linux":
         raise LabError("the lab needs Linux: its hosts are Linux containers")
     if missing := sorted({package for tool, package in TOOLS.items() if not shutil.which(tool)}):
@@ -47,7 +47,7 @@ def check_tools() -> None:
 
 
 def check_kernel(lab: Lab) -> None:
-    """Try, without a trace, what the hosts need from the kernel. Raises LabError for the first thing that fails."""
+    """Try what the hosts need from the kernel, and leave no trace. Raises LabError for the first thing that fails."""
     if not succeeds("unshare", "--mount", "--pid", "--fork", "--uts", "--ipc", "--net", "true"):
         raise LabError(
             "this kernel, or the container that we are in, allows no new namespaces;"

@@ -1,4 +1,4 @@
-"""Running this machine's commands, waiting with a deadline, and the one error that people see."""
+"""Runs commands of this machine, and waits for conditions and processes with a deadline."""
 
 from __future__ import annotations
 
@@ -10,19 +10,18 @@ from os import close, pidfd_open
 from pathlib import Path
 
 POLL_SECONDS = 0.02
-EXEC_SECONDS = 5.0  # the kernel needs microseconds, unless others have the processor
+EXEC_SECONDS = 5.0  # takes microseconds, unless the machine is busy
 
 
 class LabError(Exception):
-    """Something a person can act on: its text is one sentence that says what to do."""
+    """An error that the user can fix. Its text is a sentence that says what to do."""
 
 
 def run(*command: str | Path, check: bool = True) -> subprocess.CompletedProcess[str]:
-    """Run a command to its end, without a terminal.
+    """Run a command to its end, without a terminal. If it fails and `check` is set, raise LabError with its output.
 
-    It inherits the lab's lock (see lock.py), hence close_fds=False: if we are killed, the next `lab/hosts` starts only
-    after this command has ended too, so that no step is ever left in flight.
-    Raises LabError with the command's own words if it fails and check is set.
+    The command inherits the lab's lock (lock.py), hence close_fds=False. If this process is killed, the next
+    `lab/hosts` therefore waits for the command.
     """
     words = [str(word) for word in command]
     done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, close_fds=False, check=False)
@@ -33,12 +32,12 @@ def run(*command: str | Path, check: bool = True) -> subprocess.CompletedProcess
 
 
 def succeeds(*command: str | Path) -> bool:
-    """Whether the command exits with 0; for steps that may find nothing to do."""
+    """Check whether the command exits with 0. Use it for steps that may find nothing to do."""
     return run(*command, check=False).returncode == 0
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
-    """Poll for what the kernel has no event for; the last answer, at the latest after that many seconds."""
+    """Poll a condition for which the kernel has no event, for at most `seconds`. Return whether it was met."""
     deadline = time.monotonic() + seconds
     while not (met := condition()) and time.monotonic() < deadline:
         time.sleep(POLL_SECONDS)
@@ -46,7 +45,7 @@ def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
 
 
 def wait_ended(pid: int, seconds: float) -> bool:
-    """Whether the process, a child or not, ends within that many seconds."""
+    """Wait until a process ends, for at most `seconds`. Return whether it has ended. It need not be a child."""
     try:
         descriptor = pidfd_open(pid)
     except ProcessLookupError:
@@ -58,9 +57,9 @@ def wait_ended(pid: int, seconds: float) -> bool:
 
 
 def command_line(process: Path) -> list[bytes]:
-    """The words of a process, given by its folder in /proc. Raises OSError if it has ended.
+    """Return the command line of a process, given by its folder in /proc. Raises OSError if it has ended.
 
-    Exec leaves them empty for a moment, in which the process has its executable already. A kernel thread has neither.
+    During exec, the command line is empty for a moment, but the executable is known. A kernel thread has neither.
     """
     words: list[bytes] = []
 

@@ -1,4 +1,4 @@
-"""What each host gets for itself, once, before it is first booted: name, addresses, machine id, SSH keys."""
+"""Prepares a host before its first boot: its name, addresses, machine id, SSH keys and clock."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ CLOCK = Path(__file__).with_name("clock.c")
 
 
 def is_ready(lab: Lab, host: Host) -> bool:
-    """Whether the host is complete and may boot with what it has."""
+    """Check whether the host is complete, and may boot."""
     return _mark(lab, host).exists()
 
 
 def spoil(lab: Lab, host: Host) -> None:
-    """Say that the host is about to be removed; if we are killed meanwhile, it is made anew."""
+    """Mark the host as incomplete before its removal. If that is interrupted, the next `up` creates it again."""
     _mark(lab, host).unlink(missing_ok=True)
 
 
 def host_key(lab: Lab, host: Host) -> Path:
-    """The host's public key."""
+    """Return the path of the host's public key."""
     return disks.changes(lab, host) / "etc/ssh/ssh_host_ed25519_key.pub"
 
 
 def provision(lab: Lab, host: Host) -> None:
-    """Write it into the host's root, which must not be mounted."""
+    """Write the host's settings into its root, which must not be mounted."""
     etc, ssh = _folder(lab, host, "etc"), _folder(lab, host, "etc/ssh")
     (etc / "hostname").write_text(f"{host.name}\n")
     names = (f"{other.service_ip} {other.name}\n{other.management_ip} {other.name}-mgmt\n" for other in lab.hosts)
@@ -52,21 +52,21 @@ def provision(lab: Lab, host: Host) -> None:
     user = authorized.parent.stat()
     os.chown(authorized, user.st_uid, user.st_gid)
     _have_own_clock(lab, host)
-    _mark(lab, host).touch()  # last: without it all of this is done again
+    _mark(lab, host).touch()  # last, so that an interrupted call is repeated
 
 
 def _have_own_clock(lab: Lab, host: Host) -> None:
-    """What the service there takes for the time of day can be set, for chaos runs; nothing else on the host notices."""
+    """Install a clock for the service that chaos runs can change (clock.c). The rest of the host does not use it."""
     run("gcc", "-O2", "-shared", "-fPIC", "-o", _folder(lab, host, "usr/local/lib") / "lab-clock.so", CLOCK)
     (_folder(lab, host, "var/lib") / "lab-clock").write_bytes(bytes(8))
-    units = _folder(lab, host, "etc/systemd/system") / "tinysns-.service.d"  # for all whose names begin so
+    units = _folder(lab, host, "etc/systemd/system") / "tinysns-.service.d"  # for all units with this prefix
     units.mkdir(exist_ok=True)
     variables = "LD_PRELOAD=/usr/local/lib/lab-clock.so LAB_CLOCK=/var/lib/lab-clock"
     (units / "clock.conf").write_text(f"[Service]\nEnvironment={variables}\n")
 
 
 def _folder(lab: Lab, host: Host, path: str) -> Path:
-    """A folder of the host's own layer, with the owners and modes that the shared root file system has along it."""
+    """Create a folder in the host's own layer, with the owners and modes of the shared root file system."""
     folder = disks.changes(lab, host)
     for part in Path(path).parts:
         folder /= part

@@ -1,4 +1,4 @@
-"""What the lab is called, where it keeps its state, which addresses its hosts have: defaults and environment."""
+"""The settings of the lab, from defaults and the environment: its name, folders and addresses."""
 
 from __future__ import annotations
 
@@ -42,22 +42,22 @@ class Network:
 
     @property
     def gateway(self) -> str:
-        """This machine's own address in it, with prefix length."""
+        """This machine's own address in the network, with prefix length."""
         return f"{self.subnet[1]}/{self.subnet.prefixlen}"
 
     def address(self, number: int) -> str:
-        """Host h<number>'s address in it."""
+        """Return the address of host h<number> in the network."""
         return str(self.subnet[FIRST_ADDRESS + number - 1])
 
 
 @dataclass(frozen=True)
 class Lab:
-    """One lab; every clone and every call sees the same one, since all of it is machine-wide."""
+    """One lab. It belongs to the whole machine, so every clone and every call uses the same one."""
 
     prefix: str
     state: Path
     base: Path  # the built root file system
-    base_is_borrowed: bool  # of another lab: never built, never removed here
+    base_is_borrowed: bool  # it belongs to another lab, which builds and removes it
     data_mb: int
     apt_lines: tuple[str, ...]
     management: Network
@@ -82,7 +82,7 @@ class Lab:
 
     @property
     def lock_path(self) -> Path:
-        """Outside the state, so that a purge cannot remove the lock that somebody waits for."""
+        """The lock file. It is outside the state folder, so that `purge` cannot remove it while others wait for it."""
         return Path(f"/run/{self.prefix}.lock")
 
     @property
@@ -94,15 +94,15 @@ class Lab:
         return self.state / "id_ed25519"
 
     def home(self, host: Host) -> Path:
-        """Everything that the lab keeps of one host."""
+        """Return the folder with everything that the lab keeps for one host."""
         return self.state / "hosts" / host.name
 
     def machine(self, host: Host) -> str:
-        """The host's name on this machine: of its nspawn, cgroup and unit."""
+        """Return the host's name on this machine, which its nspawn, cgroup and unit use."""
         return f"{self.prefix}-{host.name}"
 
     def host(self, name: str) -> Host:
-        """Raises LabError for an unknown name."""
+        """Return the host with this name. Raises LabError if there is none."""
         for host in self.hosts:
             if host.name == name:
                 return host
@@ -110,7 +110,7 @@ class Lab:
 
 
 def from_environment(environment: Mapping[str, str]) -> Lab:
-    """Raises LabError for a value that cannot be used."""
+    """Read the settings. Raises LabError for an invalid value."""
     prefix = environment.get("LAB_PREFIX", "tinysns-lab")
     if not re.fullmatch(r"[a-z][a-z0-9-]{0,31}", prefix):
         raise LabError(f"LAB_PREFIX={prefix!r} must be lower case letters, digits and dashes, at most 32")

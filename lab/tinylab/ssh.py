@@ -1,4 +1,4 @@
-"""How this machine reaches the hosts by SSH: the lab's key, its ssh_config, and whether a host answers."""
+"""Connects to the hosts by SSH, with the lab's own key and ssh_config."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ CONNECT_SECONDS = 0.3
 BANNER_SECONDS = 5.0  # sshd has to start a process first
 GREETING = b"SSH-2.0-"
 
-# A kept connection is closed by the lab when its host goes; ServerAlive* ends it when the host dies in another way.
+# The lab closes a kept connection when it stops the host. ServerAlive* closes it if the host ends in another way.
 CONFIG = """\
 Host *
   User {user}
@@ -37,7 +37,7 @@ Host *
 
 
 def make_key(lab: Lab) -> None:
-    """The key that opens all hosts; the public half is written last, so that its presence means both are whole."""
+    """Create the key for all hosts. The public half is written last, so if it exists, the key is complete."""
     public = lab.private_key.with_suffix(".pub")
     if not public.exists():
         lab.private_key.unlink(missing_ok=True)
@@ -45,7 +45,7 @@ def make_key(lab: Lab) -> None:
 
 
 def write_files(lab: Lab, hosts: tuple[Host, ...]) -> None:
-    """Write ssh_config and what it names; nothing in it points into a clone, which may go away while the lab runs."""
+    """Write ssh_config and the files that it names. None is in a clone, which could be deleted while the lab runs."""
     (lab.state / "connections").mkdir(mode=0o700, exist_ok=True)
     shutil.copyfile(DIAL, lab.state / "dial.py.new")
     (lab.state / "dial.py.new").rename(lab.state / "dial.py")
@@ -56,12 +56,12 @@ def write_files(lab: Lab, hosts: tuple[Host, ...]) -> None:
 
 
 def command(lab: Lab, host: Host, words: list[str]) -> list[str]:
-    """The ssh command line to a host."""
+    """Return the ssh command line for a host."""
     return ["ssh", "-F", str(lab.ssh_config), host.name, *words]
 
 
 def answers(lab: Lab, host: Host) -> bool:
-    """Whether the host's sshd greets."""
+    """Check whether the host's sshd sends its greeting."""
 
     def greeting() -> bytes:
         with socket.create_connection((host.management_ip, PORT), CONNECT_SECONDS) as connection:
@@ -75,7 +75,7 @@ def answers(lab: Lab, host: Host) -> bool:
 
 
 def hang_up(lab: Lab, host: Host) -> None:
-    """End ssh's kept connections to a host: they would hang after it is gone."""
+    """Close ssh's kept connections to a host, which would hang after its end."""
     for control in (lab.state / "connections").glob(f"{host.management_ip}-*"):
         succeeds("ssh", "-O", "exit", "-o", f"ControlPath={control}", host.name)
         control.unlink(missing_ok=True)

@@ -1,7 +1,7 @@
-"""A consensus member with threads of its own: it never waits for Python, and Python never waits for it.
+"""A consensus member with threads of its own. It never waits for Python.
 
-One `Node` per process. Its threads hold no GIL and run no Python. `fileno()` is readable when `poll` or `committed` has
-something; all methods return at once, but `committed` where it has to read from the disk.
+Start one `Node` per process. Its threads hold no GIL and run no Python. When `fileno()` is readable, call `poll` and
+`committed`. All calls return at once, except the start, `stop`, and `committed` if it has to read from the disk.
 """
 
 from collections.abc import Mapping, Sequence
@@ -11,101 +11,126 @@ FOLLOWER: Final[int]
 PRE_CANDIDATE: Final[int]
 CANDIDATE: Final[int]
 LEADER: Final[int]
-"""Roles; the numbers of tinysns.v1.Role."""
+"""Roles, with the numbers of tinysns.v1.Role."""
 
 class Unusable(Exception):
-    """The log, or log and state together, cannot be used as they are: this member must not vote. A sentence."""
+    """The log cannot be used, or does not fit the state. This member must not vote. str() is a sentence."""
 
 class NoAccess(OSError):
-    """The operating system refuses the files of the log; the data in them can be good. `filename`: the log's folder."""
+    """The operating system refuses access to the log. Its data may be intact. `filename`: the log's folder."""
 
 class InUse(Exception):
-    """Another process has this log open. A sentence."""
+    """Another process has this log open. str() is a sentence."""
 
 class CannotListen(Exception):
-    """The address of the links is taken or not this host's. A sentence."""
+    """The address for links is taken, or does not belong to this host. str() is a sentence."""
 
 class Overloaded(Exception):
-    """So much waits already that this is refused; it certainly has no effect. A sentence."""
+    """Too many bytes of proposals are waiting, so these were refused. They have no effect. str() is a sentence."""
 
 def found(path: str, voters: Sequence[int], index: int = 1) -> None:
-    """Writes the record that each founding member starts from, on disk when it returns.
+    """Creates the log of a member of a new group. It is durable when this returns.
 
-    `index`: where the state stands that all voters begin with; 1 for an empty one. Raises Unusable if the log is in use
-    already (its members are in the sentence), unless it was founded with just these and never used: that is the rest of
-    a founding that was interrupted, and nothing happens. Raises NoAccess, InUse."""
+    `index`: the log index of the state with which all voters begin; 1 for an empty one. Can be repeated after an
+    interruption: does nothing if the log was created in the same way and never used. Raises Unusable for any other log
+    that exists, and names its members. Raises NoAccess, InUse."""
 
 class Disk:
-    """What the data disk is good for."""
+    """The health of the data disk."""
 
     GOOD: Final[int]
     SCARCE: Final[int]
-    """Less than reserve_bytes (or too few inodes) are free: it follows, but must not lead."""
+    """Less than `reserve_bytes` or too few inodes are free. The member follows, but must not lead."""
     FULL: Final[int]
-    """Nothing must be written any more."""
+    """Write nothing."""
     STALLED: Final[int]
     """A log write has been in its system call for too long."""
 
 class View:
-    """Who leads, as far as this member knows."""
+    """The role of this member, and the leader as far as it knows."""
 
     role: int
     leader: int
-    """0 while none is known."""
+    """0 if none is known."""
     term: int
 
 class Committed:
     """Consecutive committed entries."""
 
     entries: list[tuple[int, bytes]]
-    """(index, serialised tinysns.v1.Entry), in log order. Entries of raft's own are left out."""
+    """(index, serialised tinysns.v1.Entry), in log order, without the entries that raft made itself."""
     index: int
-    """Where the log stands behind them."""
+    """The last index, those entries included."""
 
 class Reads:
-    """These reads may be answered once the state has applied `index`."""
+    """Answer these reads once the state has applied `index`."""
 
     tickets: list[int]
     index: int
 
 class StateWanted:
-    """This member is too far behind: get the state at `index` or later from another one, then call `installed`."""
+    """This member is too far behind. Copy the state of another one, at `index` or later, then call `installed`."""
 
     index: int
 
 class Health:
-    """The disk became better or worse."""
+    """The health of the disk has changed."""
 
     disk: int
     """One of Disk."""
-    sentence: str
-    """How it is, and what to do."""
+    stalled_seconds: float
+    """How long a write had taken when the disk was found to stall, even if that is over. 0.0: it did not stall."""
 
 class Contact:
-    """A link to a peer is there, or is gone."""
+    """A link to a peer is up, or has ended."""
 
     peer: int
     up: bool
     incarnation: int
 
 class RolledBack:
-    """A peer was linked with a later life of this member, so that the data here is an older copy, which has forgotten
-    what it promised. The node has ended all its links for good; the member must be rebuilt."""
+    """The data of this member is older than a peer knows it: an older copy was restored, or data was lost. The member
+    has lost votes and acknowledgements. It has closed all links for good, and must be rebuilt."""
 
     peer: int
+    """The peer that refuses this member."""
     incarnation: int
-    """That life's."""
+    """The incarnation of this member that the peer knows."""
+
+class Elected:
+    """A new leader is known, or the same one in a new term. This event and those below are for people and tests."""
+
+    at: float
+    """Unix time. All times here are precise to 0.1 ms."""
+    leader: int
+    term: int
+    here: bool
+    """This member is the leader."""
+    lost: int
+    """The previous leader, if this member lost contact with it. Otherwise 0, and the fields below are empty."""
+    lost_term: int
+    why: str
+    lost_ms: float
+    """The time from the loss to `at`."""
+    asked_ms: float
+    """The time from this member's last request for votes to `at`. 0.0: it did not request any."""
+
+class FirstCommit:
+    """This member leads, and the first entry of its term is committed."""
+
+    at: float
+    term: int
 
 class Note:
-    """For the journal: what happened in the consensus threads, after the fact."""
+    """A log line. `#2` in the text stands for the name of member 2."""
 
     text: str
     warning: bool
 
-Event = View | Reads | StateWanted | Health | Contact | RolledBack | Note
+Event = View | Reads | StateWanted | Health | Contact | RolledBack | Elected | FirstCommit | Note
 
 class Status:
-    """Where this member stands; for people."""
+    """The progress of this member, for people. Counters begin at the start of the process."""
 
     role: int
     leader: int
@@ -117,26 +142,31 @@ class Status:
     pending: int
     pending_bytes: int
     local: int
-    """Proposals taken while this member led, since it was started."""
+    """Proposals that were received while this member led."""
     forwarded: int
     fsyncs: int
     turns: int
     wakes: int
     """How often Python was woken."""
     fsync_usual_ms: float
-    """What a log write took lately."""
+    """How long slow writes to the log have taken recently."""
     log_bytes: int
     free_bytes: int
     free_inodes: int
 
 class Node:
-    """See the module.
+    """A running member.
 
-    `listen`: "ip:port" of this member's links. `peers`: the same of all members, itself included, in the order of
-    succession. `path`: folder of the log. `applied`, `installed`: where the state stands, and where the copy stood that
-    it began from (0: empty). `durations_ms`: see native/member/src/timing.rs for names and relations; unknown names and
-    durations that do not fit are a ValueError. `tls`: PEM files of the authorities, this member's certificate and its
-    key, and the name that each member's certificate has; None: the links are plain.
+    - `path`: the folder of the log.
+    - `listen`: "ip:port" on which this member accepts links.
+    - `peers`: the same for all members, itself included, in the order of succession.
+    - `applied`: the index that the state has applied.
+    - `installed`: the index at which the state was copied from another member, or 0.
+    - `stuck_seconds`: a leader hands over if Python does not poll for this long after it was woken.
+    - `durations_ms`: names and rules are in native/member/src/timing.rs. Raises ValueError if they are broken.
+    - `tls`: PEM files of the trusted CAs, of this member's certificate and of its key, and the name in the certificate
+      of each member. None: links are not encrypted.
+
     Raises Unusable, NoAccess, InUse, CannotListen.
     """
 
@@ -159,32 +189,35 @@ class Node:
         tls: tuple[str, str, str, Mapping[int, str]] | None = None,
     ) -> None: ...
     def fileno(self) -> int:
-        """For the event loop's add_reader."""
+        """A descriptor for the event loop's add_reader."""
     def poll(self) -> list[Event]:
-        """What has happened, in order, but for committed entries. To be called when `fileno` is readable."""
+        """Returns the events since the last call, in order. Call it when `fileno` is readable."""
     def committed(self, max_bytes: int) -> Committed | None:
-        """The next entries for the state, about so many bytes but at least one; None: there are none. What is left
-        makes `fileno` readable again. It may stay here for as long as the state needs: beyond a limit it is kept as
-        indexes only, and read from the log when it is asked for."""
+        """Returns the next entries for the state, about `max_bytes` but at least one. None: there are none.
+
+        If more are left, `fileno` is readable again. You can leave them here until the state is ready: beyond a limit,
+        the node keeps only their indexes, and reads them from the log."""
     def propose(self, commands: Sequence[bytes]) -> None:
-        """Puts these into the log through whoever leads, now or later, in this order and behind all earlier ones of
-        this node, perhaps more than once each. They come back in `Committed` entries. Raises Overloaded, and ValueError
-        for one of more than 1 MiB: none was taken."""
+        """Proposes these commands, in this order and after all earlier ones of this node. Without a leader they wait.
+
+        Each returns in a `Committed` entry, perhaps more than once. Raises Overloaded, and ValueError if one has more
+        than 1 MiB. In both cases, none was proposed."""
     def read_index(self) -> int:
-        """The ticket of a linearizable read; it comes back in `Reads`."""
+        """Begins a linearizable read, and returns its ticket, which comes back in `Reads`."""
     def lazy(self, milliseconds: float) -> None:
-        """How long committed entries may wait before Python is woken for them, if it has nothing proposed and no read
-        among them. 0 when somebody watches."""
+        """Sets how long committed entries may wait before they wake Python. Own proposals and reads never wait.
+
+        Use 0 while clients have timelines open."""
     def installed(self, index: int) -> None:
-        """The state that was wanted is durable at this index."""
+        """The state that `StateWanted` requested is durable, at this index."""
     def compact(self, index: int, keep: int) -> None:
-        """The state is durable up to `index`: the log may go but for `keep` entries before it."""
+        """The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`."""
     def transfer(self) -> None:
-        """Leadership should go to the best other member, if this one leads; a View says when."""
+        """Hands leadership to the best other member, if this one leads. A View reports the change."""
     def change(self, changes: Sequence[tuple[str, int]]) -> None:
-        """As leader: proposes ("voter" | "learner" | "remove", node) changes of membership."""
+        """If this member leads: proposes changes of membership, each ("voter" | "learner" | "remove", node)."""
     def members(self) -> tuple[list[int], list[int]]:
-        """(voters, learners) in force."""
+        """Returns (voters, learners). A removed voter counts until its removal is durable here."""
     def status(self) -> Status: ...
     def stop(self) -> None:
-        """Ends the threads, closes links and log; returns when they have ended (on a stalled disk: when it returns)."""
+        """Ends the threads, and closes links and log. On a stalled disk, this takes until the write returns."""

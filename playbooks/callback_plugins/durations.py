@@ -1,7 +1,7 @@
-"""Says at the end of a playbook where its time went; for `make deploy-profile`.
+"""Shows at the end of a playbook which tasks took longest, for `make deploy-profile`.
 
-Also as a multiple of a task that does nothing, on the same hosts just before (NOTHING_MS): seconds alone tell more
-about the machine than about the playbook.
+It also divides the total by NOTHING_MS, the duration of a task that does nothing on the same hosts. This number depends
+less on the speed of the machine.
 """
 
 import os
@@ -15,7 +15,7 @@ _SHOWN = 20
 
 
 class CallbackModule(CallbackBase):
-    """A task lasts until the next one begins: on all of its hosts, and with what Ansible itself does for it."""
+    """Measures each task until the next one begins. This includes all hosts and Ansible's own work."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"

@@ -1,4 +1,4 @@
-"""Finds what would make a deploy fail, and says what to change: one sentence each."""
+"""Checks a deploy before it changes anything. Each problem is a sentence that says what to change."""
 
 import json
 from collections.abc import Iterable
@@ -7,11 +7,11 @@ from preflight import hosts, settings
 
 
 def check(lines: Iterable[str]) -> list[str]:
-    """Sentences, none if all is well. Raises ValueError for lines that are no JSON.
+    """Return a sentence for each problem. Raises ValueError for lines that are not JSON.
 
-    `lines`: the inventory's groups, then [host, setting, value] for each that was set and, once the hosts were looked
-    at (roles/cluster/templates/look.sh.j2), [host, "looked", output]. That counts only if all else is right.
-    [host, "replaced", true]: its data is known to be lost.
+    `lines`: first the groups of the inventory, then [host, setting, value] for each setting that was set. Two names are
+    no settings. "looked" has the output of roles/cluster/templates/look.sh.j2 on the host, which is checked only if all
+    settings are right. "replaced" means that the data of the host is known to be lost.
     """
     groups, *facts = (json.loads(line) for line in lines if line.strip())
     given: dict[str, dict[str, object]] = {}

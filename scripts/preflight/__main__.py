@@ -1,4 +1,4 @@
-"""python -m preflight, in this folder's parent: standard input to sentences, one a line; see __init__.py."""
+"""Prints the problems of a deploy, one a line. Run `python -m preflight` in scripts/, with the input of `check`."""
 
 import sys
 

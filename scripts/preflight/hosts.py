@@ -1,4 +1,4 @@
-"""What stands against a deploy on the hosts themselves, from what was seen there."""
+"""Finds problems on the hosts that would make a deploy fail, from the output of look.sh.j2."""
 
 import re
 from collections.abc import Collection, Iterator, Mapping
@@ -16,8 +16,8 @@ _FOUND_BY = {
     "inner": "master_inner_port",
     "tls": "master_tls_port",
 }
-"""By what masters and routers find a member: how their settings call it, and ours. Its slave's port, where only people
-ask, may change one host at a time."""
+"""The addresses by which masters and routers find a member: the name in settings files, and the setting of its port.
+The slave's port is missing. Only operators use it, so it may change one host at a time."""
 
 SCHEMA = Path(__file__).resolve().parents[2] / "src" / "tinysns" / "storage" / "schema.py"
 
@@ -26,7 +26,7 @@ MIN_DATA_MB = 256  # a data disk smaller than this is full within minutes
 
 
 def read_look(output: str) -> Look:
-    """The lines `name=value`; others, as of a host that greets whoever logs in, are left out."""
+    """Parse the lines `name=value`. Ignore all others, for example a greeting at login."""
     pairs = (line.strip().partition("=") for line in output.splitlines())
     return {name: value.strip() for name, found, value in pairs if found}
 
@@ -37,8 +37,10 @@ def problems(
     looks: Mapping[str, Look],
     replaced: Collection[str] = (),
 ) -> list[str]:
-    """One sentence for each obstacle. `looks` holds only hosts that take part in this deploy. `replaced`: those whose
-    data is known to be lost."""
+    """Return a sentence for each problem.
+
+    `looks`: only the hosts that take part in this deploy. `replaced`: hosts whose data is known to be lost.
+    """
     absent = [host for host in groups["masters"] if host in groups.get("left_out", ())]
     if 2 * len(absent) >= len(groups["masters"]):
         return [f"{', '.join(absent)} cannot be reached, and the service needs more than half of its masters."]
@@ -51,7 +53,7 @@ def problems(
     masters = {host: looks[host] for host in groups["masters"] if host in looks}
     return found or [
         *_founding(groups["masters"], masters, replaced),
-        *(list(_release(masters)) or _moved(settings, looks)),  # both ask for a stop
+        *(list(_release(masters)) or _moved(settings, looks)),  # both ask for a stop, so one is enough
     ]
 
 
@@ -84,7 +86,7 @@ def _host(settings: Settings, look: Look) -> Iterator[str]:
 
 
 def _foreign(settings: Settings, look: Look, name: str) -> Iterator[str]:
-    """Destroying the service removes these folders with all that is in them."""
+    """Check that the folder contains nothing else, because destroy.yml removes it with its contents."""
     if other := look.get(f"{name}_holds", ""):
         yield f"{name} is {settings[name]}, where something else is ({other}); it must be a folder of its own."
 
@@ -117,14 +119,14 @@ def _master(settings: Settings, look: Look, masters: list[str]) -> Iterator[str]
 
 
 def schema_version() -> int:
-    """What this checkout's masters write and say. Members with another one do not speak with each other."""
+    """Return the schema version of this checkout. Members with different versions reject each other."""
     found = re.search(r"^SCHEMA_VERSION = (\d+)$", SCHEMA.read_text(), re.MULTILINE)
     assert found is not None
     return int(found[1])
 
 
 def _walls(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Iterator[str]:
-    """Firewalls between new hosts; those that were founded do not look for any."""
+    """Find firewalls between new hosts. Hosts that already belong to a cluster do not look for any."""
     for host, look in looks.items():
         silent = [other for other in looks if settings[other]["service_ip"] in look.get("walled", "").split()]
         if silent:
@@ -136,7 +138,7 @@ def _walls(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Itera
 
 
 def _release(masters: Mapping[str, Look]) -> Iterator[str]:
-    """Host by host a release can only be brought to masters that speak with it, and only to data that it can read."""
+    """Check that this release can read the data, and that its masters can replace the running ones one by one."""
     ours = schema_version()
     theirs = {host: int(look["schema"] or ours) for host, look in masters.items() if look["founded"]}
     if newer := [host for host, schema in theirs.items() if schema > ours]:
@@ -154,8 +156,11 @@ def _release(masters: Mapping[str, Look]) -> Iterator[str]:
 
 
 def _moved(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Iterator[str]:
-    """Masters and routers know each other by address. A single one that starts at another address calls the others, who
-    are where they were; several would not find each other."""
+    """Find running masters whose address would change.
+
+    Masters and routers know each other by address. One master with a new address can still call the others at their old
+    ones. Several would not find each other.
+    """
     moved, same_ports = [], True
     for host, look in looks.items():
         ports = {name: settings[host][port] for name, port in _FOUND_BY.items() if f"{name} = " in look["listens"]}
@@ -173,7 +178,10 @@ def _moved(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Itera
 
 
 def _founding(masters: list[str], looks: Mapping[str, Look], replaced: Collection[str]) -> Iterator[str]:
-    """All masters are founded together, once. One that is empty beside founded ones has lost its disk."""
+    """Check that all masters create the cluster together, and only once.
+
+    If a master has no data and others do, it has lost its disk.
+    """
     lost = [host for host, look in looks.items() if not look["founded"]]
     looks = {host: look for host, look in looks.items() if host not in replaced}
     states = {host: look["founded"] or "empty" for host, look in looks.items()}

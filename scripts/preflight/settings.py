@@ -1,7 +1,7 @@
-"""What cannot work in an inventory and its settings, found before any host is asked.
+"""Finds mistakes in an inventory and its settings, before any host is asked.
 
-What settings there are, their types, choices and limits stand in roles/*/meta/argument_specs.yml: a number has
-"(5 to 3600)" in its description there.
+All settings, with their types, choices and limits, are defined in roles/*/meta/argument_specs.yml. The limits of a
+number are in its description there, as "(5 to 3600)".
 """
 
 import difflib
@@ -30,12 +30,12 @@ PORTS = (
     "router_tls_port",
     "master_tls_port",
 )
-PORTS_OF_METRICS = 3  # of the router, the master and the slave, one behind the other
+PORTS_OF_METRICS = 3  # of the router, the master and the slave, in this order
 FOLDERS = ("tinysns_config", "tinysns_data", "release_root")
-KILL_SPARE_SECONDS = 5  # of each kill window all masters should be up for so long
+KILL_SPARE_SECONDS = 5  # in each kill window, all masters should be up for at least this long
 
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
-_PATH = re.compile(r"(/[\w.@+-]+)+")  # what shells, units and TOML take as it is
+_PATH = re.compile(r"(/[\w.@+-]+)+")  # needs no quotes in shells, units and TOML
 _NAME = re.compile(r"[A-Za-z_][\w.-]{0,31}")
 _NO = ("false", "no", "off", "0")
 _HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")
@@ -43,7 +43,7 @@ _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/m
 
 
 def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> list[str]:
-    """One sentence for each mistake; those of the settings only once the groups are right."""
+    """Return a sentence for each mistake. Addresses are checked only if the groups are right."""
     found = list(_groups(groups)) or list(_addresses(hosts))
     specs = specifications()
     by_sentence: dict[str, list[str]] = {}
@@ -57,7 +57,7 @@ def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> li
 
 @functools.cache
 def specifications() -> dict[str, Spec]:
-    """Every setting of every role."""
+    """Return the specifications of all settings of all roles."""
     found: dict[str, Spec] = {}
     for path in sorted(ROLES.glob("*/meta/argument_specs.yml")):
         for entry_point in yaml.safe_load(path.read_text())["argument_specs"].values():
@@ -66,13 +66,13 @@ def specifications() -> dict[str, Spec]:
 
 
 def effective(hosts: Mapping[str, Values]) -> dict[str, Values]:
-    """What holds on each host: what was set, and the defaults."""
+    """Return the settings of each host, with defaults for those that were not set."""
     defaults = {name: spec["default"] for name, spec in specifications().items() if "default" in spec}
     return {host: defaults | dict(values) for host, values in hosts.items()}
 
 
 def limits(spec: Spec) -> tuple[float, float] | None:
-    """Between which a number must lie, both included."""
+    """Return the lowest and the highest allowed value of a number; None if it has no limits."""
     found = _LIMITS.search(spec["description"])
     return (float(found[1]), float(found[2])) if found else None
 
@@ -146,7 +146,7 @@ def _unknown(name: str, specs: Mapping[str, Spec]) -> str:
 
 
 def _value(name: str, value: object, spec: Spec) -> str:
-    """What is wrong with it; empty: nothing. With -e NAME=VALUE everything comes as text."""
+    """Return "", or what is wrong with the value. Values from -e NAME=VALUE are always text."""
     kind = spec.get("type", "str")
     if kind in ("int", "float"):
         lowest, highest = limits(spec) or (float("-inf"), float("inf"))
@@ -179,7 +179,7 @@ def _is_number(value: object, kind: str) -> bool:
 
 
 def _together(values: Values) -> Iterator[str]:
-    """What is right by itself and cannot work beside the others."""
+    """Find values that are right by themselves, but do not work together."""
 
     def number(name: str) -> float:
         return float(str(values[name]))
@@ -213,13 +213,13 @@ def _together(values: Values) -> Iterator[str]:
 
 
 def _folders(paths: Mapping[str, str]) -> Iterator[str]:
-    for name in ("tinysns_config", "tinysns_data"):  # destroy.yml removes them with all that is in them
+    for name in ("tinysns_config", "tinysns_data"):  # destroy.yml removes them with their contents
         if paths[name] in _SYSTEM or paths[name].count("/") < 2:
             yield f"{name} is {paths[name]}; it must be a folder of its own below such a one."
     for name, path in paths.items():
         hidden = next((folder for folder in _HIDDEN if f"{path}/".startswith(f"{folder}/")), "")
         if name == "tinysns_data" and hidden == "/home":
-            if path.count("/") < 3:  # its unit sees the folder that holds it, and nothing else of /home
+            if path.count("/") < 3:  # its unit sees only the parent folder of the data, and nothing else of /home
                 yield f"{name} is {path}; below /home it must lie one folder deeper, as /home/sns/data does."
         elif hidden:
             yield f"{name} is {path}; nothing below {hidden} can be used: it is not kept, or units do not see it."
@@ -233,7 +233,7 @@ def _folders(paths: Mapping[str, str]) -> Iterator[str]:
 
 
 def _alike(hosts: Mapping[str, Values], specs: Mapping[str, Spec]) -> Iterator[str]:
-    """Every host knows from its own settings where the others listen, and whether that is over TLS."""
+    """Find settings that differ between hosts, but must not: each host uses its own ones to reach the others."""
     for name in (*PORTS, "tinysns_mutual_tls"):
         found = {host: str(values.get(name, specs[name]["default"])).lower() for host, values in hosts.items()}
         if len(set(found.values())) > 1:

@@ -4,9 +4,9 @@ import os
 
 __version__ = "0.1.0"
 
-# gRPC's core reads this once, when it is imported, and would write about every connection that ends. What matters of it
-# reaches us as exceptions; set the variable to hear more.
+# gRPC's core reads this once, when it is imported. By default, it logs every connection that ends. The errors that
+# matter reach us as exceptions. Set the variable to see gRPC's log.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
-# It tries to go on behind an os.fork, which ends the child by SIGSEGV now and then. None of ours goes on there, and a
-# program that uses our client gets a sentence instead (client/blocking.py).
+# gRPC's fork support sometimes crashes the child with SIGSEGV. Our processes never use gRPC after a fork, and
+# BlockingClient raises an error in the child.
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")

@@ -1,6 +1,6 @@
-"""Commands on the wire: between the domain's values and the messages of sns.proto, the same for both sides of a call.
+"""Convert writes between the `Command` of domain/writes.py and the one of sns.proto.
 
-On a floor of its own, because the client and the storage of a master both need it and know nothing of each other.
+The client library and the masters' storage both need this, and neither imports the other.
 """
 
 from tinysns.domain.names import Refused
@@ -9,7 +9,6 @@ from tinysns.wire.v1 import sns_pb2
 
 
 def command_to_wire(command: Command) -> sns_pb2.Command:
-    """The message that names and holds this write."""
     message = sns_pb2.Command(
         session=command.session,
         number=command.number,
@@ -33,7 +32,7 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
 
 
 def command_from_wire(message: sns_pb2.Command) -> Command:
-    """The door: raises Refused for whatever must not enter the log."""
+    """Convert and validate a command. Raise Refused if it must not enter the log."""
     if message.session == 0:
         raise Refused("a write needs a session: a random number that is not 0")
     if message.number == 0:
@@ -46,7 +45,7 @@ def command_from_wire(message: sns_pb2.Command) -> Command:
 
 
 def write_from_wire(message: sns_pb2.Command) -> Write | None:
-    """Unchecked; None: a kind of write that this version does not know."""
+    """Convert a write without validation. Return None for a kind of write that this version does not know."""
     match message.WhichOneof("write"):
         case "post":
             return Post(message.post.author, tuple(message.post.texts))

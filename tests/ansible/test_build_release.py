@@ -4,7 +4,6 @@ import hashlib
 import importlib.machinery
 import importlib.util
 import json
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -73,9 +72,8 @@ def test_whatever_a_host_gets_is_in_the_id(
 
 
 def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> None:
-    shutil.copytree(REPOSITORY / "build" / "wheels", tmp_path / "wheels")
     for option, sentence in (
-        ("--machine=riscv64", "run `make setup` in this checkout on a machine of that type"),
+        ("--machine=riscv64", "run `make wheel` in this checkout on a machine of that type"),
         ("--python=3.99", "for Python 3.99 on x86_64: install an older Python on the hosts that have this one"),
     ):
         done = run(tmp_path, option)
@@ -86,7 +84,6 @@ def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> Non
 
 def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
     """What deploys take, whenever it was built, and one that is built now."""
-    shutil.copytree(REPOSITORY / "build" / "wheels", tmp_path / "wheels")
     digests = set()
     for out in (REPOSITORY / "build", tmp_path):
         done = run(out)

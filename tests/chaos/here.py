@@ -5,9 +5,10 @@ import subprocess
 from pathlib import Path
 from typing import cast
 
-from chaos.cluster import ClusterView, MasterView, RouterView, SlaveView
+from chaos.cluster import ClusterView, MasterView
 from chaos.hosts import RemoteError, Remotes
 from chaos.inventory import Host, Inventory
+from tinysns.client.status import KnownMaster, RouterState, SlaveState
 
 HOSTS = tuple(
     Host(
@@ -32,12 +33,29 @@ HOSTS = tuple(
 def cluster(leader: int = 2, term: int = 5) -> ClusterView:
     """Four hosts, all well."""
     masters = tuple(
-        MasterView(host, 100 + n, 7, serving=True, leads=n == leader, node=n, leader=leader, term=term, problem="")
+        MasterView(
+            host.master,
+            name=host.name,
+            node=n,
+            pid=100 + n,
+            incarnation=7,
+            serving=True,
+            role="leader" if n == leader else "follower",
+            leader=leader,
+            term=term,
+            host=host,
+        )
         for n, host in enumerate(HOSTS, 1)
     )
-    slaves = tuple(SlaveView(m.host, m.pid + 100, "serving", m.pid) for m in masters)
-    routers = tuple(RouterView(host, 300 + n, frozenset(h.master for h in HOSTS)) for n, host in enumerate(HOSTS))
-    return ClusterView(masters, slaves, routers[:1], routers[1:])
+    slaves = tuple(
+        SlaveState(host.slave, name=host.name, pid=200 + n, state="serving", master_pid=100 + n)
+        for n, host in enumerate(HOSTS, 1)
+    )
+    known = tuple(KnownMaster(host.master, host.name, connected=True) for host in HOSTS)
+    routers = tuple(
+        RouterState(host.router, name=host.name, pid=300 + n, masters=known) for n, host in enumerate(HOSTS)
+    )
+    return ClusterView(routers[:1], masters, slaves, routers[1:])
 
 
 class Here:

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from chaos.bench.loopback.gaps import FAULT_NS, wait_ms
+from chaos.bare import FAULT_NS, wait_ms
 from tests.chaos.making import MS
 
 KILL = 1000 * MS

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from chaos.bench.loopback.session import Lost, Sink
-from chaos.bench.loopback.traffic import judge
-from chaos.bench.measure import Measure
+from chaos.bench.measure import Measure, Sink
+from chaos.bench.session import Lost
 from chaos.bench.summary import entries, lines, ratios, write_summary
+from chaos.bench.traffic import check
 from chaos.checks.delivery import judge_delivery
 from chaos.errors import CannotRun
 from tests.chaos.making import READERS, WRITERS, with_deliveries
@@ -65,12 +65,11 @@ def test_a_sink_joins_the_rounds_and_takes_the_middle_of_parts() -> None:
     sink.add("nothing", "ms", [])
     (measure,) = sink.measures()
     assert measure.values == [2.0, 6.0, 3.0]
-    assert measure.parts == {"leader": 2.0, "router": 1.0}
     assert entries([measure])["cpu"]["parts"] == {"leader": 2.0, "router": 1.0}
 
 
 def test_lines_tell_people_the_multiples_and_the_parts() -> None:
-    cpu = Measure("cpu", "ms", [3.0], parts={"leader": 2.0})
+    cpu = Measure("cpu", "ms", [3.0], parts={"leader": [2.0]})
     first, second, third, fourth = lines(entries([FLOOR, GAP, cpu]))
     assert "6" not in first
     assert "10.0 / 19.8 x floor_kill" in second
@@ -79,15 +78,15 @@ def test_lines_tell_people_the_multiples_and_the_parts() -> None:
 
 
 def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:
-    judge("run", judge_delivery(WRITERS, READERS), Path())
+    check("run", judge_delivery(WRITERS, READERS), Path())
     short = with_deliveries(READERS[0], [d for d in READERS[0].deliveries if d.text != "r/w0/7"])
     with pytest.raises(Lost, match=r"run: 1 posts lost, e\.g\. r/w0/7: acknowledged at position"):
-        judge("run", judge_delivery(WRITERS, (short, *READERS[1:])), Path())
+        check("run", judge_delivery(WRITERS, (short, *READERS[1:])), Path())
     twice = with_deliveries(READERS[0], [*READERS[0].deliveries, READERS[0].deliveries[-1]])
-    with pytest.raises(Lost, match="doubled"):
-        judge("run", judge_delivery(WRITERS, (twice, *READERS[1:])), Path())
+    with pytest.raises(Lost, match="duplicated"):
+        check("run", judge_delivery(WRITERS, (twice, *READERS[1:])), Path())
 
 
 def test_a_run_without_a_post_says_nothing() -> None:
     with pytest.raises(CannotRun, match="not one post"):
-        judge("run", judge_delivery((), ()), Path())
+        check("run", judge_delivery((), ()), Path())

@@ -13,7 +13,7 @@ import pytest
 from chaos.evaluation import talker
 from chaos.evaluation.figures import figures, posts_per_second
 from chaos.evaluation.measure import CALM_SECONDS, Kill, Seen, Way
-from chaos.ports import free_ports
+from tinysns.local.ports import free_ports
 
 WAY = Way("a way", "csce438", ("a:1",), ("b:1",))
 EVERY = 0.02

@@ -13,11 +13,12 @@ from typing import cast
 
 import pytest
 
-from chaos.cluster import ClusterView, MasterView, RouterView, SlaveView
+from chaos.cluster import ClusterView, MasterView
 from chaos.faults import FAULTS, NotNow, Process, on_host
 from chaos.faults.kill import KillAgain
 from chaos.hosts import RemoteError, Remotes
 from tests.chaos.here import HOSTS, Here, cluster, here
+from tinysns.client.status import RouterState, SlaveState
 
 
 def like_a_router(settings: str = "x.toml") -> "subprocess.Popen[bytes]":
@@ -35,15 +36,7 @@ def sleeper() -> Iterator["subprocess.Popen[bytes]"]:
 
 
 def test_a_healthy_cluster_has_no_problems() -> None:
-    assert cluster().problems() == []
-
-
-def test_a_backup_router_router_that_is_missing_or_blind_is_an_problem() -> None:
-    well = cluster()
-    silent = dataclasses.replace(well, backup_routers=(RouterView(HOSTS[1]), *well.backup_routers[1:]))
-    assert silent.problems() == ["the backup router of h2 does not answer"]
-    blind = dataclasses.replace(well, backup_routers=(RouterView(HOSTS[1], 301, frozenset({HOSTS[0].master})),))
-    assert blind.problems() == ["the backup router of h2 does not see the masters of h2, h3, h4"]
+    assert cluster().problems() == ()
 
 
 def test_each_target_is_who_it_says() -> None:
@@ -64,10 +57,11 @@ def test_without_a_leader_nobody_is_killed() -> None:
 def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
     """Without its pid there is nobody to hit; without that of a slave's master nobody knows whether it lives on."""
     well = cluster()
+    h1, why = HOSTS[0], "no answer in time"
     silent = {
-        "standby": dataclasses.replace(well, masters=(MasterView(HOSTS[0]), *well.masters[1:])),
-        "slave": dataclasses.replace(well, slaves=(SlaveView(HOSTS[0]), *well.slaves[1:])),
-        "router": dataclasses.replace(well, routers=(RouterView(HOSTS[0]),)),
+        "standby": dataclasses.replace(well, masters=(MasterView(h1.master, why, h1.name, host=h1), *well.masters[1:])),
+        "slave": dataclasses.replace(well, slaves=(SlaveState(h1.slave, why, h1.name), *well.slaves[1:])),
+        "router": dataclasses.replace(well, routers=(RouterState(h1.router, why, h1.name),)),
     }
     with pytest.raises(NotNow, match="of h1 does not answer"):
         FAULTS["kill", target].choose(silent[target], 0.0)

@@ -16,7 +16,7 @@ from chaos.run import finish
 from chaos.traffic.processes import Load, Traffic
 from tests.chaos.here import HOSTS
 from tests.chaos.lying_master import UNLUCKY
-from tests.integration.service import Service
+from tinysns.local.local_cluster import LocalCluster
 
 RUN = "planted"
 CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
@@ -26,8 +26,8 @@ CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     """Of a run without any fault."""
     folder = tmp_path_factory.mktemp("run")
-    service = Service(
-        tmp_path_factory.mktemp("service"), run_master=(str(Path(__file__).with_name("lying_master.py")),)
+    service = LocalCluster(
+        tmp_path_factory.mktemp("service"), 3, run_master=(str(Path(__file__).with_name("lying_master.py")),)
     )
     try:
         service.start()
@@ -53,7 +53,7 @@ def missing(seen: Histories) -> str:
     return f"{', '.join(late)} did not get that far" if late else ""
 
 
-def inventory(service: Service) -> Inventory:
+def inventory(service: LocalCluster) -> Inventory:
     """So that what a runner asks of hosts can be asked of this service."""
     ports = [
         [int(address.rpartition(":")[2]) for address in addresses]
@@ -92,4 +92,4 @@ def test_a_list_of_a_moment_ago_and_a_follow_that_was_forgotten_are_wrong_answer
 
 def test_such_a_run_has_failed_though_its_masters_agree(verdict: Verdict) -> None:
     assert verdict.word is Word.FAIL
-    assert verdict.disagreements == ()
+    assert verdict.two_leaders == verdict.different_states == ()

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -13,6 +14,7 @@ import pytest
 from click.testing import Result
 
 from tests.cli.conftest import Service
+from tinysns import __version__
 from tinysns.cli import running
 from tinysns.cli.reading import printable
 
@@ -210,3 +212,8 @@ def test_what_people_write_is_shown_as_it_is(text: str) -> None:
 @pytest.mark.parametrize("character", ["\x1b", "\r", "\x9b", "\u2028", "\u202e", "\u2066"])
 def test_no_post_plays_with_the_terminal(character: str) -> None:
     assert printable(f"a{character}b\tc\n") == "a\N{REPLACEMENT CHARACTER}b c"
+
+
+def test_the_version_names_the_build(sns: Sns) -> None:
+    said = sns("--version").output
+    assert re.fullmatch(rf"sns, version {re.escape(__version__)}, build [0-9a-f]{{12}}\n", said)

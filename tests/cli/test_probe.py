@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 
 from tests.client.double import Cluster
-from tests.integration.service import until
 from tinysns.cli.probing import probe
 from tinysns.client import Client, Limits
+from tinysns.local.local_cluster import until
 
 
 async def test_a_pause_is_told_and_nothing_is_left_behind(tmp_path: Path) -> None:

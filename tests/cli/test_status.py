@@ -2,10 +2,15 @@
 
 import json
 from collections.abc import Callable
+from typing import Any
 
+import pytest
 from click.testing import Result
+from google.protobuf.message import Message
 
 from tests.cli.conftest import Service
+from tinysns.client import calls, status
+from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
 
 Sns = Callable[..., Result]
 
@@ -47,3 +52,109 @@ def test_no_leader_is_not_well(service: Service, sns: Sns) -> None:
     result = sns("status")
     assert result.exit_code == 3
     assert "no master leads: writes wait" in result.stderr
+
+
+def full(message: Message) -> Message:
+    """Sets each field: texts to the field's name, numbers to its own number, roles to `leader`."""
+    for field in message.DESCRIPTOR.fields:
+        held = getattr(message, field.name)
+        if field.message_type:
+            full(held.add() if hasattr(held, "add") else held)
+            continue
+        values = {field.CPPTYPE_STRING: field.name, field.CPPTYPE_BOOL: True, field.CPPTYPE_ENUM: master_pb2.LEADER}
+        value: Any = values.get(field.cpp_type, field.number)
+        if hasattr(held, "append"):
+            held.append(value)
+        else:
+            setattr(message, field.name, value)
+    return message
+
+
+ROUTER = {
+    "address": "127.0.0.1:3010",
+    "unreachable": "",
+    "name": "router_name",
+    "pid": 3,
+    "started_unix_ns": 2,
+    "masters": [{"address": "address", "name": "name", "connected": True, "slave": "slave", "applied_index": 11}],
+    "routers": ["routers"],
+}
+EXPECTED = {
+    "leader": "name",
+    "term": 12,
+    "problems": [
+        "the master name cannot report to a router: router_problems",
+        "the slave name says that its master is state: master_problem",
+    ],
+    "routers": [ROUTER, {**ROUTER, "address": "routers"}],
+    "masters": [
+        {
+            "address": "address",
+            "unreachable": "",
+            "name": "name",
+            "node": 3,
+            "cluster_id": "cluster_id",
+            "pid": 6,
+            "incarnation": 5,
+            "serving": True,
+            "problem": "problem",
+            "role": "leader",
+            "leader": 10,
+            "leader_address": "leader_address",
+            "term": 12,
+            "first_index": 13,
+            "last_index": 14,
+            "commit_index": 15,
+            "applied_index": 16,
+            "users": 17,
+            "posts_delivered": 18,
+            "open_streams": 19,
+            "local_reads": 20,
+            "forwarded_writes": 21,
+            "local_writes": 22,
+            "snapshots_installed": 23,
+            "free_bytes": 24,
+            "resident_bytes": 25,
+            "release": "release",
+            "started_unix_ns": 28,
+            "voters": [36],
+            "learners": [37],
+            "router_problems": ["router_problems"],
+        }
+    ],
+    "slaves": [
+        {
+            "address": "slave",
+            "unreachable": "",
+            "name": "name",
+            "pid": 2,
+            "state": "state",
+            "master_pid": 4,
+            "master_incarnation": 5,
+            "adopted": True,
+            "restarts": 7,
+            "last_exit": "last_exit",
+            "next_start_in_seconds": 9.0,
+            "started_unix_ns": 10,
+            "release": "release",
+            "master_problem": "master_problem",
+        }
+    ],
+    "backup_routers": [],
+}
+
+
+def test_programs_find_each_field_under_its_name_and_in_its_place(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
+    replies = {
+        calls.known_masters: full(router_pb2.Masters()),
+        calls.master_status: full(master_pb2.MasterStatus()),
+        calls.slave_status: full(slave_pb2.SlaveStatus()),
+    }
+
+    async def ask(address: str, call: Any, *_: object) -> Message:
+        return replies[call]
+
+    monkeypatch.setattr(status, "_ask", ask)
+    result = sns("status", "--json", "--router", "127.0.0.1:3010")
+    assert result.exit_code == 3
+    assert result.stdout == json.dumps(EXPECTED) + "\n"

@@ -1,4 +1,4 @@
-"""Backup routers in `sns status`: one quiet word beside their slave, and a sentence when one is missing."""
+"""`sns status` as people see it, and what makes a cluster unhealthy."""
 
 import dataclasses
 
@@ -84,3 +84,17 @@ def test_a_router_that_has_lost_sight_of_a_master_is_named() -> None:
     )
     status = dataclasses.replace(status, backup_routers=(blind, status.backup_routers[1]))
     assert status.problems() == ("the backup router 10.0.0.2:3010 has no connection to the master h3",)
+
+
+def test_masters_that_name_different_leaders_are_not_healthy() -> None:
+    status = healthy()
+    late = dataclasses.replace(status.masters[2], leader=1, term=4)
+    status = dataclasses.replace(status, masters=(*status.masters[:2], late))
+    assert status.problems() == ("the masters do not agree on the leader",)
+
+
+def test_a_slave_that_watches_an_earlier_master_is_named() -> None:
+    status = healthy()
+    restarted = dataclasses.replace(status.masters[2], pid=7)
+    status = dataclasses.replace(status, masters=(*status.masters[:2], restarted))
+    assert status.problems() == ("the slave h3 watches pid 0, but its master has pid 7",)

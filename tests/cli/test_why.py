@@ -7,12 +7,12 @@ import pytest
 
 from tinysns.cli.why import Known, disk, lines
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
-from tinysns.domain.supervision import Ending
-from tinysns.runtime.diary import Entry
+from tinysns.domain.events import Elected, Ended
+from tinysns.runtime.recent_log import Entry
 
 NOW = 1_000_000.0
-STORY = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
-ENDED = f"the master (pid 40) has ended: {Ending(signal='SIGKILL')}; starting the next one"
+ELECTED = Elected(leader="h3", term=7, at=NOW - 60, lost="h1", lost_term=6, why="its link ended", lost_ms=5.0)
+ENDED = Ended(kind="master", pid=40, signal="SIGKILL", next_start_seconds=0.05)
 
 
 def known(**changes: object) -> Known:
@@ -30,8 +30,8 @@ def known(**changes: object) -> Known:
         ),
         router=RouterState("b:0", masters=masters),
         diary=(
-            Entry(NOW - 90, "slave", 20, "WARNING", ENDED),
-            Entry(NOW - 60, "master", 41, "INFO", STORY, "h3", 7),
+            Entry(NOW - 90, "slave", 20, "WARNING", str(ENDED)),
+            Entry(NOW - 60, "master", 41, "INFO", str(ELECTED), "h3", 7),
         ),
         disk="1.0 of 2.0 GiB free for /data",
         at=NOW,
@@ -47,14 +47,24 @@ def test_it_says_who_leads_since_when_and_why() -> None:
     found = said(known())
     assert found["leads"].startswith("h3 since ")
     assert found["leads"].endswith(" (1m00s), term 7")
-    assert found["because"] == "leader h1 of term 6 is lost (its link ended)"
+    assert found["because"] == ELECTED.reason
+
+
+def test_it_shows_lines_that_an_earlier_release_logged() -> None:
+    story = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
+    ended = "the master (pid 40) has ended: killed by SIGKILL; starting the next one"
+    elected = Entry(NOW - 60, "master", 41, "INFO", story, "h3", 7)
+    found = said(known(diary=(Entry(NOW - 90, "slave", 20, "WARNING", ended), elected)))
+    assert found["leads"].endswith(" (1m00s), term 7")
+    assert found["because"] == story
+    assert found["matters"].endswith(f"slave: {ended}")
 
 
 def test_it_says_what_happened_here_last() -> None:
     found = said(known())
     assert "pid 41" in found["master"]
-    assert found["master"].endswith(": killed by SIGKILL; starting the next one")
-    assert found["matters"].endswith(f"slave: {ENDED}")
+    assert found["master"].endswith(": killed by SIGKILL")
+    assert found["matters"].endswith(f"slave: {ENDED.sentence}")
     assert found["log"] == "h1 90 (10 behind, when it was last heard), h2 100, h3 100"
 
 
@@ -70,7 +80,7 @@ def test_with_all_processes_dead_it_still_answers() -> None:
 
 def test_a_master_that_cannot_start_says_why_once() -> None:
     why = "cannot access /data/log: Permission denied; run `chown -R tinysns: /data/log`"
-    ended = f"the master (pid 41) has ended: {Ending(status=2)}; the next one starts in 30 s"
+    ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0))
     slave = replace(known().slave, state="backing-off", master_problem=why, next_start_in_seconds=12.0)
     diary = (Entry(NOW - 18, "master", 41, "ERROR", why), Entry(NOW - 18, "slave", 20, "WARNING", ended))
     found = list(lines(known(slave=slave, master=MasterState("b:1", "nothing listens there"), diary=diary)))
@@ -86,12 +96,12 @@ def test_a_data_folder_that_is_gone_is_said_and_ends_nothing(tmp_path: Path) -> 
 def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
     alone = MasterState("b:1", serving=False, problem="h2 has had no contact with a leader for 1.0 s")
     found = said(known(master=alone))
-    assert found["leads"].startswith("nobody, as far as this host knows; the last one was h3 since ")
+    assert found["leads"].startswith("unknown: this host has no contact with a leader; the last one was h3 since ")
     assert "refuses clients: h2 has had no contact" in found["master"]
 
 
 @pytest.mark.parametrize("diary", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])
 def test_nothing_has_happened_yet(diary: tuple[Entry, ...]) -> None:
     found = said(known(diary=diary))
-    assert found["leads"].startswith("nobody that this host has heard of")
-    assert found["matters"].startswith("nothing")
+    assert found["leads"].startswith("unknown")
+    assert found["matters"].startswith("no warnings")

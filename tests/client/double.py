@@ -14,12 +14,12 @@ from typing import Any, Self
 
 import grpc
 
-from chaos.ports import free_ports
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Outcome
+from tinysns.local.ports import free_ports
 from tinysns.rpc.errors import abort
 from tinysns.rpc.server import Server
 from tinysns.sns.shared_stream import SharedStream
@@ -98,12 +98,18 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.refusing = ""
         self.full = False  # of timelines
         self.turned_away = 0  # because of that
+        self.reading = set[str]()  # users whose timelines count for a single login
+        self.course_reads = 0
+        self.course_error: tuple[grpc.StatusCode, str, str] | None = None
+        self.answers_reads = asyncio.Event()  # cleared: it computes
+        self.answers_reads.set()
 
     def add_services(self, server: grpc.aio.Server) -> None:
         sns_pb2_grpc.add_SnsServicer_to_server(self, server)
         raw = grpc.stream_stream_rpc_method_handler(self._share)
         server.add_registered_method_handlers("tinysns.v1.Sns", {"Timelines": raw})  # instead of the generated one
         master_pb2_grpc.add_MasterServicer_to_server(self, server)
+        server.add_generic_rpc_handlers((CourseReads(self),))
 
     async def Write(self, requests: Commands, context: Context) -> AsyncIterator[sns_pb2.Answers]:
         self.streams += 1
@@ -203,6 +209,11 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
         return self.model.listing(request.user)
 
+    async def HasTimeline(self, request: sns_pb2.HasTimelineRequest, context: Context) -> sns_pb2.HasTimelineReply:
+        if self.cluster.is_older:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+        return sns_pb2.HasTimelineReply(is_open=request.user in self.reading)
+
     async def _may_serve(self, context: Context) -> None:
         await self.running.wait()
         if self.refusing:
@@ -241,6 +252,27 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 if request.part == part:
                     members.add(request.node)
         return master_pb2.ChangeMemberReply()
+
+
+class CourseReads(grpc.GenericRpcHandler):
+    """Of a master: its answers to the course's calls that change nothing."""
+
+    def __init__(self, master: Master) -> None:
+        self._master = master
+
+    def service(self, details: grpc.HandlerCallDetails) -> "grpc.RpcMethodHandler[Any, Any] | None":
+        if not details.method.startswith(("/csce438.", "/hw2.")):
+            return None
+
+        async def answer(raw: bytes, context: Context) -> bytes:
+            self._master.course_reads += 1
+            await self._master._may_serve(context)
+            await self._master.answers_reads.wait()
+            if self._master.course_error:
+                await abort(context, *self._master.course_error)
+            return b""
+
+        return grpc.unary_unary_rpc_method_handler(answer)
 
 
 class Router(Process, router_pb2_grpc.RouterServicer):

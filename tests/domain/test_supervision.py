@@ -4,14 +4,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 import pytest
+from msgspec import structs
 
+from tinysns.domain.events import Ended
 from tinysns.domain.supervision import (
     BACK_OFF_SECONDS,
     FOR_A_PERSON_SECONDS,
     SETTLED_SECONDS,
     Action,
     Adopted,
-    Ending,
     Event,
     Exited,
     Finish,
@@ -31,7 +32,10 @@ from tinysns.domain.supervision import (
 )
 
 RULES = Rules(silence_seconds=3.0, start_seconds=60.0, stop_seconds=8.0)
-BY_KILL = Ending(signal="SIGKILL")
+BY_KILL = Ended(kind="master", signal="SIGKILL")
+CANNOT_START = Ended(kind="master", status=2)
+CRASH = Ended(kind="master", status=70)
+UNKNOWN = Ended(kind="master")
 
 
 class Story:
@@ -73,12 +77,16 @@ class Story:
         self.feed(Spawned(self.now, pid))
         return self.feed(Heartbeat(self.now, pid, 100 + pid, True))
 
-    def exits(self, ending: Ending = BY_KILL) -> "Story":
-        return self.feed(Exited(self.now, self.watch.pid, ending))
+    def exits(self, ended: Ended = BY_KILL) -> "Story":
+        return self.feed(Exited(self.now, structs.replace(ended, pid=self.watch.pid)))
+
+
+def said(actions: list[Action]) -> list[str | Ended]:
+    return [action.what for action in actions if isinstance(action, Say)]
 
 
 def sentences(actions: list[Action]) -> str:
-    return "; ".join(a.sentence for a in actions if isinstance(a, Say))
+    return "; ".join(map(str, said(actions)))
 
 
 def test_the_first_master_starts_at_once_even_with_a_restart_delay() -> None:
@@ -87,12 +95,12 @@ def test_the_first_master_starts_at_once_even_with_a_restart_delay() -> None:
     assert story.does(Start)
 
 
-@pytest.mark.parametrize("ending", [BY_KILL, Ending(status=0), Ending(status=70), Ending()])
-def test_a_settled_master_is_replaced_at_once(ending: Ending) -> None:
-    story = Story().serving().pass_time(SETTLED_SECONDS)
-    story.exits(ending)
+@pytest.mark.parametrize("ended", [BY_KILL, Ended(kind="master", status=0), CRASH, UNKNOWN])
+def test_a_settled_master_is_replaced_at_once(ended: Ended) -> None:
+    story = Story().serving(7).pass_time(SETTLED_SECONDS)
+    story.exits(ended)
     assert story.does(Start)
-    assert str(ending) in sentences(story.actions)
+    assert said(story.actions) == [structs.replace(ended, pid=7, next_start_seconds=0.0)]
 
 
 def test_a_settled_master_that_is_killed_again_and_again_never_waits() -> None:
@@ -115,7 +123,7 @@ def test_the_restart_delay_holds_every_restart_back() -> None:
 def test_a_crash_loop_backs_off_up_to_a_cap_and_is_forgotten_after_one_settled_run() -> None:
     story, waited = Story(), []
     for pid in range(1, 9):
-        story.serving(pid).exits(Ending(status=70))
+        story.serving(pid).exits(CRASH)
         waited.append(story.watch.next_start_at - story.now)
         if not story.does(Start):
             story.pass_time(10)
@@ -130,10 +138,12 @@ def test_a_crash_loop_backs_off_up_to_a_cap_and_is_forgotten_after_one_settled_r
 def test_what_a_person_must_change_is_tried_again_later_and_later() -> None:
     story, waited = Story(), []
     for pid in range(1, 8):
-        story.started(pid).exits(Ending(status=2))
-        assert "a person must change something" in sentences(story.actions)
+        story.started(pid).exits(CANNOT_START)
         assert story.watch.last_ending == "exit status 2"
         waited.append(story.watch.next_start_at - story.now)
+        (ended,) = said(story.actions)
+        assert isinstance(ended, Ended)
+        assert ended.next_start_seconds == pytest.approx(waited[-1])
         story.now = story.watch.next_start_at
     longest = FOR_A_PERSON_SECONDS[-1]
     assert waited == pytest.approx([*FOR_A_PERSON_SECONDS, longest, longest])
@@ -203,7 +213,7 @@ def test_an_adopted_master_that_has_lived_long_is_soon_missed_and_settled() -> N
     story.pass_time(2.9)
     assert not story.actions
     assert story.watch.adopted
-    story.feed(Heartbeat(story.now, 7, 3, True)).exits(Ending())
+    story.feed(Heartbeat(story.now, 7, 3, True)).exits(UNKNOWN)
     assert story.does(Start)
     assert story.watch.crashes == 0
 
@@ -289,8 +299,8 @@ def _choices(world: World, watch: Watch) -> Iterator[tuple[World, Event]]:
         yield replace(world, starting=False), StartFailed(now, "no")
     if world.living:
         gone = replace(world, living=0, sentenced=False)
-        yield gone, Exited(now, world.living, BY_KILL)
-        yield gone, Exited(now, world.living, Ending(status=2))
+        yield gone, Exited(now, structs.replace(BY_KILL, pid=world.living))
+        yield gone, Exited(now, structs.replace(CANNOT_START, pid=world.living))
         if not world.sentenced:
             yield world, Heartbeat(now, world.living, world.living, True)
             yield world, Heartbeat(now, world.living, world.living, False)
@@ -298,7 +308,7 @@ def _choices(world: World, watch: Watch) -> Iterator[tuple[World, Event]]:
             yield world, Heartbeat(now, world.living, world.living, True, stuck_seconds=RULES.stuck_seconds)
     for dead in {world.born, world.born - 1} - {world.living}:  # what was on its way when its sender died
         yield world, Heartbeat(now, dead, dead, True)
-        yield world, Exited(now, dead, BY_KILL)
+        yield world, Exited(now, structs.replace(BY_KILL, pid=dead))
     if not world.stopping:
         yield replace(world, stopping=True), StopRequested(now)
     if (wake_at := watch.wake_at(RULES)) is not None:

@@ -7,20 +7,23 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.integration.faulty_master import DIE_AT, DIED_AT
-from tests.integration.service import FORGIVING, UNDISTURBED, Service, until
+from tests.integration.forgiving_slave import FORGIVING
 from tinysns.domain.writes import Follow, Login, Post, Unfollow, Write
+from tinysns.local.local_cluster import LocalCluster, until
+
+UNDISTURBED = {"disk_stall_ms": 5000, "election_ms": 1500}
+"""Consensus settings. On a busy machine a disk may stall for a second, and a leader may have to wait for a processor.
+Leadership then moves by itself."""
 
 
 @contextlib.contextmanager
-def mortal_service(folder: Path, **settings: str) -> Iterator[Service]:
+def mortal_service(folder: Path, **slave_settings: float) -> Iterator[LocalCluster]:
     """Three hosts with masters of faulty_master.py, started. Who leads does so until it dies, on a slow disk, too."""
     run_master = (str(Path(__file__).with_name("faulty_master.py")),)
-    service = Service(folder, run_master=run_master, run_slave=FORGIVING, consensus=UNDISTURBED, **settings)
-    try:
+    settings = {"master": {"consensus": UNDISTURBED}, "slave": slave_settings}
+    with LocalCluster(folder, 3, settings=settings, run_master=run_master, run_slave=FORGIVING) as service:
         service.start()
         yield service
-    finally:
-        service.end()
 
 
 @dataclass(frozen=True)
@@ -34,7 +37,7 @@ class Death:
 class Doom:
     """The next death of the master of one host, a leader: at `point`, in the entry that holds `write`."""
 
-    def __init__(self, service: Service, host: str, point: str, write: Write) -> None:
+    def __init__(self, service: LocalCluster, host: str, point: str, write: Write) -> None:
         self._service, self._host = service, host
         self._die_at, self._died_at = service.folder / host / DIE_AT, service.folder / host / DIED_AT
         self._wanted = {"point": point, "kind": type(write).__name__, "marker": _marker(write)}

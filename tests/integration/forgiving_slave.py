@@ -9,6 +9,9 @@ import sys
 from tinysns.domain import supervision
 from tinysns.slave.__main__ import main
 
+FORGIVING = (__file__,)
+"""For `run_slave` of a LocalCluster."""
+
 if __name__ == "__main__":
     supervision.SETTLED_SECONDS = 0.0
     sys.exit(main())

@@ -5,12 +5,14 @@ import asyncio
 import grpc
 
 from tests.client.model import Model
-from tests.integration.service import HOWEVER_SLOW, Service
-from tinysns.client import Client
+from tinysns.client import Client, calls
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
+from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
+from tinysns.wire.v1 import master_pb2
 
 
-async def judge(service: Service, model: Model, tag: str) -> None:
+async def judge(service: LocalCluster, model: Model, tag: str) -> None:
     """`tag`: what the names of the model's users begin with, and no others. Nothing is read from any file."""
     await service.leader()
     users = sorted(model.users)
@@ -23,7 +25,23 @@ async def judge(service: Service, model: Model, tag: str) -> None:
                 expected = [post.text for post in model.timeline(user, 0, 1 << 30)]
                 assert [post.text for post in history] == expected, f"the timeline of {user} at {address}"
             await _judge_follows(address, model, users, tag)
-    await service.digests_agree()
+    await digests_agree(service)
+
+
+async def digests_agree(cluster: LocalCluster) -> None:
+    """All masters have the same state, as soon as they are at one position."""
+    found: set[tuple[int, str]] = set()
+
+    async def at_one_position() -> bool:
+        found.clear()
+        for name in cluster.names:
+            async with opener_for_clients(cluster.ca, MASTER)(cluster.client_masters[name]) as channel:
+                digest = await calls.master_digest(channel)(master_pb2.DigestRequest(), timeout=60)
+                found.add((digest.applied_index, digest.sha256))
+        return len({index for index, _ in found}) == 1
+
+    await until(at_one_position, "all masters at one position")
+    assert len(found) == 1, f"the masters differ at one position: {found}"
 
 
 async def _judge_follows(address: str, model: Model, users: list[str], tag: str) -> None:

@@ -6,14 +6,14 @@ from collections.abc import Callable, Iterable
 
 import grpc
 
-from tests.integration.service import Service, until
 from tests.integration.traffic import Traffic
 from tinysns.client import Client
 from tinysns.client.status import cluster_status
+from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 
 
-async def everybody_names(service: Service, routers: Iterable[str], leader: str) -> None:
+async def everybody_names(service: LocalCluster, routers: Iterable[str], leader: str) -> None:
     """Returns once these routers send clients to this leader first."""
 
     async def agreed() -> bool:
@@ -23,7 +23,7 @@ async def everybody_names(service: Service, routers: Iterable[str], leader: str)
     await until(agreed, f"the routers {', '.join(routers)} send clients to {leader}")
 
 
-async def test_every_router_says_the_same_and_knows_the_others(service: Service) -> None:
+async def test_every_router_says_the_same_and_knows_the_others(service: LocalCluster) -> None:
     await service.ready()
 
     async def agreed() -> bool:
@@ -33,7 +33,9 @@ async def test_every_router_says_the_same_and_knows_the_others(service: Service)
     await until(agreed, "every router has heard the same")  # one hears news at once, the others a moment later
 
 
-async def test_new_clients_get_in_through_backup_routers_while_connected_ones_notice_nothing(service: Service) -> None:
+async def test_new_clients_get_in_through_backup_routers_while_connected_ones_notice_nothing(
+    service: LocalCluster,
+) -> None:
     async with Traffic(service) as traffic:
         await traffic.goes_on()
         service.kill("router")
@@ -46,7 +48,7 @@ async def test_new_clients_get_in_through_backup_routers_while_connected_ones_no
         await traffic.goes_on()
 
 
-async def test_backup_routers_alone_follow_a_failover(service: Service) -> None:
+async def test_backup_routers_alone_follow_a_failover(service: LocalCluster) -> None:
     await service.ready()
     leader = await service.leader()
     backup_routers = service.backup_routers.values()
@@ -59,7 +61,7 @@ async def test_backup_routers_alone_follow_a_failover(service: Service) -> None:
     await everybody_names(service, service.routers, new_leader)
 
 
-async def test_a_course_client_may_take_a_backup_router_for_the_server(service: Service) -> None:
+async def test_a_course_client_may_take_a_backup_router_for_the_server(service: LocalCluster) -> None:
     await service.ready()
     service.kill("router")
     for backup_router in service.backup_routers.values():
@@ -68,7 +70,7 @@ async def test_a_course_client_may_take_a_backup_router_for_the_server(service: 
             assert reply.msg in ("Login Successful!", "Welcome Back dora")
 
 
-async def test_status_needs_one_router_to_find_all(service: Service) -> None:
+async def test_status_needs_one_router_to_find_all(service: LocalCluster) -> None:
     await service.ready()
     status = await cluster_status([service.backup_routers["h3"]])
     assert [r.address for r in status.routers] == [service.router]
@@ -79,7 +81,9 @@ async def test_status_needs_one_router_to_find_all(service: Service) -> None:
     assert not [d for d in status.backup_routers if d.unreachable]
 
 
-async def test_a_taken_port_is_said_once_and_costs_the_master_nothing(make_service: Callable[..., Service]) -> None:
+async def test_a_taken_port_is_said_once_and_costs_the_master_nothing(
+    make_service: Callable[..., LocalCluster],
+) -> None:
     service = make_service(3)
     host, _, port = service.backup_routers["h2"].rpartition(":")
     taken = socket.create_server((host, int(port)))

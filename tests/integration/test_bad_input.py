@@ -1,5 +1,6 @@
 """What a person can get wrong is told in one sentence, with a status other than 0, and nothing half-done."""
 
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -8,7 +9,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.integration.service import Service
+from tinysns.local.local_cluster import LocalCluster
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import sns_pb2 as v1
 from tinysns.wire.v1 import sns_pb2_grpc as v1_grpc
@@ -31,51 +32,55 @@ def test_a_missing_settings_file(process: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("process", ["master", "slave", "router"])
-def test_a_misspelt_setting(process: str, make_service: Callable[..., Service]) -> None:
+def test_a_misspelt_setting(process: str, make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
     path = service.folder / ("router.toml" if process == "router" else f"h1/{process}.toml")
     path.write_text("lisen = 1\n" + path.read_text())
     assert_one_sentence(run(f"tinysns.{process}", str(path)), "lisen")
 
 
-def test_a_master_that_was_never_founded(make_service: Callable[..., Service]) -> None:
+def test_a_master_that_was_never_founded(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
+    service.create()
+    shutil.rmtree(service.folder / "h1/data")
+    (service.folder / "h1/data").mkdir()
     assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "founded", "deploy.yml")
 
 
-def test_a_data_folder_that_is_not_there(make_service: Callable[..., Service]) -> None:
+def test_a_data_folder_that_is_not_there(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
-    (service.folder / "h1/data").rmdir()
+    service.create()
+    shutil.rmtree(service.folder / "h1/data")
     assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "h1/data is missing", "mount")
 
 
-async def test_a_second_master_on_the_same_host(service: Service) -> None:
+async def test_a_second_master_on_the_same_host(service: LocalCluster) -> None:
     await service.ready()
     second = run("tinysns.master", str(service.folder / "h1/master.toml"))
     assert_one_sentence(second, "another master runs", str(service.master_pid("h1")))
 
 
-async def test_a_port_that_is_in_use(service: Service) -> None:
+async def test_a_port_that_is_in_use(service: LocalCluster) -> None:
     await service.ready()
     assert_one_sentence(run("tinysns.router", str(service.folder / "router.toml")), service.router, "uses that port")
 
 
-def test_data_of_another_member(make_service: Callable[..., Service]) -> None:
+def test_data_of_another_member(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
-    service.found()
+    service.create()
     (service.folder / "h1/data").rename(service.folder / "h1/kept")
     (service.folder / "h2/data").rename(service.folder / "h1/data")
     assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "node 2", "node 1")
 
 
-def test_a_founded_member_is_not_founded_again_by_an_invitation(make_service: Callable[..., Service]) -> None:
+def test_a_founded_member_is_not_founded_again_by_an_invitation(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
-    service.found()
+    service.create()
     done = run("tinysns.master", "found", "--invite", "another", str(service.folder / "h1/master.toml"))
-    assert_one_sentence(done, "founded already", "integration")
+    assert_one_sentence(done, "founded already", "local")
 
 
-async def test_bad_messages_are_refused_in_words_and_the_next_call_works(service: Service) -> None:
+async def test_bad_messages_are_refused_in_words_and_the_next_call_works(service: LocalCluster) -> None:
     leader = service.masters[await service.leader()]
     async with grpc.aio.insecure_channel(leader) as channel:
         course = sns_pb2_grpc.SNSServiceStub(channel)

@@ -15,8 +15,8 @@ import grpc
 import pytest
 
 from tests.integration.course_clients import SNS, User
-from tests.integration.service import Service, until
 from tinysns.client import Limits, masters
+from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
@@ -29,7 +29,7 @@ IDLE_HEARTBEAT_MS = 5000
 class RawClients:
     """Clients of the course with timelines that stay open; they share connections, as nothing here depends on those."""
 
-    def __init__(self, service: Service, stack: AsyncExitStack) -> None:
+    def __init__(self, service: LocalCluster, stack: AsyncExitStack) -> None:
         self._service = service
         self._stack = stack
         self._channels: dict[str, grpc.aio.Channel] = {}
@@ -77,14 +77,13 @@ class RawClients:
 
 
 @pytest.fixture(scope="module")
-def _balanced(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
-    service = Service(tmp_path_factory.mktemp("balanced"), 4, policy="balanced")
-    yield service
-    service.end()
+def _balanced(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("balanced"), settings={"router": {"policy": "balanced"}}) as service:
+        yield service
 
 
 @pytest.fixture
-async def balanced(_balanced: Service) -> Service:
+async def balanced(_balanced: LocalCluster) -> LocalCluster:
     """The same for all tests, each of which finds it without a single timeline."""
     _balanced.start()
     await _balanced.ready()
@@ -93,7 +92,7 @@ async def balanced(_balanced: Service) -> Service:
 
 
 @asynccontextmanager
-async def raw_clients(service: Service) -> AsyncIterator[RawClients]:
+async def raw_clients(service: LocalCluster) -> AsyncIterator[RawClients]:
     async with AsyncExitStack() as stack:
         clients = RawClients(service, stack)
         stub = sns_pb2_grpc.SNSServiceStub(await clients.channel(service.masters["h1"]))
@@ -101,7 +100,7 @@ async def raw_clients(service: Service) -> AsyncIterator[RawClients]:
         yield clients
 
 
-async def open_streams(service: Service, all_in_all: int) -> dict[str, int]:
+async def open_streams(service: LocalCluster, all_in_all: int) -> dict[str, int]:
     """Of each master, by name, as soon as there are so many."""
     found: dict[str, int] = {}
 
@@ -114,31 +113,31 @@ async def open_streams(service: Service, all_in_all: int) -> dict[str, int]:
     return found
 
 
-async def assert_balanced(service: Service) -> None:
+async def assert_balanced(service: LocalCluster) -> None:
     found = await open_streams(service, TIMELINES)
     assert all(FEWEST <= n <= MOST for n in found.values()), found
 
 
-async def test_one_after_the_other(balanced: Service) -> None:
+async def test_one_after_the_other(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         for _ in range(TIMELINES):
             await clients.open_by(balanced.router)
         await assert_balanced(balanced)
 
 
-async def test_all_at_once(balanced: Service) -> None:
+async def test_all_at_once(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         await asyncio.gather(*(clients.open_by(balanced.router) for _ in range(TIMELINES)))
         await assert_balanced(balanced)
 
 
-async def test_at_once_by_all_routers(balanced: Service) -> None:
+async def test_at_once_by_all_routers(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         await asyncio.gather(*(clients.open_by(balanced.routers[i % 4]) for i in range(TIMELINES)))
         await assert_balanced(balanced)
 
 
-async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: Service) -> None:
+async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         for _ in range(TIMELINES):
             await clients.open_by_any_of_all()
@@ -146,7 +145,7 @@ async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: Servic
 
 
 @pytest.mark.parametrize("clients", [1, 20])
-async def test_clients_of_ours_at_once(balanced: Service, monkeypatch: pytest.MonkeyPatch, clients: int) -> None:
+async def test_clients_of_ours_at_once(balanced: LocalCluster, monkeypatch: pytest.MonkeyPatch, clients: int) -> None:
     # A busy machine connects to one master long before the others; then a client would begin with what it has.
     monkeypatch.setattr(masters, "_ADVANTAGE_SECONDS", 60.0)
     patient = Limits(deadline_seconds=120.0, connect_seconds=120.0, try_seconds=60.0)
@@ -167,7 +166,7 @@ async def test_clients_of_ours_at_once(balanced: Service, monkeypatch: pytest.Mo
             await asyncio.gather(*reading, return_exceptions=True)
 
 
-async def test_relayed_timelines(balanced: Service) -> None:
+async def test_relayed_timelines(balanced: LocalCluster) -> None:
     """By one router: what four do that ask for themselves, the others show."""
     async with raw_clients(balanced), AsyncExitStack() as stack:
         for _ in range(RELAYED):
@@ -181,7 +180,7 @@ async def test_relayed_timelines(balanced: Service) -> None:
         assert all(RELAYED / 8 <= n <= RELAYED / 2 for n in found.values()), found
 
 
-async def test_the_share_of_a_killed_master_goes_to_all_others(balanced: Service) -> None:
+async def test_the_share_of_a_killed_master_goes_to_all_others(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         await asyncio.gather(*(clients.open_by(balanced.router) for _ in range(TIMELINES)))
         before = await open_streams(balanced, TIMELINES)

@@ -7,11 +7,11 @@ import signal
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+from chaos.bench.signpost import Signpost
 from tests.integration.dying import mortal_service
 from tests.integration.faulty_master import GATE
-from tests.integration.service import Service, until
-from tests.integration.signpost import Signpost
 from tinysns.client import Client, Limits
+from tinysns.local.local_cluster import LocalCluster, until
 
 POSTS = 50
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0)  # the answers are to come from the standby that was asked
@@ -23,7 +23,7 @@ def waits_for_a_lock(pid: int) -> bool:
 
 
 @contextlib.asynccontextmanager
-async def standing_still(service: Service, name: str) -> AsyncIterator[None]:
+async def standing_still(service: LocalCluster, name: str) -> AsyncIterator[None]:
     """The Python of this host's master, inside the block."""
     pid = service.master_pid(name)
 
@@ -38,7 +38,7 @@ async def standing_still(service: Service, name: str) -> AsyncIterator[None]:
 
 
 async def test_other_masters_serve_as_if_nothing_had_happened(tmp_path: Path) -> None:
-    with mortal_service(tmp_path, slave_settings="silence_seconds = 600.0") as service:
+    with mortal_service(tmp_path, silence_seconds=600.0) as service:
         await service.ready()
         leader = await service.leader()
         standbys = [address for name, address in service.masters.items() if name != leader]

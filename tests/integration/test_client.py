@@ -8,33 +8,35 @@ from contextlib import aclosing, contextmanager
 
 import pytest
 
-from tests.integration.service import FORGIVING, Service, until
+from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Client, CursorAhead, routes
 from tinysns.client.status import transfer_leadership
+from tinysns.local.local_cluster import LocalCluster, until
 
 # The slave of a stopped master kills it only after that, so that here the client is on its own.
-PATIENT = "silence_seconds = 600.0"
+PATIENT = {"silence_seconds": 600.0}
 
 
 @pytest.fixture(scope="module")
-def _patient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
-    service = Service(tmp_path_factory.mktemp("patient"), 3, slave_settings=PATIENT, run_slave=FORGIVING)
-    yield service
-    service.end()
+def _patient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    folder = tmp_path_factory.mktemp("patient")
+    with LocalCluster(folder, 3, settings={"slave": PATIENT}, run_slave=FORGIVING) as service:
+        yield service
 
 
 @pytest.fixture
-def patient(_patient: Service) -> Service:
+def patient(_patient: LocalCluster) -> LocalCluster:
     """The same for all tests."""
     _patient.start()
     return _patient
 
 
 @pytest.fixture(params=["available", "balanced"])
-def under_each_policy(request: pytest.FixtureRequest, make_service: Callable[..., Service]) -> Service:
+def under_each_policy(request: pytest.FixtureRequest, make_service: Callable[..., LocalCluster]) -> LocalCluster:
     if request.param == "available":
         return request.getfixturevalue("patient")
-    service = make_service(3, slave_settings=PATIENT, policy=request.param, plaintext=False)
+    routing = {"policy": request.param, "plaintext": False}
+    service = make_service(settings={"slave": PATIENT, "router": routing, "master": {"plaintext": False}})
     service.start()
     return service
 
@@ -49,7 +51,7 @@ def stopped(pid: int) -> Iterator[None]:
 
 
 async def test_a_session_goes_on_when_its_master_stops_amid_writes_that_it_does_not_take(
-    under_each_policy: Service,
+    under_each_policy: LocalCluster,
 ) -> None:
     service = under_each_policy
     await service.ready()
@@ -69,7 +71,7 @@ async def test_a_session_goes_on_when_its_master_stops_amid_writes_that_it_does_
             assert received == texts
 
 
-async def test_a_timeline_goes_on_when_its_master_stops(patient: Service) -> None:
+async def test_a_timeline_goes_on_when_its_master_stops(patient: LocalCluster) -> None:
     await patient.ready()
     async with patient.client() as client:
         session = client.session()
@@ -85,7 +87,7 @@ async def test_a_timeline_goes_on_when_its_master_stops(patient: Service) -> Non
                 assert (await asyncio.wait_for(anext(posts), 60)).text == "after"
 
 
-async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(patient: Service) -> None:
+async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(patient: LocalCluster) -> None:
     await patient.ready()
     async with patient.client() as client:
         with stopped(patient.pid("router")):
@@ -99,7 +101,7 @@ async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(patient: S
 
 
 async def test_new_clients_do_not_wait_for_a_router_that_is_down(
-    patient: Service, monkeypatch: pytest.MonkeyPatch
+    patient: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(routes, "_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
     await patient.ready()
@@ -111,7 +113,7 @@ async def test_new_clients_do_not_wait_for_a_router_that_is_down(
         assert client.route.routers == patient.client_routers
 
 
-async def test_after_the_cluster_was_founded_again_clients_need_no_restart(patient: Service) -> None:
+async def test_after_the_cluster_was_founded_again_clients_need_no_restart(patient: LocalCluster) -> None:
     await patient.ready()
     async with patient.client() as client:
         session = client.session()
@@ -134,5 +136,5 @@ async def test_after_the_cluster_was_founded_again_clients_need_no_restart(patie
             await client.history("eve", 1 << 50)  # of an old and long cluster
 
 
-async def _knows_the_leader(client: Client, service: Service) -> bool:
+async def _knows_the_leader(client: Client, service: LocalCluster) -> bool:
     return client.route.leader == service.client_masters[await service.leader()]

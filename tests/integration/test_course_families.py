@@ -14,7 +14,7 @@ import pytest
 from tests.course_replies import REPLIES, UNFOLLOW
 from tests.integration.course_clients import MESSENGER, SNS, Interface, User, ask
 from tests.integration.course_scenarios import users
-from tests.integration.service import Service, until
+from tinysns.local.local_cluster import LocalCluster, until
 
 
 @dataclass(frozen=True)
@@ -61,9 +61,10 @@ FAMILIES = (
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """A service for all of them. Nobody of a family notices that it wants a single login, who does not log in twice."""
-    service = Service(tmp_path_factory.mktemp("families"), 3, single_login=True)
+    single = {"single_login": True}
+    service = LocalCluster(tmp_path_factory.mktemp("families"), 3, settings={"master": single, "router": single})
     service.start()
     asyncio.run(service.ready())
     yield service
@@ -72,7 +73,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
 
 @pytest.mark.parametrize("where", ["router", "backup router"])
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
-async def test_from_the_routing_call_to_a_timeline(shared: Service, family: Family, where: str) -> None:
+async def test_from_the_routing_call_to_a_timeline(shared: LocalCluster, family: Family, where: str) -> None:
     asked = shared.router if where == "router" else next(iter(shared.backup_routers.values()))
     address = await routed(family, asked)
     assert address in shared.routers, "a router that proxies"
@@ -92,7 +93,7 @@ async def test_from_the_routing_call_to_a_timeline(shared: Service, family: Fami
         assert await reader.unfollow(ann) == words["unfollow not followed"]
 
 
-async def test_timelines_of_all_families_survive_the_death_of_the_available_master(shared: Service) -> None:
+async def test_timelines_of_all_families_survive_the_death_of_the_available_master(shared: LocalCluster) -> None:
     async with AsyncExitStack() as stack:
         open_timelines = []
         for number, family in enumerate(FAMILIES):
@@ -111,13 +112,13 @@ async def test_timelines_of_all_families_survive_the_death_of_the_available_mast
     await shared.ready()
 
 
-async def test_the_server_that_was_given_answers_a_ping(shared: Service) -> None:
+async def test_the_server_that_was_given_answers_a_ping(shared: LocalCluster) -> None:
     for address in (*shared.routers, *shared.masters.values()):
         async with grpc.aio.insecure_channel(address) as channel:
             await ask(channel, "/csce438.SNSService/Ping")
 
 
-async def test_users_of_all_families_see_each_other(shared: Service) -> None:
+async def test_users_of_all_families_see_each_other(shared: LocalCluster) -> None:
     async with users(SNS, shared.router, "author") as (author,), AsyncExitStack() as stack:
         readings = []
         for number, family in enumerate(FAMILIES):
@@ -130,7 +131,7 @@ async def test_users_of_all_families_see_each_other(shared: Service) -> None:
             assert await reading.read(1) == [(author.name, "to all")]
 
 
-async def test_who_is_in_a_timeline_over_one_router_cannot_log_in_over_another(shared: Service) -> None:
+async def test_who_is_in_a_timeline_over_one_router_cannot_log_in_over_another(shared: LocalCluster) -> None:
     others = (*shared.backup_routers.values(), shared.masters[await shared.leader()])
     async with users(SNS, shared.router, "once") as (first,), AsyncExitStack() as stack:
         async with first.timeline():

@@ -13,7 +13,7 @@ import pytest
 
 from tests.integration import course_scenarios
 from tests.integration.course_clients import MESSENGER, SNS, Interface
-from tests.integration.service import Service
+from tinysns.local.local_cluster import LocalCluster
 
 ADDRESSES = ("available", "standby", "router", "backup")
 INTERFACES = ((SNS, "spring2019"), (MESSENGER, "hw2"))
@@ -23,9 +23,9 @@ DOORS += [(MESSENGER, "available"), (MESSENGER, "standby"), (MESSENGER, "backup"
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """A service for all scenarios; two restart it, and the others have users of their own."""
-    service = Service(tmp_path_factory.mktemp("course"), 3)
+    service = LocalCluster(tmp_path_factory.mktemp("course"), 3)
     service.start()
     asyncio.run(service.ready())
     yield service
@@ -38,7 +38,7 @@ def prefix(request: pytest.FixtureRequest) -> str:
     return f"t{request.session.items.index(request.node)}."
 
 
-async def addresses(service: Service) -> dict[str, str]:
+async def addresses(service: LocalCluster) -> dict[str, str]:
     """By kind."""
     leader = await service.leader()
     standby = next(name for name in service.names if name != leader)
@@ -53,7 +53,7 @@ async def addresses(service: Service) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(("interface", "where"), DOORS, ids=str)
-async def test_the_reply_table(shared: Service, interface: Interface, where: str, prefix: str) -> None:
+async def test_the_reply_table(shared: LocalCluster, interface: Interface, where: str, prefix: str) -> None:
     dialect = dict(INTERFACES)[interface]
     await course_scenarios.reply_table(interface, dialect, (await addresses(shared))[where], prefix)
 
@@ -69,12 +69,14 @@ async def test_the_reply_table(shared: Service, interface: Interface, where: str
     ],
     ids=lambda scenario: scenario.__name__,
 )
-async def test_scenario(shared: Service, scenario: Callable, interface: Interface, where: str, prefix: str) -> None:
+async def test_scenario(
+    shared: LocalCluster, scenario: Callable, interface: Interface, where: str, prefix: str
+) -> None:
     await scenario(interface, (await addresses(shared))[where], prefix)
 
 
 @pytest.mark.parametrize("where", ADDRESSES)
-async def test_set_stream_with_a_newline_is_a_post(shared: Service, where: str, prefix: str) -> None:
+async def test_set_stream_with_a_newline_is_a_post(shared: LocalCluster, where: str, prefix: str) -> None:
     await course_scenarios.set_stream_as_a_post((await addresses(shared))[where], prefix)
 
 
@@ -82,18 +84,19 @@ async def test_set_stream_with_a_newline_is_a_post(shared: Service, where: str, 
     ("first", "second"),
     [("available", "available"), ("available", "standby"), ("standby", "available"), ("router", "backup")],
 )
-async def test_users_of_both_interfaces_see_each_other(shared: Service, first: str, second: str, prefix: str) -> None:
+async def test_users_of_both_interfaces_see_each_other(
+    shared: LocalCluster, first: str, second: str, prefix: str
+) -> None:
     found = await addresses(shared)
     await course_scenarios.two_interfaces(found[first], found[second], prefix)
 
 
-async def test_follower_info_is_the_same_everywhere(shared: Service, prefix: str) -> None:
+async def test_follower_info_is_the_same_everywhere(shared: LocalCluster, prefix: str) -> None:
     await course_scenarios.follower_info(tuple((await addresses(shared)).values()), prefix)
 
 
-async def test_the_texts_of_fall2022(make_service: Callable[..., Service]) -> None:
-    """Which only masters know: whoever relays passes them on as it does those of spring2019."""
-    service = make_service(3, dialect="fall2022")
+async def test_the_texts_of_fall2022(make_service: Callable[..., LocalCluster]) -> None:
+    service = make_service(3, settings={kind: {"dialect": "fall2022"} for kind in ("master", "router")})
     service.start()
     await service.ready()
     found = await addresses(service)
@@ -103,7 +106,7 @@ async def test_the_texts_of_fall2022(make_service: Callable[..., Service]) -> No
 
 
 @pytest.mark.parametrize("how", ["in order", "killed"])
-async def test_everything_restarted_in_between(shared: Service, how: str, prefix: str) -> None:
+async def test_everything_restarted_in_between(shared: LocalCluster, how: str, prefix: str) -> None:
     service = shared
     for where, address in (await addresses(service)).items():
         for interface, dialect in INTERFACES:
@@ -119,7 +122,7 @@ async def test_everything_restarted_in_between(shared: Service, how: str, prefix
             await course_scenarios.after_a_restart(interface, dialect, address, f"{prefix}{dialect}.{where}.")
 
 
-def kill_everything(service: Service) -> None:
+def kill_everything(service: LocalCluster) -> None:
     """All processes at once, as when the power fails: first the slaves, who would start their masters again."""
     for name in (*service.names, "router"):
         service.kill(name)

@@ -3,15 +3,15 @@
 import asyncio
 from collections.abc import Callable
 
-from tests.integration.service import Service, until
 from tinysns.cli import why
 from tinysns.client import status
+from tinysns.local.local_cluster import LocalCluster, until
 
 TEXT = "a post that rots"
 
 
 async def test_a_damaged_entry_is_explained_by_status_and_why_and_tried_again_slowly(
-    make_service: Callable[..., Service],
+    make_service: Callable[..., LocalCluster],
 ) -> None:
     service = make_service(3)
     service.start()

@@ -20,16 +20,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests import certificates
+from tests.integration.judging import digests_agree
 from tests.integration.messages import MESSAGES
-from tests.integration.service import HOWEVER_SLOW, Service
 from tinysns import wire
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
 from tinysns.client.status import cluster_status
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
-from tinysns.rpc.channels import open_channel
+from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.errors import info
-from tinysns.rpc.tls import opener_for_clients
+from tinysns.rpc.tls import opener, opener_for_clients
+from tinysns.runtime.settings import Tls
 from tinysns.wire.csce438 import sns_pb2 as course_pb2
 from tinysns.wire.csce438 import sns_pb2_grpc as course_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc, sns_pb2, sns_pb2_grpc
@@ -42,11 +44,16 @@ EXAMPLES = 40 * int(os.environ.get("FUZZ", "1"))  # `make fuzz` asks for more
 
 
 @pytest.fixture(scope="module")
-def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
-    service = Service(tmp_path_factory.mktemp("doors"), 2, metrics=True)
-    service.start()
-    yield service
-    service.end()
+def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("doors"), 2, metrics=True) as service:
+        service.start()
+        yield service
+
+
+def certified(cluster: LocalCluster, name: str, role: str, authority: str = "pki") -> Opener:
+    """Opens channels to inner ports of this role, with a certificate like "h1.operator"."""
+    folder = cluster.folder / authority
+    return opener(Tls(folder / "ca.pem", folder / f"{name}.pem", folder / f"{name}.pem"), role)
 
 
 def descriptors() -> Iterator[FileDescriptor]:
@@ -101,18 +108,21 @@ def listening(pid: int) -> set[str]:
     return {f"127.0.0.1:{port}" for port in ports}
 
 
-async def test_no_port_is_left_out_here(guarded: Service) -> None:
+async def test_no_port_is_left_out_here(guarded: LocalCluster) -> None:
     await guarded.ready()
     pids = [guarded.pid("router"), *map(guarded.pid, guarded.names), *map(guarded.master_pid, guarded.names)]
     for_anybody = {*guarded.routers, *guarded.masters.values(), *guarded.slaves.values()}
     over_tls = {*guarded.client_routers, *guarded.client_masters.values()}
-    inner = {*guarded.inner_routers.values(), *guarded.inner_masters.values()}
-    frames = set(guarded.peers.values())  # no gRPC: native/node/src/link/tests.rs
-    figures = set(guarded.metrics_of.values())  # nor here: tests/runtime/test_scrapes.py
+    hosts = guarded.hosts.values()
+    inner = {address for host in hosts for address in (host.inner_router, host.inner_master)}
+    frames = {host.peers for host in hosts}  # no gRPC: native/node/src/link/tests.rs
+    figures = {
+        address for host in hosts for address in host.metrics.values()
+    }  # nor here: tests/runtime/test_scrapes.py
     assert set[str]().union(*map(listening, pids)) == for_anybody | over_tls | inner | frames | figures
 
 
-async def test_who_shows_no_certificate_gets_what_is_for_anybody(guarded: Service) -> None:
+async def test_who_shows_no_certificate_gets_what_is_for_anybody(guarded: LocalCluster) -> None:
     await guarded.ready()
     served = set[str]()
     for address in (guarded.router, guarded.backup_routers["h2"], guarded.masters["h1"], guarded.slaves["h1"]):
@@ -122,16 +132,19 @@ async def test_who_shows_no_certificate_gets_what_is_for_anybody(guarded: Servic
     assert served >= CALLERS.keys(), "there is nothing in the table that nobody serves"
 
 
-async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(guarded: Service) -> None:
+async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(guarded: LocalCluster) -> None:
     await guarded.ready()
     for callee, address in (("router", guarded.client_routers[1]), ("master", guarded.client_masters["h1"])):
-        for channel in (opener_for_clients(guarded.ca, callee)(address), guarded.shows("h2.master", callee)(address)):
+        for channel in (
+            opener_for_clients(guarded.ca, callee)(address),
+            certified(guarded, "h2.master", callee)(address),
+        ):
             found = await answers(channel)
             assert found == right(found)
             assert "/tinysns.v1.Sns/Write" in found or callee == "router"
 
 
-async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(guarded: Service) -> None:
+async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(guarded: LocalCluster) -> None:
     await guarded.ready()
     async with guarded.client() as client:
         told = client.route
@@ -146,38 +159,41 @@ async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(guarded: Service
 
 
 @pytest.mark.parametrize("role", ROLES)
-async def test_who_shows_a_certificate_gets_what_is_for_its_role(guarded: Service, role: str) -> None:
+async def test_who_shows_a_certificate_gets_what_is_for_its_role(guarded: LocalCluster, role: str) -> None:
     await guarded.ready()
-    inner = {"master": [guarded.inner_masters["h1"]], "router": list(guarded.inner_routers.values())}
+    inner = {
+        "master": [guarded.hosts["h1"].inner_master],
+        "router": [host.inner_router for host in guarded.hosts.values()],
+    }
     for callee, addresses in inner.items():
         for address in addresses:
-            found = await answers(guarded.shows(f"h2.{role}", callee)(address))
+            found = await answers(certified(guarded, f"h2.{role}", callee)(address))
             assert found == right(found, role)
 
 
-async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner_ports(guarded: Service) -> None:
+async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner_ports(guarded: LocalCluster) -> None:
     await guarded.ready()
     certificates.make(guarded.folder / "other", "h1.master")
     (guarded.folder / "other/ca.pem").write_bytes((guarded.folder / "pki/ca.pem").read_bytes())  # it believes us
-    for callee, address in (("master", guarded.inner_masters["h1"]), ("router", guarded.inner_routers["h1"])):
-        for channel in (open_channel(address), guarded.shows("h1.master", callee, "other")(address)):
+    for callee, address in (("master", guarded.hosts["h1"].inner_master), ("router", guarded.hosts["h1"].inner_router)):
+        for channel in (open_channel(address), certified(guarded, "h1.master", callee, "other")(address)):
             async with channel:
                 with pytest.raises(grpc.aio.AioRpcError) as refused:
                     await channel.unary_unary(HEALTH)(b"", timeout=60)
                 assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-async def test_a_host_speaks_of_itself_only(guarded: Service) -> None:
+async def test_a_host_speaks_of_itself_only(guarded: LocalCluster) -> None:
     await guarded.ready()
     state = router_pb2.MasterState(name="h1", incarnation=1 << 40, serving=False)
-    async with guarded.shows("h2.master", "router")(guarded.inner_routers["h1"]) as channel:
+    async with certified(guarded, "h2.master", "router")(guarded.hosts["h1"].inner_router) as channel:
         call = router_pb2_grpc.RouterStub(channel).DualPing()
         await call.write(router_pb2.Message(text=guarded.masters["h1"], state=state))
         assert await call.code() is grpc.StatusCode.FAILED_PRECONDITION
         assert "h2 speaks of 'h1'" in await call.details()
 
 
-async def test_a_registered_name_is_served_only_with_its_token(guarded: Service) -> None:
+async def test_a_registered_name_is_served_only_with_its_token(guarded: LocalCluster) -> None:
     await guarded.ready()
 
     def with_token(token: str) -> Client:
@@ -203,10 +219,10 @@ async def test_a_registered_name_is_served_only_with_its_token(guarded: Service)
                 await anext(timeline)
         async with with_token("new") as owner_now:
             assert [post.text for post in await owner_now.history("ida")] == ["hello"]
-    await guarded.digests_agree()
+    await digests_agree(guarded)
 
 
-async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(guarded: Service) -> None:
+async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(guarded: LocalCluster) -> None:
     await guarded.ready()
     async with guarded.client() as client:
         await client.session().register("kim", "token")
@@ -223,7 +239,7 @@ async def test_clients_of_the_course_are_refused_a_registered_name_in_their_word
             assert "'kim' is registered" in await timeline.details()
 
 
-async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: Service) -> None:
+async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: LocalCluster) -> None:
     await guarded.ready()
     async with open_channel(guarded.masters["h1"]) as channel:
         call = sns_pb2_grpc.SnsStub(channel).List(
@@ -233,7 +249,7 @@ async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: Serv
         assert "others may know it now" in await call.details()
 
 
-async def test_a_proof_that_a_client_brings_along_is_none(guarded: Service) -> None:
+async def test_a_proof_that_a_client_brings_along_is_none(guarded: LocalCluster) -> None:
     await guarded.ready()
     async with guarded.client() as client, open_channel(guarded.masters["h2"]) as channel:
         await client.session().register("nat", "token")
@@ -244,7 +260,7 @@ async def test_a_proof_that_a_client_brings_along_is_none(guarded: Service) -> N
 
 
 async def test_the_command_keeps_tokens_where_only_their_owner_reads(
-    guarded: Service, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    guarded: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     await guarded.ready()
     monkeypatch.setenv("SNS_ROUTERS", ",".join(guarded.client_routers))
@@ -295,7 +311,7 @@ async def unforeseen(channel: grpc.aio.Channel, method: str, messages: Sequence[
     return ""
 
 
-def test_no_bytes_do_any_harm(guarded: Service) -> None:
+def test_no_bytes_do_any_harm(guarded: LocalCluster) -> None:
     """Of strangers, and of a master that has gone mad."""
     with asyncio.Runner() as runner:
         runner.run(guarded.ready())
@@ -310,8 +326,8 @@ def test_no_bytes_do_any_harm(guarded: Service) -> None:
             async def send() -> set[str]:
                 async with AsyncExitStack() as stack:
                     doors = [open_channel(a) for a in (guarded.router, guarded.masters["h1"], guarded.slaves["h1"])]
-                    doors.append(guarded.shows("h2.master", "router")(guarded.inner_routers["h1"]))
-                    doors.append(guarded.shows("h2.master", "master")(guarded.inner_masters["h1"]))
+                    doors.append(certified(guarded, "h2.master", "router")(guarded.hosts["h1"].inner_router))
+                    doors.append(certified(guarded, "h2.master", "master")(guarded.hosts["h1"].inner_master))
                     for door in doors:
                         await stack.enter_async_context(door)
                     return set(await asyncio.gather(*(unforeseen(d, m, messages) for d in doors for m in METHODS)))
@@ -322,7 +338,7 @@ def test_no_bytes_do_any_harm(guarded: Service) -> None:
             await guarded.ready()
             async with guarded.client() as client:
                 await client.session().login("eve")
-            await guarded.digests_agree()
+            await digests_agree(guarded)
 
         send_to_all()
         runner.run(is_as_before())

@@ -11,17 +11,17 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 
 import pytest
 
+from chaos.bench.signpost import Signpost
 from tests.client.model import Model
 from tests.integration.dying import Doom, mortal_service
 from tests.integration.judging import judge
-from tests.integration.service import Service
-from tests.integration.signpost import Signpost
 from tests.waiting import until
 from tinysns.client import Client
 from tinysns.client.session import Limits, Session
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Post, Unfollow, Write
+from tinysns.local.local_cluster import LocalCluster
 
 # The answers are to come from the standby that waits for the next leader, however slow this machine is.
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0, connect_seconds=60.0)
@@ -46,7 +46,7 @@ _case = itertools.count(1)
 
 
 @pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """One for all cases: each has users of its own."""
     with mortal_service(tmp_path_factory.mktemp("exactly-once")) as service:
         yield service
@@ -60,7 +60,7 @@ def tag() -> str:
 
 @pytest.mark.parametrize(("through", "point", "kind"), CASES)
 async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
-    service: Service, tag: str, through: str, point: str, kind: type[Write]
+    service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
     await service.ready()
     leader = await service.leader()
@@ -96,7 +96,7 @@ def pipeline(tag: str, kind: type[Write]) -> tuple[list[Write], Write]:
 
 
 @contextlib.asynccontextmanager
-async def client_through(service: Service, through: str, leader: str) -> AsyncIterator[Client]:
+async def client_through(service: LocalCluster, through: str, leader: str) -> AsyncIterator[Client]:
     """A client that goes to the leader, as the router says, or to a standby, and stays there."""
     if through == "leader":
         async with service.client(PATIENT) as client:

@@ -15,9 +15,9 @@ from tests.client.model import Model
 from tests.integration.course_clients import SNS, Stream, User
 from tests.integration.dying import Doom, mortal_service
 from tests.integration.judging import judge
-from tests.integration.service import Service
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
+from tinysns.local.local_cluster import LocalCluster
 
 USERS = 8
 POSTS = 60
@@ -27,7 +27,7 @@ _case = itertools.count(1)
 
 
 @pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """One for all cases: each has users of its own."""
     with mortal_service(tmp_path_factory.mktemp("exactly-once-course")) as service:
         yield service
@@ -39,7 +39,7 @@ def tag() -> str:
     return f"case{next(_case)}."
 
 
-def address_of(service: Service, through: str, leader: str) -> str:
+def address_of(service: LocalCluster, through: str, leader: str) -> str:
     follower = next(name for name in reversed(service.names) if name != leader)
     return {
         "standby": service.masters[follower],
@@ -66,7 +66,7 @@ async def user_at(address: str, name: str) -> AsyncIterator[User]:
     ],
 )
 async def test_unary_calls_are_answered_as_if_nobody_had_died(
-    service: Service, tag: str, through: str, point: str, kind: type[Write]
+    service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
     """Eight users at once, each with one call after the other; the leader dies with a call of one of them."""
     await service.ready()
@@ -105,7 +105,7 @@ async def whole_life(address: str, name: str, target: str) -> list[str]:
     ],
 )
 async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
-    service: Service, tag: str, through: str, point: str
+    service: LocalCluster, tag: str, through: str, point: str
 ) -> None:
     leader, author, reader, lines = await ready_to_post(service, tag)
     marked = Post(author, (f"{lines[POSTS // 2]}\n",))
@@ -123,7 +123,7 @@ async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
     await judge(service, model_of(*setting(author, reader), *posts(author, lines)), tag)
 
 
-async def ready_to_post(service: Service, tag: str) -> tuple[str, str, str, list[str]]:
+async def ready_to_post(service: LocalCluster, tag: str) -> tuple[str, str, str, list[str]]:
     """The leader, an author, its only reader, and what it will post."""
     await service.ready()
     author, reader = f"{tag}author", f"{tag}reader"

@@ -6,14 +6,15 @@ from pathlib import Path
 
 import grpc
 
-from tests.integration.service import FORGIVING, Service, until
+from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.traffic import Traffic
 from tests.replication.bad_disks import failing_disk
+from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, slave_pb2, slave_pb2_grpc
 
 
 async def test_the_leader_ends_the_others_go_on_and_it_comes_back_with_everything(
-    tmp_path: Path, make_service: Callable[..., Service]
+    tmp_path: Path, make_service: Callable[..., LocalCluster]
 ) -> None:
     service = make_service(3, run_slave=FORGIVING)  # until the disk is healed it is started again and again
     with failing_disk(tmp_path, tmp_path / "h1/data") as disk:
@@ -33,7 +34,7 @@ async def test_the_leader_ends_the_others_go_on_and_it_comes_back_with_everythin
             service.end()  # before its disk is taken away
 
 
-async def lead(service: Service, name: str) -> None:
+async def lead(service: LocalCluster, name: str) -> None:
     """Moves leadership there."""
 
     async def leads() -> bool:
@@ -48,7 +49,7 @@ async def lead(service: Service, name: str) -> None:
     await until(leads, f"{name} leads")
 
 
-async def ended(service: Service, name: str, pid: int) -> bool:
+async def ended(service: LocalCluster, name: str, pid: int) -> bool:
     """Whether the slave has seen the end of this master, by its own hand."""
     async with grpc.aio.insecure_channel(service.slaves[name]) as channel:
         status = await slave_pb2_grpc.SlaveStub(channel).GetStatus(slave_pb2.SlaveStatusRequest(), timeout=60)

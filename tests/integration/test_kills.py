@@ -7,12 +7,12 @@ import signal
 import pytest
 
 from tests.integration.course_clients import SNS, Stream, User
-from tests.integration.service import Service, until
 from tests.integration.traffic import Traffic
 from tinysns.cli import why
+from tinysns.local.local_cluster import LocalCluster, until
 
 
-async def test_kills_of_the_available_master_lose_and_double_nothing(service: Service) -> None:
+async def test_kills_of_the_available_master_lose_and_double_nothing(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         for _ in range(3):
             await traffic.goes_on()
@@ -28,7 +28,7 @@ async def test_kills_of_the_available_master_lose_and_double_nothing(service: Se
             assert leading.term > before.term
 
 
-async def test_each_host_knows_afterwards_who_leads_and_why(service: Service) -> None:
+async def test_each_host_knows_afterwards_who_leads_and_why(service: LocalCluster) -> None:
     dead = await service.leader()
     service.kill_master(dead)
     leader = await service.leader()
@@ -41,7 +41,7 @@ async def test_each_host_knows_afterwards_who_leads_and_why(service: Service) ->
             assert told["because"].startswith(f"leader {dead} of term ")
 
 
-async def test_kills_of_standbys_are_not_an_outage(service: Service) -> None:
+async def test_kills_of_standbys_are_not_an_outage(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()
         term = (await service.master_status(leader)).term
@@ -53,7 +53,7 @@ async def test_kills_of_standbys_are_not_an_outage(service: Service) -> None:
         assert (await service.master_status(leader)).term == term
 
 
-async def test_a_master_survives_its_slave_and_the_next_slave_restarts_it(service: Service) -> None:
+async def test_a_master_survives_its_slave_and_the_next_slave_restarts_it(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()
         before = await service.master_status(leader)
@@ -72,7 +72,7 @@ async def test_a_master_survives_its_slave_and_the_next_slave_restarts_it(servic
         await until(restarted, "the new slave restarts the master that it had adopted")
 
 
-async def test_the_death_of_the_router_is_not_noticed_by_connected_clients(service: Service) -> None:
+async def test_the_death_of_the_router_is_not_noticed_by_connected_clients(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         await traffic.goes_on()
         service.kill("router")
@@ -86,7 +86,7 @@ async def test_the_death_of_the_router_is_not_noticed_by_connected_clients(servi
 
 
 @pytest.mark.parametrize("of", ["the leader", "a standby"])
-async def test_a_hung_master_is_replaced(service: Service, of: str) -> None:
+async def test_a_hung_master_is_replaced(service: LocalCluster, of: str) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()
         hung = leader if of == "the leader" else next(n for n in service.names if n != leader)
@@ -102,7 +102,7 @@ async def test_a_hung_master_is_replaced(service: Service, of: str) -> None:
         await traffic.goes_on()
 
 
-async def test_an_orderly_stop_takes_the_master_along_and_hands_leadership_over(service: Service) -> None:
+async def test_an_orderly_stop_takes_the_master_along_and_hands_leadership_over(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()
         pid = service.master_pid(leader)
@@ -115,7 +115,7 @@ async def test_an_orderly_stop_takes_the_master_along_and_hands_leadership_over(
         await service.leader()
 
 
-async def test_a_killed_quorum_comes_back_by_itself_with_everything(service: Service) -> None:
+async def test_a_killed_quorum_comes_back_by_itself_with_everything(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         await traffic.goes_on()
         for name in service.names:
@@ -130,7 +130,7 @@ async def type_until_it_ends(stream: Stream) -> None:
 
 @pytest.mark.parametrize("leads", [True, False])
 async def test_a_master_that_is_asked_to_stop_stores_what_it_has_read_on_its_own_port(
-    service: Service, leads: bool
+    service: LocalCluster, leads: bool
 ) -> None:
     """Clients of the course look at no status."""
     await service.ready()

@@ -17,9 +17,9 @@ from typing import Any
 import pytest
 import yaml
 
-from chaos.ports import free_ports
-from tests.integration.service import Service, until
-from tinysns.runtime import diary
+from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.local.ports import free_ports
+from tinysns.runtime import recent_log
 
 REPOSITORY = Path(__file__).parents[2]
 MONITORING = REPOSITORY / "monitoring"
@@ -30,21 +30,18 @@ _HELP = re.compile(r"^# HELP (tinysns_\w+) (.+)$", re.MULTILINE)
 
 
 @pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """One that is up."""
-    service = Service(tmp_path_factory.mktemp("service"), metrics=True)
-    try:
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3, metrics=True) as service:
         service.start()
         asyncio.run(service.ready())
         yield service
-    finally:
-        service.end()
 
 
 @pytest.fixture
-def told(service: Service) -> dict[str, str]:
+def told(service: LocalCluster) -> dict[str, str]:
     """Where each process tells its metrics."""
-    return service.metrics_of
+    return {f"{name}/{kind}": at for name, host in service.hosts.items() for kind, at in host.metrics.items()}
 
 
 @pytest.fixture
@@ -97,7 +94,7 @@ async def test_prometheus_finds_what_the_dashboard_asks_for_and_no_alert_fires(
 
 
 def test_all_metrics_are_documented_and_named_by_the_conventions(told: dict[str, str]) -> None:
-    texts = [get(told[process]) for process in ("router", "h1/slave", "h1/master")]
+    texts = [get(told[process]) for process in ("h1/router", "h1/slave", "h1/master")]
     assert dict(_HELP.findall("".join(texts))) == dict(_ROW.findall((REPOSITORY / "docs/metrics.md").read_text()))
     for text in texts:
         subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=text, text=True, check=True)
@@ -111,16 +108,16 @@ def test_alerts_fire_when_they_should_and_say_what_to_do() -> None:
     assert [rule["alert"] for rule in group["rules"]] == re.findall(r"^\| `(TinySNS\w+)` \|", runbook, re.MULTILINE)
 
 
-def logs(service: Service, *arguments: str) -> "subprocess.CompletedProcess[str]":
+def logs(service: LocalCluster, *arguments: str) -> "subprocess.CompletedProcess[str]":
     """`sns logs` on h2."""
     command = [sys.executable, "-m", "tinysns.cli", "logs", "--json", *arguments]
     environment = os.environ | {"SNS_CONFIG": str(service.folder / "h2/client.toml")}
     return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
 
-def test_one_host_tells_what_all_of_them_said_and_who_is_missing(service: Service) -> None:
+def test_one_host_tells_what_all_of_them_said_and_who_is_missing(service: LocalCluster) -> None:
     lines = [json.loads(line) for line in logs(service).stdout.splitlines()]
-    assert {(line["host"], line["kind"]) for line in lines} == {(h, k) for h in service.names for k in diary.KINDS}
+    assert {(line["host"], line["kind"]) for line in lines} == {(h, k) for h in service.names for k in recent_log.KINDS}
     assert [line["at"] for line in lines] == sorted(line["at"] for line in lines)
     only = logs(service, "--host", "h1", "--since", "1d")
     assert {json.loads(line)["host"] for line in only.stdout.splitlines()} == {"h1"}

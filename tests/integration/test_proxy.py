@@ -13,7 +13,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from tests.integration.course_clients import CALL_SECONDS, MESSENGER, SNS, Interface, Stream, User
-from tests.integration.service import FORGIVING, Service, until
+from tests.integration.forgiving_slave import FORGIVING
+from tests.integration.judging import digests_agree
+from tinysns.local.local_cluster import LocalCluster, until
 
 WRITERS = 8
 WORDS = {SNS: ("Follow Successful", "UnFollow Successful"), MESSENGER: ("Join Successful", "Leave Successful")}
@@ -25,9 +27,10 @@ _case = itertools.count(1)
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """One for all cases: each has users of its own."""
-    service = Service(tmp_path_factory.mktemp("proxy"), 3, "silence_seconds = 4.0", run_slave=FORGIVING)
+    settings = {"slave": {"silence_seconds": 4.0}}
+    service = LocalCluster(tmp_path_factory.mktemp("proxy"), 3, settings=settings, run_slave=FORGIVING)
     service.start()
     yield service
     service.end()
@@ -58,7 +61,7 @@ async def author_and_reader(author_at: str, reader_at: str, tag: str) -> AsyncIt
         yield author, reader
 
 
-async def kill(service: Service, what: str, spared: str) -> None:
+async def kill(service: LocalCluster, what: str, spared: str) -> None:
     """`spared`: the host whose slave must live, since its backup router is the test's own."""
     leader = await service.leader()
     other = next(name for name in reversed(service.names) if name not in (leader, spared))
@@ -73,7 +76,7 @@ async def kill(service: Service, what: str, spared: str) -> None:
             service.kill("router" if spared else other)
 
 
-def revive_all(service: Service) -> None:
+def revive_all(service: LocalCluster) -> None:
     for name in ("router", *service.names):
         service.revive(name)
 
@@ -86,7 +89,7 @@ async def all_of(stream: Stream, author: User, lines: list[str]) -> None:
 @pytest.mark.parametrize("where", ["router", "backup"])
 @pytest.mark.parametrize("what", ["available", "standby", "slave of available", "router"])
 async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
-    shared: Service, tag: str, where: str, what: str
+    shared: LocalCluster, tag: str, where: str, what: str
 ) -> None:
     await shared.ready()
     spared = "" if where == "router" else "h2"
@@ -108,7 +111,7 @@ async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
 
 
 async def test_a_burst_of_a_client_that_never_looks_is_stored_once_and_in_order_through_two_kills(
-    shared: Service, tag: str
+    shared: LocalCluster, tag: str
 ) -> None:
     await shared.ready()
     lines = [f"{tag}{n}" for n in range(BURST)]
@@ -126,7 +129,7 @@ async def test_a_burst_of_a_client_that_never_looks_is_stored_once_and_in_order_
             assert [post.text for post in await client.history(reader.name)] == [f"{line}\n" for line in lines]
 
 
-async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(shared: Service, tag: str) -> None:
+async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(shared: LocalCluster, tag: str) -> None:
     await shared.ready()
     async with author_and_reader(shared.router, shared.router, tag) as (author, reader):
         await author.follow(reader.name)
@@ -144,7 +147,7 @@ async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(shared: 
 class Writers:
     """Users who log in, follow and unfollow without a pause; each reply tells whether a write was executed twice."""
 
-    def __init__(self, service: Service, tag: str) -> None:
+    def __init__(self, service: LocalCluster, tag: str) -> None:
         self._service, self._tag = service, tag
         self.calls = 0
         self._stopping = False
@@ -186,7 +189,7 @@ class Writers:
 
 
 async def test_unary_calls_go_on_through_kills_of_the_available_master_and_take_effect_once(
-    shared: Service, tag: str
+    shared: LocalCluster, tag: str
 ) -> None:
     async with Writers(shared, tag) as writers:
         await writers.goes_on()
@@ -194,10 +197,10 @@ async def test_unary_calls_go_on_through_kills_of_the_available_master_and_take_
             shared.kill_master(await shared.leader())
             await writers.goes_on()
     await shared.leader()
-    await shared.digests_agree()
+    await digests_agree(shared)
 
 
-async def test_unary_calls_and_timelines_go_on_when_the_available_master_hangs(shared: Service, tag: str) -> None:
+async def test_unary_calls_and_timelines_go_on_when_the_available_master_hangs(shared: LocalCluster, tag: str) -> None:
     async with (
         Writers(shared, tag) as writers,
         author_and_reader(shared.router, shared.router, tag) as (author, reader),

@@ -4,12 +4,15 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.integration.service import Service
+from tests.integration.judging import digests_agree
 from tests.storage import releases
+from tinysns.local.local_cluster import LocalCluster
 
 
 @pytest.mark.parametrize("release", releases.RELEASES)
-async def test_data_of_an_earlier_release_is_served_whole(release: str, make_service: Callable[..., Service]) -> None:
+async def test_data_of_an_earlier_release_is_served_whole(
+    release: str, make_service: Callable[..., LocalCluster]
+) -> None:
     service = make_service(len(releases.HOSTS))
     releases.unpack(release, service.folder)
     service.start()
@@ -18,7 +21,7 @@ async def test_data_of_an_earlier_release_is_served_whole(release: str, make_ser
         expected = releases.answers(release)
         for user, answers in expected.items():
             assert (await client.list(user), await client.history(user)) == answers
-        await service.digests_agree()
+        await digests_agree(service)
 
         session = client.session()
         await session.login("newcomer")
@@ -32,4 +35,4 @@ async def test_data_of_an_earlier_release_is_served_whole(release: str, make_ser
         await service.ready()
         _, timeline = expected["u1"]  # who follows u3
         assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, new]
-        await service.digests_agree()
+        await digests_agree(service)

@@ -12,29 +12,29 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.service import Service, until
 from tests.integration.traffic import Traffic
 from tinysns.client import Definite, members, status
+from tinysns.local.local_cluster import LocalCluster, until
 
 HOWEVER_SLOW_SECONDS = 300.0
 
 
-async def stop(service: Service, host: str) -> Path:
+async def stop(service: LocalCluster, host: str) -> Path:
     """Returns the folder of its data."""
     assert await asyncio.to_thread(service.stop_slave, host) == 0
     return service.folder / host / "data"
 
 
-def begin_as(service: Service, host: str, node: int) -> None:
+def begin_as(service: LocalCluster, host: str, node: int) -> None:
     """What deploy does on a host with an empty disk. The settings of the others stay: they learn of it by the log."""
     for file in (service.folder / host).glob("*.toml"):
         file.write_text(re.sub(rf'(name = "{host}"\nnode = )\d+', rf"\g<1>{node}", file.read_text()))
-    join = ["-m", "tinysns.master", "found", "--join", "integration", str(service.folder / host / "master.toml")]
+    join = ["-m", "tinysns.master", "found", "--join", "local", str(service.folder / host / "master.toml")]
     subprocess.run([sys.executable, *join], check=True)
     service.revive(host)
 
 
-async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(service: Service) -> None:
+async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         host = await service.leader()
         before = await service.master_status(host)
@@ -64,7 +64,7 @@ async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(
             await members.admit(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
 
 
-async def replace(service: Service, host: str, old: int, new: int) -> None:
+async def replace(service: LocalCluster, host: str, old: int, new: int) -> None:
     """What playbooks/replace.yml does when the data of a host is to be thrown away."""
     data = await stop(service, host)
     shutil.rmtree(data)
@@ -74,7 +74,7 @@ async def replace(service: Service, host: str, old: int, new: int) -> None:
     await members.admit(service.routers, new, HOWEVER_SLOW_SECONDS, service.to_master)
 
 
-async def copy_while_it_runs(service: Service, host: str) -> Path:
+async def copy_while_it_runs(service: LocalCluster, host: str) -> Path:
     """As a snapshot of a virtual machine or a file system takes it: all files of one moment."""
     data, pid = service.folder / host / "data", service.master_pid(host)
     os.kill(pid, signal.SIGSTOP)
@@ -84,7 +84,7 @@ async def copy_while_it_runs(service: Service, host: str) -> Path:
         os.kill(pid, signal.SIGCONT)
 
 
-async def copy_while_it_is_stopped(service: Service, host: str) -> Path:
+async def copy_while_it_is_stopped(service: LocalCluster, host: str) -> Path:
     """The master has started once more since the copy, so that its count of starts gives the copy away."""
     data = await stop(service, host)
     kept = Path(shutil.copytree(data, data.with_name("kept")))
@@ -95,7 +95,7 @@ async def copy_while_it_is_stopped(service: Service, host: str) -> Path:
 
 @pytest.mark.parametrize(("copy", "new"), [(copy_while_it_runs, 6), (copy_while_it_is_stopped, 7)])
 async def test_an_older_copy_of_the_data_does_not_vote_and_says_how_it_is_rebuilt(
-    service: Service, copy: Callable[[Service, str], Awaitable[Path]], new: int
+    service: LocalCluster, copy: Callable[[LocalCluster, str], Awaitable[Path]], new: int
 ) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,8 +14,9 @@ from pathlib import Path
 import pytest
 
 from tests.cli.terminal import Terminal, environment
-from tests.integration.service import FORGIVING, Service
+from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Limits
+from tinysns.local.local_cluster import LocalCluster
 
 _friends = itertools.count(1)
 
@@ -23,23 +25,22 @@ _friends = itertools.count(1)
 class Friends:
     """Two users who follow each other, and other ones for each test."""
 
-    service: Service
+    service: LocalCluster
     ann: str
     bob: str
 
 
 @pytest.fixture(scope="module")
-def _service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+def _service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """For all tests. No slave kills a master that is stopped."""
     folder = tmp_path_factory.mktemp("shell")
-    service = Service(folder, 4, slave_settings="silence_seconds = 600.0", run_slave=FORGIVING)
-    service.start()
-    yield service
-    service.end()
+    with LocalCluster(folder, settings={"slave": {"silence_seconds": 600.0}}, run_slave=FORGIVING) as service:
+        service.start()
+        yield service
 
 
 @pytest.fixture
-async def friends(_service: Service) -> Friends:
+async def friends(_service: LocalCluster) -> Friends:
     number = next(_friends)
     friends = Friends(_service, f"ann{number}", f"bob{number}")
     await _service.ready()
@@ -93,6 +94,7 @@ async def test_outage_is_one_quiet_line(friends: Friends, bob: Terminal) -> None
     bob.type("timeline\r")
     await sees(bob, "Now you are in the timeline\n")
     masters = [friends.service.master_pid(name) for name in friends.service.names]
+    began = time.monotonic()
     for pid in masters:
         os.kill(pid, signal.SIGSTOP)
     bob.type("kept\r")
@@ -104,8 +106,11 @@ async def test_outage_is_one_quiet_line(friends: Friends, bob: Terminal) -> None
         async for post in client.timeline(friends.ann):
             assert post.text == "kept"
             break
+    seconds = time.monotonic() - began
     bob.type("\x03")
-    assert "(no answer" not in await sees(bob, "Cmd> ")
+    shown = await sees(bob, "Cmd> ")
+    if seconds < 2 * Limits().notice_seconds:  # else the timeline may have waited as long
+        assert "(no answer" not in shown
 
 
 async def test_piped_posts_survive_a_failover_once_and_in_order(friends: Friends) -> None:

@@ -4,7 +4,8 @@ import asyncio
 import contextlib
 import itertools
 
-from tests.integration.service import Service, until
+from tests.integration.judging import digests_agree
+from tinysns.local.local_cluster import LocalCluster, until
 
 PAUSE_SECONDS = 0.003
 
@@ -15,7 +16,7 @@ class Traffic:
     """An author posts, a reader follows her. Use as a context; afterwards everything acknowledged was received once, in
     order. Their names are new ones each time."""
 
-    def __init__(self, service: Service) -> None:
+    def __init__(self, service: LocalCluster) -> None:
         self._service = service
         number = next(_traffic)
         self.author, self.reader = f"ann{number}", f"bob{number}"
@@ -78,4 +79,4 @@ class Traffic:
         for address in self._service.client_masters.values():
             found = await self._client.history(self.reader, only=[address])
             assert [post.text for post in found] == self.acknowledged
-        await self._service.digests_agree()
+        await digests_agree(self._service)

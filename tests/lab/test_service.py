@@ -260,7 +260,7 @@ def test_a_master_whose_disk_fills_up_gives_way_and_says_so(service: Service) ->
             load.goes_on(seconds=4)
             said = service.on("h2", "sns status 2>&1; echo status $?")
             assert f"{leader}: the disk of {DATA}/tinysns is nearly full" in said
-            assert "make room on it" in said
+            assert "keep 64 MiB free, or this master cannot lead" in said
             assert "status 3" in said
 
             fill(service, leader, leave_mb=0)

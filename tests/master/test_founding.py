@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.storage.making import Log, lose_first_page
-from tinysns.master import damage, founding
-from tinysns.master.member import open_member
+from tinysns.master import founding
+from tinysns.master.member import Damaged, mark_damage, open_member
 from tinysns.replication.interface import RolledBack
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, Member
@@ -126,8 +126,8 @@ def test_an_empty_host_joins_and_an_interruption_changes_nothing(
 def test_an_older_copy_of_the_data_does_not_start_again(tmp_path: Path) -> None:
     host = settings(tmp_path)
     founding.join(host, "c1")
-    damage.mark_rolled_back(host, RolledBack(peer=2, incarnation=9))
-    with pytest.raises(damage.Damaged, match=r"as member 2 .* incarnation 9 .*replace.yml -e replace_host=h1"):
+    mark_damage(host, RolledBack(peer=2, incarnation=9))
+    with pytest.raises(Damaged, match=r"as member 2 .* incarnation 9 .*replace.yml -e replace_host=h1"):
         founding.membership(host)
 
 
@@ -141,9 +141,9 @@ def test_damage_that_a_write_has_found_in_the_state_is_explained_by_each_start_b
     with pytest.raises(StateError) as found:
         log.post("ann", "x")
     state.close()
-    damage.mark_unreadable_state(host, found.value)
+    mark_damage(host, found.value)
     for incarnation in (2, 3):
-        with pytest.raises(damage.Damaged, match=r"sns.db is damaged .*replace.yml -e replace_host=h1"):
+        with pytest.raises(Damaged, match=r"sns.db is damaged .*replace.yml -e replace_host=h1"):
             open_member(host, "c1", incarnation)
 
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import grpc
 import pytest
 
-from chaos.ports import free_ports
 from tests import certificates
 from tests.waiting import until
+from tinysns.local.ports import free_ports
 from tinysns.master import reporting
 from tinysns.master.reporting import RouterLinks
 from tinysns.rpc.tls import ROUTER, opener, server_credentials

@@ -10,7 +10,8 @@ import raftnode
 from tests.master.test_founding import Interrupted, settings
 from tests.storage.making import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
-from tinysns.master import damage, founding, restoring
+from tinysns.master import founding, restoring
+from tinysns.master.member import ROLLED_BACK
 from tinysns.master.restoring import held
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
@@ -85,7 +86,7 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
     assert (node.status().first, node.status().last) == (BEGIN + 1, BEGIN)
     node.stop()
     backups.end(host.data)
-    assert held(host) == restoring.Held("founded", NEW, 2, BEGIN, None)
+    assert held(host) == restoring.HostData("founded", NEW, 2, BEGIN, None)
     assert posts(host) == ["hello"]
 
 
@@ -104,7 +105,7 @@ def test_a_damaged_host_is_replaced_when_it_is_named(tmp_path: Path, backup: Pat
     host = host_with_posts(tmp_path / "other")
     (host.data / "cluster.json").write_text("{")
     (host.data / "state/current").write_text("nowhere\n")
-    (host.data / damage.MARK).write_text("said its peers\n")
+    (host.data / ROLLED_BACK).write_text("said its peers\n")
     assert (held(host).state, held(host).users) == ("damaged", -1)
     restore(host, backup, "unknown")
     assert posts(host) == ["hello"]
@@ -157,4 +158,4 @@ def test_what_is_no_whole_backup_is_refused(tmp_path: Path, backup: Path) -> Non
     backup.write_bytes(b"posts\n" * 100)
     with pytest.raises(StateError, match="use another backup"):
         backups.prepare(host.data, backup, NEW, BEGIN)
-    assert held(host) == restoring.Held("empty", "", 0, 0, None)
+    assert held(host) == restoring.HostData("empty", "", 0, 0, None)

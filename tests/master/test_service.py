@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -14,7 +15,7 @@ import pytest
 from tests.master.test_founding import settings
 from tests.waiting import until
 from tinysns.master import state_copies
-from tinysns.master.service import LEAST_LEADING_SECONDS, MasterService, Self, Sources
+from tinysns.master.service import LEAST_LEADING_SECONDS, MasterService
 from tinysns.master.state_copies import MOST_READERS
 from tinysns.replication.interface import View
 from tinysns.sns.counters import Counters
@@ -43,10 +44,6 @@ class Standing:
         return View(leader=2, term=9)
 
 
-class Nobody:
-    """Members, of which nothing is asked here."""
-
-
 class Ended(Exception):
     """The call was ended with this status."""
 
@@ -72,8 +69,8 @@ class Context:
 def service(
     folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
 ) -> MasterService:
-    sources = Sources(Counters(), lambda: 0, digest, state.copy_to, lambda: 5 << 20, tuple)
-    return MasterService(Self(settings(folder), "c1", 1, 0), replica, Nobody(), sources)
+    reader, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
+    return MasterService(settings(folder), "c1", 1, replica, nobody, state, reader, Counters(), nobody)
 
 
 @pytest.fixture
@@ -215,7 +212,7 @@ def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_pat
     [
         ("c2", Standing(), "cluster c1, not c2"),
         ("c1", Standing(applied_index=6), "behind 7"),
-        ("c1", Standing(free_bytes=68 << 20), "no room for a copy"),  # 64 are to be kept
+        ("c1", Standing(free_bytes=64 << 20), "no room for a copy"),  # as many are to be kept
     ],
 )
 async def test_a_copy_is_refused(

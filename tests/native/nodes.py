@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 import raftnode
 
-from chaos.ports import free_ports
+from tinysns.local.ports import free_ports
 from tinysns.wire.v1 import log_pb2
 
 PATIENCE_SECONDS = 60.0

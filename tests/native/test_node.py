@@ -90,6 +90,23 @@ def test_leadership_is_handed_over(tmp_path: Path, peers: dict[int, str]) -> Non
         assert leader(members) is not old
 
 
+def test_an_election_is_reported_with_its_cause_and_its_first_commit(tmp_path: Path, peers: dict[int, str]) -> None:
+    with three(tmp_path, peers, durations_ms=UNHURRIED) as members:
+        old = leader(members)
+        began_at, lost_term = time.time(), old.view[2]
+        old.node.stop()
+        survivors = [member for member in members if member is not old]
+        new = leader(survivors)
+        until(lambda: new.of(raftnode.FirstCommit), survivors)
+        elected, commit = new.of(raftnode.Elected)[-1], new.of(raftnode.FirstCommit)[-1]
+        assert (elected.leader, elected.term, elected.here) == (new.id, new.view[2], True)
+        assert commit.term == elected.term
+        assert began_at - 0.001 < elected.at <= commit.at < time.time() + 0.001
+        losses = [event for member in survivors for event in member.of(raftnode.Elected) if event.lost]
+        assert {(event.lost, event.lost_term) for event in losses} == {(old.id, lost_term)}
+        assert all(began_at < event.at - event.asked_ms / 1000 + 0.001 for event in losses)
+
+
 def test_too_much_is_refused_at_once_and_has_no_effect(tmp_path: Path, peers: dict[int, str]) -> None:
     with running(Member(tmp_path, 1, peers)) as (alone,):  # no quorum: everything waits
         megabyte = bytes(1 << 20)
@@ -364,6 +381,8 @@ def test_a_damaged_entry_that_a_follower_needs_is_explained_by_the_next_start(tm
         for member in members:  # the one that was killed is behind, but not behind the log's beginning
             member.ask(compact=14)
             wait_for(lambda: member.ask()["first"] > 2)  # noqa: B023
+        last = store(members, "after")  # it is on both disks, so what was written before is there, too
+        for member in members:
             member.kill()
             (log,) = (tmp_path / str(member.id)).glob("*.raftlog")
             log.write_bytes(log.read_bytes().replace(b"it rots", b"it rotz"))

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import raftnode
 
-from chaos.ports import free_ports
 from tests.replication.network import Network
 from tinysns.domain.writes import Answer, Command, Write
+from tinysns.local.ports import free_ports
 from tinysns.master.state_copies import StateCopies
 from tinysns.replication.replica import Replica
 from tinysns.rpc.server import Server

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 import raftnode
 
-from chaos.ports import free_ports
 from tests.replication.bad_disks import FailingDisk, failing_disk
 from tests.storage.making import CLUSTER, Log
+from tinysns.local.ports import free_ports
 from tinysns.storage.state import StateMachine
 
 

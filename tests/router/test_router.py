@@ -13,9 +13,9 @@ from typing import TypeVar
 import grpc
 import pytest
 
-from chaos.ports import free_ports
 from tests.slave.support import environment
 from tests.waiting import until
+from tinysns.local.ports import free_ports
 from tinysns.master import reporting
 from tinysns.master.reporting import RouterLink, RouterLinks
 from tinysns.rpc.channels import open_channel

@@ -1,145 +1,51 @@
-"""A proxy on loopback in front of doubles of masters: real gRPC servers that can refuse, hang, die and lose answers.
-
-Those here know unary calls only. Streams are tested in front of the doubles of tests/client.
-"""
+"""A router with its course gateway on loopback. The masters are doubles that refuse, hang, die and lose answers."""
 
 import asyncio
+import contextlib
 import itertools
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Sequence
 from random import Random
-from types import TracebackType
-from typing import Any, Protocol, Self
+from typing import Any
 
-import grpc
-
-from chaos.ports import free_ports
+from tests.client.double import Cluster, Master
 from tests.routing.members import members
-from tinysns.domain.writes import Answer, Outcome
+from tinysns.course.gateway import Gateway
+from tinysns.course.texts import SPRING2019
+from tinysns.local.ports import free_ports
 from tinysns.routing import servicer
 from tinysns.routing.proxy import Proxy
-from tinysns.rpc.call_id import CallId
 from tinysns.rpc.channels import SMALL_WINDOWS, open_channel
-from tinysns.rpc.errors import abort
 from tinysns.rpc.server import Server
 from tinysns.runtime.tasks import Tasks
-from tinysns.storage.sessions import Sessions
 from tinysns.wire.v1 import router_pb2
+from tinysns.wire.v1 import sns_pb2 as own_pb2
 
-Context = Any  # grpc.aio.ServicerContext[bytes, bytes]
-LOGIN, LIST = "/csce438.SNSService/Login", "/csce438.SNSService/List"
 HOLD_SECONDS = 0.8
 
 
-class State:
-    """What all masters share: executed writes, by the rules of the real sessions."""
-
-    def __init__(self) -> None:
-        self.sessions = Sessions()
-        self.executed: list[bytes] = []
-
-    def write(self, call_id: CallId, raw: bytes) -> Outcome:
-        answer = self.sessions.recall(call_id.session, call_id.number, 1)
-        if answer is None:
-            self.executed.append(raw)
-            answer = Answer(Outcome.DONE)
-            self.sessions.remember(call_id.session, call_id.number, 1, answer)
-        return answer.outcome
-
-
-class Master:
-    """Answers any method of any service; a write is `b"bad ..."` to be refused at the door."""
-
-    def __init__(self, state: State) -> None:
-        self.state = state
-        self.address = ""
-        self.calls: list[tuple[str, bytes, CallId | None]] = []
-        self.deadlines: list[float | None] = []
-        self.checked = 0
-        self.over = 0  # calls that hung, which are no more
-        self.refusing: Callable[[Context], Coroutine[Any, Any, None]] | None = None
-        self.loses_answers = False
-        self.running = asyncio.Event()  # cleared: hung
-        self.running.set()
-        self._server: grpc.aio.Server | None = None
-
-    async def start(self) -> None:
-        self._server = grpc.aio.server(options=(("grpc.so_reuseport", 0),))
-        self._server.add_generic_rpc_handlers((self,))
-        port = self._server.add_insecure_port(self.address or "127.0.0.1:0")
-        self.address = f"127.0.0.1:{port}"
-        await self._server.start()
-
-    async def kill(self) -> None:
-        server, self._server = self._server, None
-        if server is not None:
-            await server.stop(None)
-        self.running.set()
-
-    def service(self, details: grpc.HandlerCallDetails) -> "grpc.RpcMethodHandler[Any, Any]":
-        """As a gRPC handler of all methods."""
-        method = details.method
-
-        async def unary(raw: bytes, context: Context) -> bytes:
-            await self.running.wait()
-            if method == "/grpc.health.v1.Health/Check":
-                self.checked += 1
-                return b""
-            return await self._unary(method, raw, context)
-
-        return grpc.unary_unary_rpc_method_handler(unary)
-
-    async def _unary(self, method: str, raw: bytes, context: Context) -> bytes:
-        call_id = CallId.from_metadata(context.invocation_metadata())
-        self.calls.append((method, raw, call_id))
-        self.deadlines.append(context.time_remaining())
-        if self.refusing is not None:
-            await self.refusing(context)
-        if call_id is not None and not raw.startswith(b"bad"):
-            outcome = self.state.write(call_id, raw)
-            if outcome is not Outcome.DONE:
-                await abort(
-                    context, grpc.StatusCode.FAILED_PRECONDITION, outcome.name, "no", definite=outcome is Outcome.GAP
-                )
-        if self.loses_answers:
-            await self._forever()
-        return b"reply to " + raw
-
-    async def _forever(self) -> None:
-        try:
-            await asyncio.Event().wait()
-        finally:
-            self.over += 1
-
-
-class Place(Protocol):
-    """A master, or a double of one."""
-
-    address: str
-
-
 class Router:
-    """A router with a proxy, as part of this process. It knows these masters; the first one leads."""
+    """Part of this process. It knows these masters; the first one leads."""
 
-    def __init__(self, policy: str = "available") -> None:
-        self._policy = policy
+    def __init__(self, policy: str = "available", *, single_login: bool = False) -> None:
+        self._policy, self._single_login = policy, single_login
         self.crashes: list[BaseException] = []
         self.tasks = Tasks(self.crashes.append)
         self.server = Server(SMALL_WINDOWS)
 
-    async def start(self, masters: Sequence[Place]) -> None:
+    async def start(self, masters: Sequence[Master]) -> None:
         """Returns once it is connected to all masters."""
         self.masters = masters
-        me, known = servicer.Self("h1", (), self._policy, 0), members([m.address for m in masters])
+        me, known = servicer.RouterIdentity("h1", (), self._policy, 0), members([m.address for m in masters])
         self.routing = servicer.Routing(me, known, 60.0, Random(1))
         sessions = itertools.count(101)
-        self.proxy = Proxy(self.routing, self.tasks, HOLD_SECONDS, lambda: next(sessions))
-        self.server.handlers.add_generic_rpc_handlers(self.proxy.handlers())
+        self.proxy = Proxy(self.routing, self.tasks, lambda: next(sessions))
+        self.gateway = Gateway(self.proxy, self.tasks, SPRING2019, HOLD_SECONDS, single_login=self._single_login)
+        self.server.handlers.add_generic_rpc_handlers(self.gateway.handlers())
         address = f"127.0.0.1:{free_ports(1)[0]}"
-        await self.server.start([address], self.proxy.names)
-        self.proxy.start()
-        self.proxy.connect()
+        await self.server.start([address], self.gateway.names)
         for master in masters:
             self.say(master)
+        await self.proxy.connect()
         async with asyncio.timeout(60):
             while not all(self.proxy._masters.ready(m.address) for m in masters):
                 await self.proxy._masters.changed(1.0)
@@ -151,7 +57,7 @@ class Router:
         await self.tasks.stop()
         assert not self.crashes
 
-    def say(self, master: Place, **more: int) -> None:
+    def say(self, master: Master, **more: int) -> None:
         """The master reports to the router."""
         state = router_pb2.MasterState(incarnation=1, serving=True, term=1, **more)
         state.rank = self.masters.index(master) + 1
@@ -160,27 +66,64 @@ class Router:
         self.routing.heard(router_pb2.Message(text=master.address, state=state), state.rank)
 
 
-class Proxied:
-    """`async with Proxied(3) as proxied`: a router in front of so many masters that answer unary calls."""
+class World:
+    """Three masters on one model, a router in front of them, and `reader`, who follows `ann`."""
 
-    def __init__(self, masters: int = 2) -> None:
-        self.state = State()
-        self.masters = [Master(self.state) for _ in range(masters)]
-        self.router = Router()
+    def __init__(self, cluster: Cluster, router: Router) -> None:
+        self.cluster, self.router = cluster, router
+        self._session = 0
+        self.write(login=own_pb2.Login(user="ann"))
+        self.write(login=own_pb2.Login(user="reader"))
+        self.write(follow=own_pb2.Follow(user="reader", target="ann"))
 
-    async def __aenter__(self) -> Self:
-        for master in self.masters:
-            await master.start()
-        await self.router.start(self.masters)
-        self.channel = self.router.channel
-        return self
+    def write(self, **write: Any) -> None:
+        """By somebody else."""
+        self._session += 1
+        self.cluster.model.apply(own_pb2.Command(session=self._session, number=1, **write))
 
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        for master in self.masters:
+    def post(self, *texts: str) -> None:
+        self.write(post=own_pb2.Post(author="ann", texts=texts))
+
+    @property
+    def posted(self) -> list[str]:
+        return [post.text for post in self.cluster.model.posts]
+
+    async def kill_all(self) -> None:
+        for master in self.cluster.masters:
             await master.kill()
-        await self.router.stop()
 
-    async def call(self, method: str, raw: bytes, deadline_seconds: float | None = 60, **more: Any) -> bytes:
-        return await self.channel.unary_unary(method)(raw, timeout=deadline_seconds, **more)
+    async def start_all(self) -> None:
+        for master in self.cluster.masters:
+            await master.start()
+
+    @contextlib.asynccontextmanager
+    async def kills(self) -> AsyncIterator[None]:
+        """One master after the other, each back before the next one dies."""
+
+        over = asyncio.Event()
+
+        async def kill() -> None:
+            while not over.is_set():
+                for master in self.cluster.masters:
+                    await asyncio.sleep(0.05)
+                    await master.kill()
+                    await asyncio.sleep(0.05)
+                    await master.start()
+
+        killing = asyncio.create_task(kill())
+        try:
+            yield
+        finally:
+            over.set()
+            await killing  # all are up then
+
+
+@contextlib.asynccontextmanager
+async def running(policy: str = "available", seed: int = 0, *, single_login: bool = False) -> AsyncIterator[World]:
+    router = Router(policy, single_login=single_login)
+    async with Cluster(seed) as cluster:
+        await router.start(cluster.masters)
+        try:
+            yield World(cluster, router)
+        finally:
+            await router.stop()

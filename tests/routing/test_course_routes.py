@@ -10,7 +10,7 @@ import pytest
 from tests.routing.members import members
 from tests.sns.support import failure
 from tinysns.routing.course_routes import CALLS, CourseRouting
-from tinysns.routing.servicer import RouterService, Routing, Self
+from tinysns.routing.servicer import RouterIdentity, Routing
 from tinysns.rpc.errors import info
 from tinysns.runtime.settings import MASTER, PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
@@ -36,13 +36,15 @@ class Served:
 
 @asynccontextmanager
 async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) -> AsyncIterator[Served]:
-    routing = Routing(Self("h2", ROUTERS, "available", 0, listen if to == PROXY else ""), members(3), 60.0, Random(1))
+    routing = Routing(
+        RouterIdentity("h2", ROUTERS, "available", 0, listen if to == PROXY else ""), members(3), 60.0, Random(1)
+    )
     for rank in range(1, masters + 1):
         state = router_pb2.MasterState(name=f"h{rank}", incarnation=1, serving=True, rank=rank, term=1)
         state.leader = "10.0.0.2:3011"
         routing.heard(router_pb2.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
     server = grpc.aio.server()
-    server.add_generic_rpc_handlers(CourseRouting(routing, RouterService(routing)).handlers())
+    server.add_generic_rpc_handlers(CourseRouting(routing).handlers())
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
@@ -103,23 +105,26 @@ async def test_without_a_master_that_is_connected_a_client_waits_at_the_proxy() 
         assert found.msg == ROUTERS[1]
 
 
-async def test_a_master_that_says_that_it_exists_is_in_the_table() -> None:
-    async with served(masters=0, to=MASTER) as router:
-        raw = tsnsr_pb2.Message(text="10.0.0.3:3011").SerializeToString()
+@pytest.mark.parametrize(
+    ("address", "result"),
+    [("10.0.0.3:3011", tsnsr_pb2.Response.SUCCESS), ("10.0.0.9:3011", tsnsr_pb2.Response.FAILURE)],
+)
+async def test_a_server_that_reports_itself_is_answered_and_changes_nothing(address: str, result: int) -> None:
+    async with served(masters=0) as router:
+        raw = tsnsr_pb2.Message(text=address).SerializeToString()
         added = tsnsr_pb2.Response.FromString(await router.ask("/tsnsr.snsRoute/AddMaster", raw))
-        assert (added.result, added.msg) == (tsnsr_pb2.Response.SUCCESS, "10.0.0.3:3011")
-        found = tsnsr_pb2.Response.FromString(await router.ask("/tsnsr.snsRoute/GetAvailable"))
-        assert found.msg == "10.0.0.3:3011"
+        assert (added.result, added.msg) == (result, address)
+        assert router.routing.table.known() == ()
 
 
 @pytest.mark.parametrize("service", COORDINATORS)
-async def test_a_heartbeat_says_that_a_server_exists(service: str) -> None:
-    async with served(masters=0, to=MASTER) as router:
-        own = coordinator_pb2.ServerInfo(serverID=1, hostname="10.0.0.3", port="3011", type="master")
-        for info_of in (own, coordinator_pb2.ServerInfo(serverID=1)):  # the second one gives no address
-            raw = await router.ask(f"/{service}/Heartbeat", info_of.SerializeToString())
-            assert coordinator_pb2.Confirmation.FromString(raw).status
-        assert [known.report.address for known in router.routing.table.known()] == ["10.0.0.3:3011"]
+async def test_a_heartbeat_is_answered_and_changes_nothing(service: str) -> None:
+    async with served(masters=0) as router:
+        for hostname, port, status in (("10.0.0.3", "3011", True), ("", "", True), ("10.0.0.9", "3011", False)):
+            server = coordinator_pb2.ServerInfo(serverID=1, hostname=hostname, port=port, type="master")
+            raw = await router.ask(f"/{service}/Heartbeat", server.SerializeToString())
+            assert coordinator_pb2.Confirmation.FromString(raw).status is status
+        assert router.routing.table.known() == ()
 
 
 @pytest.mark.parametrize(
@@ -140,16 +145,29 @@ async def test_who_gives_no_address_is_refused_in_words(path: str, raw: bytes, r
         assert (error.code(), info(error)) == (grpc.StatusCode.INVALID_ARGUMENT, (reason, True))
 
 
-async def test_a_ping_stream_holds_a_master_in_the_table_until_it_ends() -> None:
-    async with served(masters=0) as router:
+async def test_a_ping_stream_is_told_the_available_master_whatever_it_says() -> None:
+    """Also what a master reports to routers: a wrong leader, and the death of all others."""
+    async with served() as router:
+        before = router.routing.table.known()
         call = router.channel.stream_stream("/tsnsr.snsRoute/DualPing")(timeout=60)
-        raw = tsnsr_pb2.Message(text="10.0.0.3:3011").SerializeToString()
-        await call.write(raw)
-        assert await call.read() == raw, "it is the Available one, and the answer is who that is"
-        assert router.routing.available() == "10.0.0.3:3011"
+        lie = router_pb2.Message(text="10.0.0.3:3011", state=router_pb2.MasterState(name="h3", incarnation=9, term=9))
+        lie.state.leader = "10.0.0.3:3011"
+        for name in ("h1", "h2"):
+            lie.state.lost_peers.add(name=name, incarnation=9)
+        for _ in range(2):
+            await call.write(lie.SerializeToString())
+            assert tsnsr_pb2.Message.FromString(await call.read()).text == "10.0.0.2:3011"
         await call.done_writing()
         assert await call.read() is grpc.aio.EOF
-        assert router.routing.available() == ""
+        assert router.routing.table.known() == before
+
+
+async def test_a_ping_stream_of_a_stranger_is_refused_in_words() -> None:
+    async with served() as router:
+        call = router.channel.stream_stream("/tsnsr.snsRoute/DualPing")(timeout=60)
+        await call.write(tsnsr_pb2.Message(text="10.0.0.9:3011").SerializeToString())
+        error = await failure(call)
+        assert (error.code(), info(error)[0]) == (grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER")
 
 
 def test_the_table_has_all_calls_of_the_proto_files() -> None:

@@ -1,59 +1,50 @@
-"""Unary calls through the proxy: they reach a master whatever dies meanwhile, take effect once, and come back as they
-are."""
+"""Unary calls of course clients on a router: a master answers them whatever dies, and each takes effect once."""
 
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
-from typing import Any
 
 import grpc
 import pytest
-from google.protobuf import any_pb2
 from google.protobuf.descriptor import ServiceDescriptor
-from google.rpc import error_details_pb2, status_pb2
 
-from tests.routing.proxying import HOLD_SECONDS, LIST, LOGIN, Proxied
+from tests.routing.proxying import HOLD_SECONDS, World, running
 from tests.waiting import until
 from tinysns.client import links
-from tinysns.routing import proxy_calls
-from tinysns.rpc.call_id import CallId
-from tinysns.rpc.errors import abort, info
+from tinysns.routing import proxy
+from tinysns.rpc.errors import info
 from tinysns.wire.csce438 import sns_pb2
+from tinysns.wire.csce438.sns_pb2 import Reply, Request
 from tinysns.wire.hw2 import messenger_pb2
 
-
-@pytest.fixture
-async def proxied(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Proxied]:
-    monkeypatch.setattr(proxy_calls, "TRY_SECONDS", 3600.0)  # a busy machine is slow, and that is no second try
-    async with Proxied(2) as proxied:
-        yield proxied
+NEW, KNOWN = "Login Successful!", "Welcome Back {}"
 
 
 @pytest.fixture
-def short_tries(proxied: Proxied, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(proxy_calls, "TRY_SECONDS", 0.1)
+async def world(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[World]:
+    monkeypatch.setattr(proxy, "_TRY_SECONDS", 60.0)  # a busy machine is slow, and that is no second try
+    async with running() as world:
+        yield world
 
 
-async def not_serving(context: Any) -> None:
-    await abort(context, grpc.StatusCode.UNAVAILABLE, "NOT_SERVING", "no contact with a leader", definite=False)
+@pytest.fixture
+async def impatient(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[World]:
+    monkeypatch.setattr(proxy, "_TRY_SECONDS", 0.1)
+    async with running() as world:
+        yield world
 
 
-@pytest.mark.parametrize(
-    ("service", "writes", "reads"),
-    [
-        ("csce438.SNSService", ("Login", "Follow", "UnFollow"), ("List", "GetFollowerInfo")),
-        ("hw2.MessengerServer", ("Login", "Join", "Leave"), ("List",)),
-    ],
-)
-async def test_both_interfaces_are_passed_on_and_only_writes_get_an_id(
-    proxied: Proxied, service: str, writes: tuple[str, ...], reads: tuple[str, ...]
-) -> None:
-    for name in (*writes, *reads):
-        raw = f"\x00 {service} {name}".encode()
-        assert await proxied.call(f"/{service}/{name}", raw) == b"reply to " + raw
-    assert not proxied.masters[1].calls, "the primary serves them all"
-    assert [method for method, _, _ in proxied.masters[0].calls] == [f"/{service}/{n}" for n in (*writes, *reads)]
-    assert [bool(call_id) for _, _, call_id in proxied.masters[0].calls] == [True] * len(writes) + [False] * len(reads)
+async def ask(world: World, method: str, user: str, *arguments: str, seconds: float | None = 60) -> str:
+    """`method`: of csce438.SNSService, if no service is named."""
+    path = f"/{method}" if "/" in method else f"/csce438.SNSService/{method}"
+    request = Request(username=user, arguments=arguments).SerializeToString()
+    return Reply.FromString(await world.router.channel.unary_unary(path)(request, timeout=seconds)).msg
+
+
+async def failure(world: World, method: str, seconds: float | None = 60) -> grpc.aio.AioRpcError:
+    with pytest.raises(grpc.aio.AioRpcError) as failed:
+        await ask(world, method, "new", seconds=seconds)
+    return failed.value
 
 
 @pytest.mark.parametrize(
@@ -63,221 +54,133 @@ async def test_both_interfaces_are_passed_on_and_only_writes_get_an_id(
         messenger_pb2.DESCRIPTOR.services_by_name["MessengerServer"],
     ],
 )
-async def test_no_method_of_the_interfaces_is_forgotten(proxied: Proxied, service: ServiceDescriptor) -> None:
+async def test_no_method_of_the_interfaces_is_forgotten(world: World, service: ServiceDescriptor) -> None:
     for method in service.methods:
-        call = proxied.channel.unary_stream(f"/{service.full_name}/{method.name}")(b"anything")
+        call = world.router.channel.unary_stream(f"/{service.full_name}/{method.name}")(b"")
         with contextlib.suppress(grpc.aio.AioRpcError):  # that is no opening of a timeline
             async for _ in call:
                 pass
         assert await call.code() is not grpc.StatusCode.UNIMPLEMENTED, method.full_name
 
 
-async def test_calls_one_after_the_other_are_numbered_in_one_session(proxied: Proxied) -> None:
-    for number in (1, 2, 3):
-        await proxied.call(LOGIN, b"ann")
-        assert proxied.masters[0].calls[-1][2] == CallId(101, number)
+async def test_each_interface_is_answered_in_its_own_words(world: World) -> None:
+    assert await ask(world, "Follow", "ann", "reader") == "Follow Successful"
+    again = await ask(world, "hw2.MessengerServer/Join", "ann", "reader")
+    assert again == "Join Failed -- Already Following User"
+    assert await ask(world, "csce662.SNSService/Follow", "ann", "reader") == "FAILURE_ALREADY_EXISTS"
 
 
-async def test_calls_at_the_same_time_have_sessions_of_their_own(proxied: Proxied) -> None:
-    for _ in range(3):
-        await asyncio.gather(*(proxied.call(LOGIN, f"user {i}".encode()) for i in range(20)))
-    ids = [call_id for _, _, call_id in proxied.masters[0].calls]
-    assert len(set(ids)) == 60
-    assert len({i.session for i in ids}) <= 20, "sessions are used again"
-    assert len(proxied.state.executed) == 60
+async def test_sessions_are_used_again_and_never_by_two_calls_at_once(world: World) -> None:
+    before = len(world.cluster.model.sessions)
+    for n in range(3):
+        users = [f"user{n}.{i}" for i in range(20)]
+        assert await asyncio.gather(*(ask(world, "Login", user) for user in users)) == [NEW] * 20
+    assert len(world.cluster.model.sessions) - before <= 20
 
 
-async def test_a_write_whose_answer_is_lost_with_its_master_is_tried_on_the_next_one_and_takes_effect_once(
-    proxied: Proxied,
-) -> None:
-    first, second = proxied.masters
-    first.loses_answers = True
-    calling = asyncio.create_task(proxied.call(LOGIN, b"ann"))
-    await until(lambda: proxied.state.executed)
+@pytest.mark.parametrize("fault", ["lose the answer", "lose the command", "refuse", "be full"])
+async def test_a_write_that_meets_a_fault_is_tried_again_and_takes_effect_once(impatient: World, fault: str) -> None:
+    impatient.cluster.faults = {fault: 0.5}
+    for n in range(10):
+        assert await ask(impatient, "Login", f"user{n}") == NEW
+
+
+async def test_a_call_goes_on_when_its_master_dies(world: World) -> None:
+    first = world.cluster.masters[0]
+    first.hang()
+    writing = asyncio.create_task(ask(world, "Login", "new"))
+    reading = asyncio.create_task(ask(world, "List", "ann"))
+    await until(lambda: first.streams and first.course_reads)
     await first.kill()
-    assert await calling == b"reply to ann"
-    assert first.calls == second.calls, "the same bytes, with the same id"
-    assert proxied.state.executed == [b"ann"]
+    assert await writing == NEW
+    await reading
+    assert world.cluster.masters[1].course_reads == 1
 
 
-async def test_a_master_that_is_full_has_no_word_about_an_earlier_try_on_another(
-    proxied: Proxied, short_tries: None
-) -> None:
-    """It says that the write had no effect, and means its own try."""
-    first, second = proxied.masters
-    first.loses_answers = True
+async def test_a_master_that_hangs_costs_a_try_and_no_call(impatient: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def silent(*_: object) -> bool:
+        return False
 
-    async def full(context: Any) -> None:
-        first.loses_answers = False
-        await abort(context, grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits")
-
-    second.refusing = full
-    assert await proxied.call(LOGIN, b"ann") == b"reply to ann"
-    assert proxied.state.executed == [b"ann"]
+    monkeypatch.setattr(links, "answers", silent)
+    impatient.cluster.masters[0].hang()
+    assert await ask(impatient, "Login", "new") == NEW
+    await ask(impatient, "List", "ann")
 
 
-@pytest.mark.parametrize("method", [LOGIN, LIST])
-async def test_a_hung_master_costs_a_try_and_no_call(proxied: Proxied, short_tries: None, method: str) -> None:
-    proxied.masters[0].running.clear()
-    assert await proxied.call(method, b"ann") == b"reply to ann"
-
-
-async def test_a_read_that_takes_long_is_made_once(proxied: Proxied, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_read_that_takes_long_is_made_once(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
-    monkeypatch.setattr(proxy_calls, "TRY_SECONDS", 0.02)
+    monkeypatch.setattr(proxy, "_READ_SECONDS", 0.02)
     monkeypatch.setattr(links, "_ALIVE_SECONDS", 60.0)  # it lives, however slow this machine is
-    go_on = asyncio.Event()
-
-    async def take_long(_: Any) -> None:
-        await go_on.wait()
-
-    proxied.masters[0].refusing = take_long
-    calling = asyncio.create_task(proxied.call(LIST, b"ann", deadline_seconds=60))
-    await until(lambda: proxied.masters[0].checked >= 3, 60)
-    go_on.set()
-    assert await calling == b"reply to ann"
-    assert [len(master.calls) for master in proxied.masters] == [1, 0]
+    first = world.cluster.masters[0]
+    first.answers_reads.clear()
+    reading = asyncio.create_task(ask(world, "List", "ann"))
+    await until(lambda: first.course_reads)
+    await asyncio.sleep(0.2)
+    first.answers_reads.set()
+    await reading
+    assert [master.course_reads for master in world.cluster.masters] == [1, 0, 0]
 
 
-async def test_a_master_that_does_not_serve_is_left_for_the_next_one_at_once(proxied: Proxied) -> None:
-    proxied.masters[0].refusing = not_serving  # whoever waited for the end of this try would wait in vain
-    assert await proxied.call(LOGIN, b"ann", deadline_seconds=60) == b"reply to ann"
-
-
-async def test_a_call_waits_for_a_master_that_comes_back(proxied: Proxied) -> None:
-    for master in proxied.masters:
-        await master.kill()
-    calling = asyncio.create_task(proxied.call(LOGIN, b"ann", deadline_seconds=60))
+async def test_a_call_waits_for_a_master_that_comes_back(world: World) -> None:
+    await world.kill_all()
+    calling = asyncio.create_task(ask(world, "Login", "new"))
     await asyncio.sleep(0.1)
-    await proxied.masters[1].start()
-    assert await calling == b"reply to ann"
+    await world.cluster.masters[1].start()
+    assert await calling == NEW
 
 
-async def test_behind_a_write_that_was_refused_at_the_door_the_next_one_begins_a_new_session(proxied: Proxied) -> None:
-    await proxied.call(LOGIN, b"good")
-    await proxied.call(LOGIN, b"bad name")
-    assert await proxied.call(LOGIN, b"next") == b"reply to next"
-    ids = [call_id for master in proxied.masters for _, _, call_id in master.calls]
-    assert ids == [CallId(101, 1), CallId(101, 2), CallId(101, 3), CallId(102, 1)]
-    assert proxied.state.executed == [b"good", b"next"]
+async def test_a_forgotten_session_costs_no_call(world: World) -> None:
+    for user in ("one", "two"):
+        assert await ask(world, "Login", user) == NEW
+        world.cluster.forgotten.update(world.cluster.model.sessions)
 
 
-async def forget_sessions(proxied: Proxied) -> None:
-    await proxied.call(LOGIN, b"first")
-    proxied.state.sessions.__init__()  # type: ignore[misc]
-
-
-async def test_a_forgotten_session_is_replaced_if_the_write_was_tried_once(proxied: Proxied) -> None:
-    await forget_sessions(proxied)
-    assert await proxied.call(LOGIN, b"second") == b"reply to second"
-    assert proxied.state.executed == [b"first", b"second"]
-
-
-async def test_a_session_that_is_forgotten_during_retries_is_an_error_that_says_so(proxied: Proxied) -> None:
-    await forget_sessions(proxied)
-    proxied.masters[0].refusing = not_serving
-    with pytest.raises(grpc.aio.AioRpcError) as failed:
-        await proxied.call(LOGIN, b"second")
-    assert info(failed.value) == ("SESSION_EXPIRED", False)
-    assert await proxied.call(LOGIN, b"third") == b"reply to third"
-    assert proxied.state.executed == [b"first", b"third"]
-
-
-async def test_an_id_that_the_caller_gave_is_kept(proxied: Proxied) -> None:
-    mine = CallId(7, 1)
-    assert await proxied.call(LOGIN, b"ann", metadata=mine.to_metadata()) == b"reply to ann"
-    assert await proxied.call(LOGIN, b"ann", metadata=mine.to_metadata()) == b"reply to ann"
-    assert proxied.state.executed == [b"ann"]
-    with pytest.raises(grpc.aio.AioRpcError) as failed:
-        await proxied.call(LOGIN, b"ann", metadata=CallId(7, 3).to_metadata())
-    assert info(failed.value) == ("GAP", True)
-    await proxied.call(LOGIN, b"bob")
-    assert proxied.masters[0].calls[-1][2] == CallId(101, 1), (
-        "the proxy does not go on in a session that is not its own"
+async def test_the_error_of_a_master_is_passed_on(world: World) -> None:
+    world.cluster.masters[0].course_error = (grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", "there is no user 'new'")
+    error = await failure(world, "List")
+    assert (error.code(), info(error), error.details()) == (
+        grpc.StatusCode.NOT_FOUND,
+        ("UNKNOWN_USER", True),
+        "there is no user 'new'",
     )
 
 
-async def test_an_id_that_is_none_is_refused(proxied: Proxied) -> None:
-    with pytest.raises(grpc.aio.AioRpcError) as failed:
-        await proxied.call(LOGIN, b"ann", metadata=(("tinysns-session", "ann"), ("tinysns-number", "1")))
-    assert failed.value.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert info(failed.value) == ("BAD_ID", True)
-
-
-async def test_a_status_comes_back_as_it_is_with_its_details(proxied: Proxied) -> None:
-    detail = any_pb2.Any()
-    detail.Pack(error_details_pb2.Help(links=[error_details_pb2.Help.Link(url="ftp://example", description="ünï")]))
-    code, sentence = grpc.StatusCode.RESOURCE_EXHAUSTED, "all in all tøø much"
-    details = status_pb2.Status(code=code.value[0], message=sentence, details=[detail]).SerializeToString()
-    trailing = (("grpc-status-details-bin", details), ("more", "than that"))
-
-    async def refuse(context: Any) -> None:
-        await context.abort(code, sentence, trailing)
-
-    proxied.masters[0].refusing = refuse
-    with pytest.raises(grpc.aio.AioRpcError) as failed:
-        await proxied.call(LIST, b"ann")
-    assert (failed.value.code(), failed.value.details()) == (code, sentence)
-    assert dict(failed.value.trailing_metadata()) == dict(trailing)
-    assert not proxied.masters[1].calls
-
-
-async def test_a_session_whose_call_failed_is_left_behind(proxied: Proxied) -> None:
-    async def refuse(context: Any) -> None:
-        await context.abort(grpc.StatusCode.PERMISSION_DENIED, "not you")
-
-    proxied.masters[0].refusing = refuse
-    with pytest.raises(grpc.aio.AioRpcError):
-        await proxied.call(LOGIN, b"ann")
-    proxied.masters[0].refusing = None
-    await proxied.call(LOGIN, b"bob")
-    assert proxied.masters[0].calls[-1][2] == CallId(102, 1)
-
-
-@pytest.mark.parametrize(("method", "sent", "effect"), [(LIST, True, True), (LOGIN, True, False), (LOGIN, False, True)])
+@pytest.mark.parametrize(
+    ("method", "sent", "had_no_effect"), [("List", True, True), ("Login", True, False), ("Login", False, True)]
+)
 async def test_a_call_without_a_deadline_ends_after_the_hold_time_and_says_whether_it_may_have_had_an_effect(
-    proxied: Proxied, method: str, sent: bool, effect: bool
+    world: World, method: str, sent: bool, had_no_effect: bool
 ) -> None:
-    for master in proxied.masters:
+    for master in world.cluster.masters:
         if sent:
-            master.refusing = not_serving
+            master.refusing = "no contact with a leader"
         else:
             await master.kill()
     begin = asyncio.get_running_loop().time()
-    with pytest.raises(grpc.aio.AioRpcError, match=r"no master has answered this call within 0\.8 s") as failed:
-        await proxied.call(method, b"ann", deadline_seconds=None)
-    assert failed.value.code() is grpc.StatusCode.UNAVAILABLE
-    assert info(failed.value) == ("NO_MASTER", effect)
+    error = await failure(world, method, seconds=None)
+    assert (error.code(), info(error)) == (grpc.StatusCode.UNAVAILABLE, ("NO_MASTER", had_no_effect))
+    assert ("no contact with a leader" in (error.details() or "")) is sent
     assert asyncio.get_running_loop().time() - begin >= HOLD_SECONDS - 0.1
 
 
-async def test_a_deadline_is_the_callers_and_no_try_outlives_it(proxied: Proxied, short_tries: None) -> None:
-    for master in proxied.masters:
-        master.loses_answers = True
-    begin = asyncio.get_running_loop().time()
-    with pytest.raises(grpc.aio.AioRpcError) as failed:
-        await proxied.call(LOGIN, b"ann", deadline_seconds=3)
-    assert failed.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    assert asyncio.get_running_loop().time() - begin > 2.9
-    await until(lambda: all(master.over == len(master.calls) for master in proxied.masters))
-    assert len({call for master in proxied.masters for call in master.calls}) == 1, "all with the same id"
-
-
-async def test_a_call_that_is_cancelled_ends_on_its_master_too_and_its_session_is_left_behind(proxied: Proxied) -> None:
-    master = proxied.masters[0]
-    master.loses_answers = True
-    calling = proxied.channel.unary_unary(LOGIN)(b"ann")
-    await until(lambda: master.calls)
+async def test_nothing_goes_on_for_a_call_that_is_over(world: World) -> None:
+    for master in world.cluster.masters:
+        master.hang()
+    calling = world.router.channel.unary_unary("/csce438.SNSService/Login")(Request(username="new").SerializeToString())
+    await until(lambda: world.cluster.masters[0].streams)
     calling.cancel()
-    await until(lambda: master.over)
-    tried = len(master.calls)
-    master.loses_answers = False
-    await proxied.call(LOGIN, b"bob")
-    assert master.calls[tried:] == [(LOGIN, b"bob", CallId(102, 1))]
+    await until(lambda: not any(link.calls for link in world.router.proxy._masters._links.values()))
+    for master in world.cluster.masters:
+        master.resume()
+    assert await ask(world, "Login", "other") == NEW
 
 
-async def test_a_newborn_router_holds_calls_until_it_hears_of_a_master() -> None:
-    async with Proxied(0) as proxied:
-        with pytest.raises(grpc.aio.AioRpcError) as failed:
-            await proxied.call(LOGIN, b"ann", deadline_seconds=None)
-        assert info(failed.value) == ("NO_MASTER", True)
+async def test_a_single_login_is_decided_by_the_master_that_leads() -> None:
+    async with running(single_login=True) as world:
+        first, second, _ = world.cluster.masters
+        second.reading.add("ann")
+        assert await ask(world, "Login", "ann") == KNOWN.format("ann")
+        first.reading.add("ann")
+        assert await ask(world, "Login", "ann") == "Invalid Username"
+        world.cluster.is_older = True
+        assert await ask(world, "Login", "ann") == KNOWN.format("ann"), "a master of an older release cannot tell"

@@ -8,14 +8,13 @@ from typing import Any
 import grpc
 import pytest
 
-from tests.client.double import Cluster
-from tests.routing.proxying import Router
+from tests.routing.proxying import Router, World, running
 from tests.waiting import until
-from tinysns.client import calls, timeline
+from tinysns.client import Session, calls, timeline
 from tinysns.client.shared_timelines import SharedTimeline
-from tinysns.course.room import MAX_HELD_BYTES, MAX_HELD_POSTS
+from tinysns.course.room import MAX_HELD_BYTES
 from tinysns.domain.names import MAX_TEXT_BYTES
-from tinysns.routing import proxy, proxy_streams
+from tinysns.routing import proxy
 from tinysns.rpc.channels import SMALL_WINDOWS, open_channel
 from tinysns.rpc.errors import info
 from tinysns.sns import shared_stream
@@ -63,72 +62,6 @@ class Timeline:
         raise AssertionError("the stream has ended well")
 
 
-class World:
-    """Three masters on one model, a router in front of them, and `reader`, who follows `ann`."""
-
-    def __init__(self, cluster: Cluster, router: Router) -> None:
-        self.cluster, self.router = cluster, router
-        self._session = 0
-        self.write(login=own_pb2.Login(user="ann"))
-        self.write(login=own_pb2.Login(user="reader"))
-        self.write(follow=own_pb2.Follow(user="reader", target="ann"))
-
-    def write(self, **write: Any) -> None:
-        """By somebody else."""
-        self._session += 1
-        self.cluster.model.apply(own_pb2.Command(session=self._session, number=1, **write))
-
-    def post(self, *texts: str) -> None:
-        self.write(post=own_pb2.Post(author="ann", texts=texts))
-
-    def timeline(self, user: str, **options: Any) -> Timeline:
-        return Timeline(self.router, user, **options)
-
-    @property
-    def posted(self) -> list[str]:
-        return [post.text for post in self.cluster.model.posts]
-
-    async def kill_all(self) -> None:
-        for master in self.cluster.masters:
-            await master.kill()
-
-    async def start_all(self) -> None:
-        for master in self.cluster.masters:
-            await master.start()
-
-    @contextlib.asynccontextmanager
-    async def kills(self) -> AsyncIterator[None]:
-        """One master after the other, each back before the next one dies."""
-
-        over = asyncio.Event()
-
-        async def kill() -> None:
-            while not over.is_set():
-                for master in self.cluster.masters:
-                    await asyncio.sleep(0.05)
-                    await master.kill()
-                    await asyncio.sleep(0.05)
-                    await master.start()
-
-        killing = asyncio.create_task(kill())
-        try:
-            yield
-        finally:
-            over.set()
-            await killing  # all are up then
-
-
-@contextlib.asynccontextmanager
-async def running(policy: str = "available", seed: int = 0) -> AsyncIterator[World]:
-    router = Router(policy)
-    async with Cluster(seed) as cluster:
-        await router.start(cluster.masters)
-        try:
-            yield World(cluster, router)
-        finally:
-            await router.stop()
-
-
 @pytest.fixture
 async def world() -> AsyncIterator[World]:
     async with running() as world:
@@ -149,7 +82,7 @@ async def test_a_backlog_is_the_newest_20_of_those_followed_now_newest_first_and
     world.write(post=own_pb2.Post(author="left", texts=["not followed any more\n"]))
     world.write(unfollow=own_pb2.Unfollow(user="reader", target="left"))
     world.post(*(f"p{i}\n" for i in range(1, 20)))
-    async with world.timeline("reader") as reader:
+    async with Timeline(world.router, "reader") as reader:
         world.post("live\n", "and\n")
         assert await reader.read(22) == [*(f"p{i}\n" for i in range(19, -1, -1)), "live\n", "and\n"]
 
@@ -169,7 +102,11 @@ async def test_both_interfaces_have_their_messages(world: World) -> None:
 async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost(
     seed: int, impatient: None
 ) -> None:
-    async with running(seed=seed) as world, world.timeline("ann") as ann, world.timeline("reader") as reader:
+    async with (
+        running(seed=seed) as world,
+        Timeline(world.router, "ann") as ann,
+        Timeline(world.router, "reader") as reader,
+    ):
         world.cluster.unruly = True
         world.cluster.faults = {"lose the command": 0.02, "lose the answer": 0.05, "refuse": 0.05, "be late": 0.05}
         texts = [f"{n}\n" for n in range(300)]
@@ -188,7 +125,7 @@ async def test_a_timeline_goes_on_behind_its_backlog_when_nothing_was_read_since
     world.post("old\n")
     world.write(post=own_pb2.Post(author="left", texts=["of one who was followed\n"]))
     world.write(unfollow=own_pb2.Unfollow(user="reader", target="left"))
-    async with world.timeline("reader") as reader:
+    async with Timeline(world.router, "reader") as reader:
         assert await reader.read(1) == ["old\n"]
         await world.cluster.masters[0].kill()
         world.post("new\n")
@@ -197,7 +134,7 @@ async def test_a_timeline_goes_on_behind_its_backlog_when_nothing_was_read_since
 
 async def test_an_opening_waits_for_a_master_and_so_do_posts_behind_it(world: World) -> None:
     await world.kill_all()
-    ann = world.timeline("ann")
+    ann = Timeline(world.router, "ann")
     await ann.say("Set Stream", "one\n", "two\n")
     await ann.call.done_writing()
     await asyncio.sleep(0.3)
@@ -210,25 +147,9 @@ async def test_an_opening_waits_for_a_master_and_so_do_posts_behind_it(world: Wo
     ann.call.cancel()
 
 
-async def test_a_stream_without_a_first_message_is_refused_with_words(world: World) -> None:
-    ann = world.timeline("ann")
-    await ann.call.done_writing()
-    error = await ann.failure()
-    assert (error.code(), info(error)) == (grpc.StatusCode.INVALID_ARGUMENT, ("NO_FIRST_MESSAGE", True))
-    assert "username of its reader" in error.details()
-
-
-@pytest.mark.parametrize("text", ["Set Stream\n", "INIT", ""])
-async def test_the_first_message_opens_whatever_it_says_and_is_no_post(world: World, text: str) -> None:
-    ann = world.timeline("ann")
-    await ann.say(text, "a post\n")
-    await until(lambda: world.posted == ["a post\n"])
-    ann.call.cancel()
-
-
 @pytest.mark.parametrize("name", ["nobody", "no name!"])
 async def test_an_unknown_user_is_refused_with_words_and_posts_nothing(world: World, name: str) -> None:
-    silent, typing = world.timeline(name), world.timeline(name)
+    silent, typing = Timeline(world.router, name), Timeline(world.router, name)
     await silent.say("Set Stream")
     error = await silent.failure()
     assert error.code() is grpc.StatusCode.NOT_FOUND
@@ -245,7 +166,7 @@ async def test_an_unknown_user_is_refused_with_words_and_posts_nothing(world: Wo
 async def test_before_a_bad_post_ends_the_stream_with_words_all_before_it_is_stored(
     world: World, user: str, text: str, word: str
 ) -> None:
-    async with world.timeline("ann") as ann:
+    async with Timeline(world.router, "ann") as ann:
         await world.kill_all()
         await ann.say(*(f"{n}\n" for n in range(50)))
         await ann.call.write(sns_pb2.Message(username=user, msg=text))
@@ -260,7 +181,7 @@ async def test_before_a_bad_post_ends_the_stream_with_words_all_before_it_is_sto
 
 async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_words(world: World) -> None:
     world.cluster.invalid_text = "bad\n"
-    async with world.timeline("ann") as ann:
+    async with Timeline(world.router, "ann") as ann:
         await world.kill_all()  # or it might be refused before this client has ended its side
         await ann.say("bad\n")
         await ann.call.done_writing()
@@ -272,15 +193,15 @@ async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_words(
 
 async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stream(world: World) -> None:
     world.cluster.newer_text = "new\n"
-    async with world.timeline("ann") as ann:
+    async with Timeline(world.router, "ann") as ann:
         for text in ("a\n", "new\n", "b\n"):
             await ann.say(text)
             await until(lambda text=text: world.posted[-1:] == [text])
 
 
 async def test_who_comes_while_a_router_stops_is_sent_away_with_words(world: World) -> None:
-    await world.router.proxy.close()
-    late, typing = world.timeline("ann"), world.timeline("ann")
+    await world.router.gateway.streams.close()
+    late, typing = Timeline(world.router, "ann"), Timeline(world.router, "ann")
     await late.say("Set Stream")
     error = await late.failure()
     assert (error.code(), info(error)) == (grpc.StatusCode.UNAVAILABLE, ("STOPPING", True))
@@ -289,18 +210,16 @@ async def test_who_comes_while_a_router_stops_is_sent_away_with_words(world: Wor
     assert world.posted == []
 
 
-@pytest.mark.parametrize("size", [10, 60 * KIB])
-async def test_what_is_held_is_bounded_and_a_client_then_waits(world: World, size: int) -> None:
-    async with world.timeline("ann") as ann:
+async def test_a_client_that_types_more_than_is_held_waits_for_a_master(world: World) -> None:
+    size = 60 * KIB
+    async with Timeline(world.router, "ann") as ann:
         await world.kill_all()
-        texts = [f"{n} ".ljust(size, "x") for n in range(6000 if size < KIB else 100)]
+        texts = [f"{n} ".ljust(size, "x") for n in range(100)]
         typing = asyncio.create_task(ann.say(*texts))
-        (stream,) = world.router.proxy._streams._open
-        most = MAX_HELD_POSTS if size < KIB else MAX_HELD_BYTES // size
-        await until(lambda: stream._posts.held == most)
+        room, most_bytes = world.router.gateway.streams._room, MAX_HELD_BYTES // size * size
+        await until(lambda: room.held_bytes == most_bytes)
         await asyncio.sleep(0.3)
-        assert stream._posts.held == most
-        assert not typing.done()
+        assert (room.held_bytes, typing.done()) == (most_bytes, False)
         await world.start_all()
         await typing
         await until(lambda: len(world.cluster.model.posts) == len(texts))
@@ -308,7 +227,7 @@ async def test_what_is_held_is_bounded_and_a_client_then_waits(world: World, siz
 
 
 async def test_a_client_that_does_not_read_stops_its_master_and_nobody_else(world: World) -> None:
-    async with world.timeline("reader") as slow, world.timeline("reader") as other:
+    async with Timeline(world.router, "reader") as slow, Timeline(world.router, "reader") as other:
         texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]
         for text in texts:
             world.post(text)
@@ -331,7 +250,7 @@ async def test_a_long_backlog_does_not_close_the_timeline_of_who_reads_it(
     monkeypatch.setattr(timeline, "_SILENT_HEARTBEATS", 300)  # a busy machine is slow, and that is no silence
     texts = [f"{n}".ljust(60 * KIB, "x") for n in range(20)]
     world.post(*texts)
-    async with world.timeline("reader") as reader:
+    async with Timeline(world.router, "reader") as reader:
         assert await reader.read(len(texts)) == texts[::-1]
         world.post("live")
         assert await reader.read(1) == ["live"]
@@ -390,7 +309,7 @@ async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
     world.post("one")
     for master in world.cluster.masters:
         master.full = True
-    reader = world.timeline("reader")
+    reader = Timeline(world.router, "reader")
     opening = asyncio.create_task(reader.__aenter__())
     await until(lambda: all(master.turned_away for master in world.cluster.masters))
     for master in world.cluster.masters:
@@ -401,7 +320,7 @@ async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
 
 async def test_masters_of_an_older_release_serve_each_timeline_by_itself(world: World) -> None:
     world.cluster.is_older = True
-    async with world.timeline("reader") as reader, world.timeline("reader") as other:
+    async with Timeline(world.router, "reader") as reader, Timeline(world.router, "reader") as other:
         world.post("one", "two")
         assert await reader.read(2) == await other.read(2) == ["one", "two"]
 
@@ -409,39 +328,45 @@ async def test_masters_of_an_older_release_serve_each_timeline_by_itself(world: 
 async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(world: World, impatient: None) -> None:
     waits = world.router.proxy._waits
     waits._after_seconds = 0.0
-    async with world.timeline("ann") as ann:
+    async with Timeline(world.router, "ann") as ann:
         await until(lambda: waits._long)
         await world.kill_all()
         await ann.say("one\n", "two\n")
-        (stream,) = world.router.proxy._streams._open
-        await until(lambda: stream._posts.held == 2)
-    await until(lambda: not world.router.proxy._streams._open)
+        streams = world.router.gateway.streams
+        await until(lambda: streams._room.held_bytes == len("one\ntwo\n"))
+    await until(lambda: not streams._open)
     await world.start_all()
     await until(lambda: world.posted == ["one\n", "two\n"])
-    await until(lambda: not world.router.proxy._streams._left)
-    assert not any(link.timelines or link.calls for link in world.router.proxy._masters._links.values())
+    await until(lambda: not streams._room.writers)
+    await until(lambda: not any(link.timelines or link.calls for link in links(world)))
     assert not waits._long
 
 
 async def test_a_stream_that_is_not_used_costs_no_stream_of_writes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(proxy, "_TRY_SECONDS", 60.0)
-    async with running() as world, world.timeline("ann") as ann:
+    sessions = list[Session]()
+
+    def recorded(*arguments: Any, **more: Any) -> Session:
+        sessions.append(Session(*arguments, **more))
+        return sessions[-1]
+
+    monkeypatch.setattr(proxy, "Session", recorded)
+    async with running() as world, Timeline(world.router, "ann") as ann:
         master = world.cluster.masters[0]
         assert master.streams == 0
-        (stream,) = world.router.proxy._streams._open
         for n in range(3):
             await ann.say(f"{n}\n", f"{n}, again\n")
-            await until(lambda n=n: len(world.posted) == 2 * n + 2 and not stream._posts.held)
+            await until(lambda n=n: len(world.posted) == 2 * n + 2 and not writing(world))
             assert master.streams == n + 1
-            writing = stream._posts._session._stream
-            writing._rest_seconds = 0.0  # the time in which it might have been used is over
-            writing._watch()
+            (session,) = sessions
+            session._stream._rest_seconds = 0.0  # the time in which it might have been used is over
+            session._stream._watch()
             await until(lambda: not any(link.calls - self_calls(world) for link in links(world)))
         assert len(world.cluster.model.sessions) == 3 + 1, "the session stays the same"
 
 
 async def test_a_session_that_is_forgotten_loses_no_post(world: World, impatient: None) -> None:
-    async with world.timeline("ann") as ann:
+    async with Timeline(world.router, "ann") as ann:
         for n in range(6):
             world.cluster.forgotten.update(world.cluster.model.sessions)
             if n % 2:
@@ -453,22 +378,19 @@ async def test_a_session_that_is_forgotten_loses_no_post(world: World, impatient
     assert world.posted == [f"{n}\n" for n in range(6)]
 
 
-async def test_a_stopping_router_stores_what_it_has_read_and_lets_its_clients_go_with_words(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(proxy_streams, "_STORE_SECONDS", 60.0)
-    async with world.timeline("ann") as ann, world.timeline("reader") as reader:
+async def test_a_stopping_router_stores_what_it_has_read_and_lets_its_clients_go_with_words(world: World) -> None:
+    async with Timeline(world.router, "ann") as ann, Timeline(world.router, "reader") as reader:
         await world.kill_all()
         await ann.say("one\n", "two\n")
-        await until(lambda: any(stream._posts.held == 2 for stream in world.router.proxy._streams._open))
-        closing = asyncio.create_task(world.router.proxy.close())
+        await until(lambda: world.router.gateway.streams._room.held_bytes == len("one\ntwo\n"))
+        closing = asyncio.create_task(world.router.gateway.streams.close())
         await world.start_all()
         await closing
         assert world.posted == ["one\n", "two\n"]
-        for timeline in (ann, reader):
+        for timeline, had_no_effect in ((ann, False), (reader, True)):
             error = await timeline.failure()
-            assert (error.code(), info(error)) == (grpc.StatusCode.UNAVAILABLE, ("STOPPING", False))
-            assert "this router is stopping" in error.details()
+            assert (error.code(), info(error)) == (grpc.StatusCode.UNAVAILABLE, ("STOPPING", had_no_effect))
+            assert "this server is stopping" in error.details()
 
 
 async def test_the_deadline_of_a_stream_holds(world: World) -> None:
@@ -485,8 +407,13 @@ async def test_under_balanced_each_stream_goes_where_the_load_is_least() -> None
             for i, master in enumerate(world.cluster.masters):
                 world.router.say(master, open_streams=0 if i == loaded else 5)
             before = world.cluster.masters[loaded].timelines
-            async with world.timeline("reader"):
+            async with Timeline(world.router, "reader"):
                 assert world.cluster.masters[loaded].timelines == before + 1
+
+
+def writing(world: World) -> bool:
+    """Whether the router holds a post of anybody."""
+    return bool(world.router.gateway.streams._room.writers)
 
 
 def links(world: World) -> list[Any]:

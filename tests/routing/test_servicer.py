@@ -7,8 +7,8 @@ from random import Random
 import pytest
 
 from tests.routing.members import members
-from tinysns.routing.reports import MOST_LOST_PEERS, Refused
-from tinysns.routing.servicer import Routing, Self
+from tinysns.routing.reports import MOST_LOST_PEERS, ReportRejected
+from tinysns.routing.servicer import RouterIdentity, Routing
 from tinysns.wire.v1 import router_pb2 as pb
 
 
@@ -21,7 +21,7 @@ def say(routing: Routing, rank: int, *, leader: int, term: int, lost: str = "") 
 
 
 async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None:
-    routing = Routing(Self("h1", (), "available", 0), members(3), 1.0, Random(1))
+    routing = Routing(RouterIdentity("h1", (), "available", 0), members(3), 1.0, Random(1))
     async with contextlib.aclosing(routing.routes()) as routes:
         first = asyncio.create_task(anext(routes))
         await asyncio.sleep(0)
@@ -45,7 +45,7 @@ async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None
 
 def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master() -> None:
     for proxy, named in (("10.0.0.1:3010", "10.0.0.1:3010"), ("", "10.0.0.2:3011")):
-        routing = Routing(Self("h1", (), "available", 0, proxy), members(2), 60.0, Random(1))
+        routing = Routing(RouterIdentity("h1", (), "available", 0, proxy), members(2), 60.0, Random(1))
         assert routing.for_course_client() == "", "no master has ever been heard of"
         say(routing, 1, leader=2, term=1)
         say(routing, 2, leader=2, term=1)
@@ -56,13 +56,13 @@ def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master(
 
 
 def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believed() -> None:
-    routing = Routing(Self("h1", (), "available", 0), members(2), 60.0, Random(1), certified=True)
+    routing = Routing(RouterIdentity("h1", (), "available", 0), members(2), 60.0, Random(1), certified=True)
     say(routing, 1, leader=1, term=1)
     assert not routing.table.known()
-    with pytest.raises(Refused, match="none of the members"):
+    with pytest.raises(ReportRejected, match="none of the members"):
         say(routing, 3, leader=1, term=1)
     word = pb.Message(text="10.0.0.1:3011", state=pb.MasterState(name="h1"))
-    with pytest.raises(Refused, match="h2 speaks of 'h1'"):
+    with pytest.raises(ReportRejected, match="h2 speaks of 'h1'"):
         routing.heard(word, 1, "h2")
     assert not routing.table.known()
     routing.heard(word, 1, "h1")
@@ -70,8 +70,8 @@ def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believe
 
 
 def test_of_peers_without_number_a_few_are_read() -> None:
-    routing = Routing(Self("h1", (), "available", 0), members(2), 60.0, Random(1))
+    routing = Routing(RouterIdentity("h1", (), "available", 0), members(2), 60.0, Random(1))
     state = pb.MasterState(name="h1", lost_peers=[pb.LostPeer()] * 1000)
     routing.heard(pb.Message(text="10.0.0.1:3011", state=state), 1)
-    (known,) = routing.table.known()
-    assert len(known.report.lost_peers) == MOST_LOST_PEERS
+    (row,) = routing.table.known()
+    assert len(row.report.state.lost_peers) == MOST_LOST_PEERS

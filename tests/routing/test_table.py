@@ -1,13 +1,12 @@
 """What a router believes, and why."""
 
-from dataclasses import replace
-
 import pytest
 
 from tinysns.domain.addresses import BadAddress, check_address
-from tinysns.routing.reports import MOST_OPEN_STREAMS, Refused, Report
+from tinysns.routing.reports import MOST_OPEN_STREAMS, ReportRejected
 from tinysns.routing.table import Table
 from tinysns.runtime.settings import Member
+from tinysns.wire.v1.router_pb2 import KnownMaster, LostPeer, MasterState
 
 SILENCE_SECONDS = 1.0
 
@@ -24,23 +23,20 @@ class Router:
         self.changes += 1
 
     def hear(
-        self, host: int, *, leader: int = 0, term: int = 0, at: float = 0.0, stream: int = 0, **more: object
-    ) -> None:
-        report = Report(
-            address=f"a{host}",
-            name=f"h{host}",
-            incarnation=1,
-            serving=True,
-            leader=f"a{leader}" if leader else "",
-            term=term,
-            cluster_id="c",
-            rank=host,
-        )
-        self.table.heard(replace(report, **more), stream or host, at)  # type: ignore[arg-type]
+        self, host: int, *, leader: int = 0, term: int = 0, at: float = 0.0, stream: int = 0, lost: str = "",
+        address: str = "", **more: object,
+    ) -> None:  # fmt: skip
+        """`lost`: names of peers that this master has lost, in incarnation 1."""
+        state = MasterState(name=f"h{host}", incarnation=1, serving=True, term=term, cluster_id="c")
+        state.leader = f"a{leader}" if leader else ""
+        state.MergeFrom(MasterState(lost_peers=[LostPeer(name=n, incarnation=1) for n in lost.split()]))
+        for name, value in more.items():
+            setattr(state, name, value)
+        self.table.heard(KnownMaster(address=address or f"a{host}", state=state), stream or host, at)
 
     @property
     def connected(self) -> list[str]:
-        return sorted(k.report.address for k in self.table.connected())
+        return sorted(master.address for master in self.table.connected())
 
 
 @pytest.fixture
@@ -112,9 +108,9 @@ def test_a_router_that_slept_does_not_blame_the_masters(router: Router) -> None:
 
 
 def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(router: Router) -> None:
-    router.hear(2, leader=1, term=5, lost_peers=(("h1", 1),))
+    router.hear(2, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1", "one link may break"
-    router.hear(3, leader=1, term=5, lost_peers=(("h1", 1),))
+    router.hear(3, leader=1, term=5, lost="h1")
     assert router.connected == ["a2", "a3"]
     assert list(router.table.dead()) == ["a1"]
     assert router.table.leader == ""
@@ -128,23 +124,23 @@ def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(rou
 def test_that_others_lost_an_earlier_life_means_nothing(router: Router) -> None:
     router.hear(1, leader=1, term=5, stream=9, incarnation=2)
     for host in (2, 3):
-        router.hear(host, leader=1, term=5, lost_peers=(("h1", 1),))
+        router.hear(host, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1"
 
 
 def test_those_who_are_lost_themselves_have_no_word(router: Router) -> None:
     """Two of four are cut off from the other two, and the router hears all."""
     router.hear(4)
-    for host, lost in ((1, (2, 3, 4)), (2, (1,)), (3, (1,)), (4, (1,))):
-        router.hear(host, lost_peers=tuple((f"h{n}", 1) for n in lost))
+    for host, lost in ((1, "h2 h3 h4"), (2, "h1"), (3, "h1"), (4, "h1")):
+        router.hear(host, lost=lost)
     assert router.connected == ["a2", "a3", "a4"]
 
 
 def test_when_all_have_lost_most_nobody_is_off(router: Router) -> None:
     """Two and two: none has a quorum, and there is nobody better."""
     router.hear(4)
-    for host, lost in ((1, (3, 4)), (2, (3, 4)), (3, (1, 2)), (4, (1, 2))):
-        router.hear(host, lost_peers=tuple((f"h{n}", 1) for n in lost))
+    for host, lost in ((1, "h3 h4"), (2, "h3 h4"), (3, "h1 h2"), (4, "h1 h2")):
+        router.hear(host, lost=lost)
     assert router.connected == ["a1", "a2", "a3", "a4"]
     assert list(router.table.dead()) == []
 
@@ -158,26 +154,26 @@ def test_only_what_clients_care_about_is_a_change(router: Router) -> None:
 
 
 def test_masters_of_another_cluster_are_refused_with_a_reason(router: Router) -> None:
-    with pytest.raises(Refused, match="a4 is of cluster 'other', but this router routes for 'c'"):
+    with pytest.raises(ReportRejected, match="a4 is of cluster 'other', but this router routes for 'c'"):
         router.hear(4, cluster_id="other")
     assert router.connected == ["a1", "a2", "a3"]
 
 
 def test_a_bare_address_neither_erases_what_is_known_nor_is_lost(router: Router) -> None:
-    router.table.heard(Report("a1"), 7, 0.0)
+    router.table.heard(KnownMaster(address="a1"), 7, 0.0)
     assert router.table.leader == "a1"
-    router.table.heard(Report("a4"), 8, 0.0)
-    assert [k.report.address for k in router.table.known()] == ["a1", "a2", "a3", "a4"]
+    router.table.heard(KnownMaster(address="a4"), 8, 0.0)
+    assert [row.report.address for row in router.table.known()] == ["a1", "a2", "a3", "a4"]
 
 
 @pytest.mark.parametrize(
     "lie", [{"address": "a9"}, {"name": "h9"}, {"name": "h2"}, {"address": "a9", "name": "h9", "term": 1 << 63}]
 )
-def test_a_stranger_is_refused_with_a_reason_and_nothing_of_it_is_kept(router: Router, lie: dict[str, object]) -> None:
+def test_a_stranger_is_refused_with_a_reason_and_nothing_of_it_is_kept(router: Router, lie: dict[str, str]) -> None:
     changes = router.changes
-    with pytest.raises(Refused, match=r"none of the members .*h1 at a1, .* run deploy\.yml"):
+    with pytest.raises(ReportRejected, match=r"none of the members .*h1 at a1, .* run deploy\.yml"):
         router.hear(1, **lie)  # type: ignore[arg-type]
-    assert [k.report.address for k in router.table.known()] == ["a1", "a2", "a3"]
+    assert [row.report.address for row in router.table.known()] == ["a1", "a2", "a3"]
     assert (router.table.leader, router.table.term, router.changes) == ("a1", 5, changes)
 
 
@@ -193,9 +189,8 @@ def test_what_was_said_in_a_masters_name_is_over_when_it_speaks_itself() -> None
     router = Router()
     router.hear(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
     assert router.table.leader == "a3"
-    known = router.table.find("a3")
-    assert known is not None
-    assert known.report.open_streams == MOST_OPEN_STREAMS
+    (row,) = router.table.known()
+    assert row.report.state.open_streams == MOST_OPEN_STREAMS
     for host in (1, 2, 3):
         router.hear(host, leader=1, term=5)
     assert (router.table.leader, router.table.term) == ("a1", 5)
@@ -207,7 +202,7 @@ def test_a_wrong_cluster_id_that_is_spoken_first_locks_nobody_out() -> None:
     for host in (1, 2, 3):
         router.hear(host, leader=1, term=5)
     assert router.table.leader == "a1"
-    with pytest.raises(Refused, match="most of its members"):
+    with pytest.raises(ReportRejected, match="most of its members"):
         router.hear(4, cluster_id="other")
 
 

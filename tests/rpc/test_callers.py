@@ -7,7 +7,7 @@ import grpc
 import pytest
 
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST, MAX_REQUEST_BYTES, Guard
-from tinysns.rpc.tls import MASTER, OPERATOR
+from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER
 
 
 class Ended(Exception):
@@ -72,6 +72,7 @@ def test_what_moves_the_cluster_or_takes_all_of_its_data_is_not_for_anybody() ->
         f"{master}/FetchState": MASTER,
         f"{master}/TransferLeadership": OPERATOR,
         f"{master}/ChangeMember": OPERATOR,
+        "/tinysns.v1.Sns/HasTimeline": ROUTER,
         "/tinysns.v1.Slave/GetDiary": HOST,
     }
 

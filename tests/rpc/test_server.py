@@ -12,9 +12,9 @@ import grpc
 import pytest
 from grpc_health.v1 import health_pb2
 
-from chaos.ports import free_ports
 from tests import waiting
-from tests.integration.service import until
+from tinysns.local.local_cluster import until
+from tinysns.local.ports import free_ports
 from tinysns.rpc import server as rpc_server
 from tinysns.rpc.callers import ANYBODY
 from tinysns.rpc.channels import Options

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import grpc
 
-from chaos.ports import free_ports
 from tests import certificates
+from tinysns.local.ports import free_ports
 from tinysns.rpc.server import Server
 from tinysns.rpc.tls import MASTER, opener_for_clients, server_credentials
 from tinysns.runtime.settings import Tls

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.ports import free_ports
+from tinysns.local.ports import free_ports
 from tinysns.runtime import metrics, scrapes
 
 

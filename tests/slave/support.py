@@ -15,10 +15,9 @@ from typing import TypeVar
 
 import grpc
 
-from chaos.bench.loopback.processes import end_holder
-from chaos.ports import free_ports
+from tinysns.local import keeper
+from tinysns.local.ports import free_ports
 from tinysns.rpc.channels import open_channel
-from tinysns.slave.adopt import LOCK_NAME
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 T = TypeVar("T")
@@ -98,6 +97,7 @@ class Host:
     def start_slave(self, **env: str) -> "subprocess.Popen[bytes]":
         with self.log.open("ab") as log:
             command = [sys.executable, "-m", "tinysns.slave", str(self.config)]
+            env[keeper.VARIABLE] = str(self.folder)
             self.slave = subprocess.Popen(command, stdout=log, stderr=log, env=environment(**env))
         self._slaves.append(self.slave)
         return self.slave
@@ -149,4 +149,4 @@ class Host:
         for slave in self._slaves:
             slave.kill()
             slave.wait()
-        end_holder(self.folder / LOCK_NAME)  # whatever was spawned holds it, even before its first line
+        keeper.kill_all(str(self.folder))  # masters outlive their slaves

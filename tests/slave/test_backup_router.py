@@ -10,9 +10,9 @@ from pathlib import Path
 import grpc
 import pytest
 
-from chaos.ports import free_ports
 from tests.routing.members import members
 from tests.slave.support import until
+from tinysns.local.ports import free_ports
 from tinysns.routing.servicer import Routing
 from tinysns.routing.serving import RoutingServer
 from tinysns.rpc.channels import open_channel

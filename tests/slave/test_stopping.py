@@ -5,7 +5,8 @@ import time
 
 from tests.slave.conftest import MakeHost
 from tests.slave.support import Host, is_alive, until
-from tinysns.runtime import diary
+from tinysns.domain.events import Ended
+from tinysns.runtime import recent_log
 
 
 async def test_an_orderly_stop_ends_both(host: Host) -> None:
@@ -57,7 +58,7 @@ async def test_a_crash_of_the_slave_leaves_the_master_alone(host: Host) -> None:
     host.kill_slave()
     assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="KILL", MAINPID="12").returncode == 0
     assert is_alive(master)
-    assert diary.read(host.folder)[-1].text == "the slave (pid 12) has ended: killed by SIGKILL"
+    assert recent_log.read(host.folder)[-1].event == Ended(kind="slave", pid=12, signal="SIGKILL")
 
 
 async def test_a_stop_in_the_first_moments_of_a_slave_counts(host: Host) -> None:

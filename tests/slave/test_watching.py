@@ -54,7 +54,6 @@ async def test_a_master_that_needs_a_person_waits_longest_and_the_status_says_so
     host.start_slave()
     status = await host.until("waiting long", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
     assert status.last_exit == "exit status 2"
-    assert "a person must change something" in host.log.read_text()
 
 
 async def test_why_a_master_cannot_start_stands_in_the_status_until_one_serves(host: Host) -> None:

@@ -9,7 +9,7 @@ from tests.course_replies import CASES, REPLIES, UNFOLLOW
 from tests.sns.support import Chat, CourseTimeline, Member, NativeTimeline, failure, members, until
 from tinysns.course.texts import DIALECTS
 from tinysns.rpc.errors import info
-from tinysns.sns import course, reads
+from tinysns.sns import local, reads
 from tinysns.wire.csce438.sns_pb2 import Reply, Request
 from tinysns.wire.hw2 import messenger_pb2
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
@@ -149,10 +149,10 @@ async def test_follower_info_that_fits_into_no_message_is_not_even_read(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await master.login("ann", "bob")
-    monkeypatch.setattr(course, "MAX_MESSAGE_BYTES", 3 * 6 - 1)
+    monkeypatch.setattr(local, "MAX_MESSAGE_BYTES", 3 * 6 - 1)
     error = await failure(master.course.GetFollowerInfo(Request(), timeout=60))
     assert error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
-    monkeypatch.setattr(course, "MAX_MESSAGE_BYTES", 3 * 6)
+    monkeypatch.setattr(local, "MAX_MESSAGE_BYTES", 3 * 6)
     assert len((await master.course.GetFollowerInfo(Request(), timeout=60)).info) == 2
 
 

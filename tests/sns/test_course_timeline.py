@@ -6,8 +6,9 @@ import grpc
 import pytest
 
 from tests.sns.support import START_NS, Chat, CourseTimeline, Member, failure, until
-from tinysns.course.room import Held
+from tinysns.course.room import HeldPosts
 from tinysns.domain.names import MAX_TEXT_BYTES
+from tinysns.rpc.errors import info
 from tinysns.wire.csce438.sns_pb2 import Message
 
 
@@ -92,7 +93,7 @@ async def test_no_first_message(master: Member) -> None:
     call = master.course.Timeline(timeout=60)
     await call.done_writing()
     error = await failure(call)
-    assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
+    assert (error.code(), info(error)) == (grpc.StatusCode.INVALID_ARGUMENT, ("NO_FIRST_MESSAGE", True))
     assert "username of its reader" in error.details()
 
 
@@ -198,13 +199,13 @@ async def test_a_client_that_ends_its_side_at_once_gets_all_of_its_backlog_and_l
 async def test_what_was_read_from_a_client_that_hangs_up_is_stored(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    read, add = list[int](), Held.add
+    read, add = list[str](), HeldPosts.add
 
-    def added(self: Held, posts: int, size_bytes: int) -> None:
-        read.append(posts)
-        add(self, posts, size_bytes)
+    async def added(self: HeldPosts, text: str) -> None:
+        read.append(text)
+        await add(self, text)
 
-    monkeypatch.setattr(Held, "add", added)
+    monkeypatch.setattr(HeldPosts, "add", added)
     await master.login("author", "reader")
     await master.follow("reader", "author")
     async with CourseTimeline(master, "reader") as reader:
@@ -213,7 +214,7 @@ async def test_what_was_read_from_a_client_that_hangs_up_is_stored(
             await author.say("one\n")
             await until(lambda: master.submitter.waits, "the first is under way")
             await author.say("two\n")
-            await until(lambda: sum(read) == 2, "both were read")
+            await until(lambda: len(read) == 2, "both were read")
         await until(lambda: master.counters.open_streams == 1, "the author has gone")
         master.submitter.go_on()
         assert await reader.read(2) == ["one\n", "two\n"]
@@ -233,4 +234,4 @@ async def test_a_master_that_stops_in_order_first_stores_what_it_has_read(master
         await stopping
         error = await failure(author.call)
     assert error.code() is grpc.StatusCode.UNAVAILABLE
-    assert "this master is stopping" in error.details()
+    assert "this server is stopping" in error.details()

@@ -1,1 +1,1 @@
-"""Benchmarks of a whole service on loopback, with the yardsticks of the machine; `make bench-loopback`."""
+"""Benchmarks of a cluster on this machine. `make bench-loopback` runs them."""

@@ -1,4 +1,4 @@
-//! What a member hears (`Event`), and what it wants to have done (`Action`). All that passes its border is here.
+//! The interface of a member: it receives `Event`s and returns `Action`s.
 
 use std::time::Duration;
 
@@ -7,59 +7,59 @@ use raft::eraftpb::{Entry, HardState, Message, SnapshotMetadata};
 
 use crate::rollback::DiskPosition;
 
-/// A member of the group: from 1, never used again for another one.
+/// Identifies a member, from 1. An id is never used for another member.
 pub type NodeId = u64;
 
-/// Names one proposal or read of the member that took it. Greater than all before it, those of earlier lives included
-/// (the driver puts the incarnation into its upper half).
+/// Identifies a proposal or read of this member. Tickets only grow, also across restarts: the driver puts the
+/// incarnation into the upper half.
 pub type Ticket = u64;
 
-/// The time, as the driver reads it before each step.
+/// The clocks, as the driver reads them before each step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
 pub struct Now {
-    /// On a clock that never goes back, since some fixed moment.
+    /// A monotonic clock. Only differences have a meaning.
     pub monotonic: Duration,
-    /// On the wall clock, Unix nanoseconds. For display only: it is stamped on entries, nothing reads it.
+    /// The wall clock, in Unix nanoseconds. The leader stamps it on entries, for display only.
     pub unix_ns: u64,
-    /// How long this member's owner takes to run when it is woken, on average: long on a busy machine.
+    /// How long Python takes to react when it is woken, on average. Long on a busy machine.
     pub owner_late: Duration,
 }
 
-/// A proposal on its way into the log.
+/// A command on its way into the log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Item {
-    /// The member that took it from a client.
+    /// The member that received it from a client.
     pub origin: NodeId,
     pub ticket: Ticket,
-    /// Opaque here: the state machine knows what it means.
+    /// Only the state machine can decode it.
     pub command: Bytes,
 }
 
 impl Item {
-    /// About what it costs to carry and to keep, beside its command.
+    /// The approximate overhead of an item in memory and on a link.
     pub const BYTES: usize = 24;
 
-    /// The same with its command.
+    /// The size of the item: its command, and the overhead.
     pub fn bytes(&self) -> usize {
         self.command.len() + Item::BYTES
     }
 }
 
-/// What members say to each other. The driver brings it over a link in order, or loses it with the link.
+/// A message between members. A link delivers frames in order. If it breaks, the frames on their way are lost.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Frame {
     Raft(Message),
-    /// Proposals for the leader. `term` is the one in which the sender believes the receiver to lead: in any other they
-    /// are dropped there, so that a later proposal can never overtake a lost one.
+    /// Proposals for the leader of this term, or for a candidate that may become it. The receiver drops them in any
+    /// other term. Otherwise, a later proposal could overtake a lost one.
     Forward {
         term: u64,
         items: Vec<Item>,
     },
-    /// "The leader of that term is lost to me, and my log ends here" (succession.rs).
+    /// The sender has lost its leader, and its log ends here (succession.rs).
     LogEnd(LogEnd),
 }
 
-/// Where a survivor's log ends.
+/// A lost leader and its term, and the last entry in the log of a survivor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogEnd {
     pub lost_leader: NodeId,
@@ -68,18 +68,18 @@ pub struct LogEnd {
     pub last_index: u64,
 }
 
-/// What the disk of this member is good for, as the driver judges it.
+/// The health of this member's disk, as the driver reports it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Disk {
     #[default]
     Good,
-    /// Nearly full: the member follows, but must not lead.
+    /// Nearly full. The member follows, but must not lead.
     Scarce,
-    /// A write has been in its system call for `Timing::disk_stall` (as its own thread noted, never as a loop sees it).
+    /// A log write has been in its system call for too long (`Timing::disk_stall`), as recorded by the log thread.
     Stalled,
 }
 
-/// How a member's part in the group changes; several at once go through joint consensus (raft thesis 4.3).
+/// A change of membership. Members change one at a time (ARCHITECTURE.md, rule 15).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     Voter(NodeId),
@@ -87,72 +87,73 @@ pub enum Change {
     Remove(NodeId),
 }
 
-/// Something that happened.
+/// An input of a member.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// A new link to this peer is up. Messages on an older one may be lost. `start`: how far its disk had come when it
-    /// started; None from a member of release 0.1.0, which does not send it.
+    /// A new link to this peer is up. Frames on an older one may be lost. `start`: the position of the peer's disk when
+    /// the peer started. Release 0.1.0 does not send it.
     LinkUp { peer: NodeId, incarnation: u64, start: Option<DiskPosition> },
-    /// The link to this peer, or its lifeline, has ended or fallen silent. No proof of death (ARCHITECTURE.md, rule 11).
+    /// The link or the liveness connection to this peer has ended, or the peer is silent. The peer may still run
+    /// (ARCHITECTURE.md, rule 11).
     LinkLost { peer: NodeId },
-    /// A peer said this.
+    /// A frame has arrived from this peer.
     Frame { from: NodeId, frame: Frame },
-    /// A client of this member wants this in the log. Comes back in `Committed::own`.
-    /// A driver that respects `Member::room` keeps within `Limits::pending_bytes`.
+    /// A client writes. Once the command is committed, its ticket returns in `Committed::own`. The driver proposes no
+    /// more than `Member::room` allows.
     Propose { ticket: Ticket, command: Bytes },
-    /// A client wants to read. Comes back in `Action::Read`, behind all that the read must see.
+    /// A client reads. The ticket returns in `Action::Read`, after all entries that the read must see.
     Read { ticket: Ticket },
-    /// All writes up to this order are on disk. `took`: how long the last one was in its system calls.
+    /// All writes up to this order are durable. `took`: how long the last batch of them was in its system calls.
     Written { order: u64, took: Duration },
-    /// The state that `Action::FetchState` asked for is durable, at this index or later.
+    /// The state that `Action::FetchState` requested is durable, at this index or later.
     Installed { index: u64 },
-    /// The state machine is durable up to `index`: the log may go, but for `keep` entries before it.
+    /// The state machine is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
     Compact { index: u64, keep: u64 },
-    /// Leadership should go to the best other member, if this one leads.
+    /// Hand leadership to the best other member, if this one leads.
     Transfer,
-    /// The disk is good for this now.
+    /// The health of the disk has changed.
     Disk(Disk),
-    /// As leader: propose a change of membership.
+    /// If this member leads: propose these changes of membership.
     Change(Vec<Change>),
 }
 
-/// One write to the log, executed in order and each all or nothing. What must not be said before it is on disk (votes,
-/// acknowledgements) the member keeps to itself until `Event::Written`: a driver cannot get that order wrong.
+/// A write to the log. The driver executes writes in order, each completely or not at all. The member keeps votes and
+/// acknowledgements back until `Event::Written`, so a driver cannot send them too early.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Write {
-    /// Counts the writes of this life, from 1.
+    /// Counts the writes of this incarnation, from 1.
     pub order: u64,
     pub hard: Option<HardState>,
-    /// Consecutive; the first one replaces whatever the log holds from its index on.
+    /// Consecutive. They replace all entries of the log from the first index on.
     pub entries: Vec<Entry>,
-    /// A snapshot from the leader: it replaces everything that the log holds. Before hard state and entries.
+    /// A snapshot from the leader. It replaces the whole log, before `hard` and `entries` are written.
     pub restore: Option<SnapshotMetadata>,
     pub compact: Option<Compaction>,
 }
 
-/// The state machine is durable up to `point`; entries up to and including `base` go.
+/// The state machine is durable up to `point`. The entries up to `base`, included, are removed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Compaction {
     pub point: SnapshotMetadata,
     pub base: SnapshotMetadata,
 }
 
-/// An entry that a quorum has on disk, this member too.
+/// A committed entry. It is durable on this member as well.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Committed {
     pub index: u64,
     pub term: u64,
-    /// A serialised tinysns.v1.Entry; empty for entries that are raft's own.
+    /// A serialised tinysns.v1.Entry. Empty if raft made the entry itself.
     pub data: Bytes,
-    /// Tickets of this member's own proposals in it, each for the first and only time.
+    /// The tickets of this member's own proposals in it. Each ticket returns once.
     pub own: Vec<Ticket>,
 }
 
-/// Who leads, as far as this member knows.
+/// The leader, as far as this member knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct View {
     pub role: Role,
-    /// 0 while none is known.
+    /// 0 if none is known.
     pub leader: NodeId,
     pub term: u64,
 }
@@ -163,7 +164,7 @@ impl View {
     }
 }
 
-/// Numbers as in tinysns.v1.Role.
+/// The numbers are those of tinysns.v1.Role.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     #[default]
@@ -173,49 +174,69 @@ pub enum Role {
     Leader = 3,
 }
 
-/// What the driver has to do now, in this order.
-#[derive(Clone, Debug)]
-pub enum Action {
-    /// Hand this to the log. `Event::Written` says that it is done.
-    Write(Write),
-    /// Say this to a peer, now; it is lost if there is no link.
-    Send { to: NodeId, frame: Frame },
-    /// For the state machine, in log order.
-    Commit(Committed),
-    /// These reads see all that they must once everything that was committed before this action is applied.
-    Read { tickets: Vec<Ticket>, index: u64 },
-    /// Leadership changed.
-    View(View),
-    /// The others' logs begin behind this one's end: get a state at `index` or later from another member, make it
-    /// durable, then say `Event::Installed`. Until then the member hears nothing and says nothing.
-    FetchState { index: u64 },
-    /// A compaction is on disk: old log files can go.
-    Compacted,
-    /// This peer has lost data that it had confirmed (rollback.rs): refuse its links, and tell it why.
-    Refuse { peer: NodeId },
-    /// What came over the link of this peer is not what a member says: end the link.
-    DropLink { peer: NodeId, why: &'static str },
-    /// True: end all links and accept none, so that to the others this member looks dead. False: that is over.
-    Isolate(bool),
-    /// For the journal, after the fact: one line of a failover's story.
-    Note(String),
+/// A new leader is known, or the same one in a new term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Elected {
+    pub view: View,
+    /// How this member lost the previous leader, if it did.
+    pub loss: Option<Loss>,
 }
 
-/// Where a member stands, for people and tests.
+/// How this member lost contact with its leader. Times are those of `Now::monotonic`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub leader: NodeId,
+    pub term: u64,
+    /// For people.
+    pub why: &'static str,
+    pub at: Duration,
+    /// When this member last requested votes after that.
+    pub asked_at: Option<Duration>,
+}
+
+/// A task for the driver, which executes actions in order.
+#[derive(Clone, Debug)]
+pub enum Action {
+    /// Write this to the log, then report `Event::Written`.
+    Write(Write),
+    /// Send this to a peer at once. Without a link it is lost.
+    Send { to: NodeId, frame: Frame },
+    /// The next entry for the state machine.
+    Commit(Committed),
+    /// Answer these reads once the state machine has applied `index`. All entries up to there were handed out before.
+    Read { tickets: Vec<Ticket>, index: u64 },
+    /// The role, the leader or the term has changed.
+    View(View),
+    /// The logs of the others begin after the end of this one. Copy the state of another member, at `index` or later,
+    /// make it durable, and report `Event::Installed`. Until then, the member sends nothing and ignores all frames.
+    FetchState { index: u64 },
+    /// A compaction is durable: remove or reuse old log files.
+    Compacted,
+    /// This peer has lost data that it had confirmed (rollback.rs). Refuse its links, and send it the reason.
+    Refuse { peer: NodeId },
+    /// This peer sent a message that no correct member sends. Close the link.
+    DropLink { peer: NodeId, why: &'static str },
+    /// True: close all links and accept none, so that this member looks dead to the others. False: accept links again.
+    Isolate(bool),
+    /// For people and tests.
+    Note(Elected),
+}
+
+/// The progress of a member, for people and tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     pub view: View,
     pub first: u64,
     pub last: u64,
     pub commit: u64,
-    /// What was handed out by `Action::Commit`, or what the state had applied at the start.
+    /// The last index that `Action::Commit` handed out, or that the state had applied at the start.
     pub handed_out: u64,
     /// Own proposals that are not committed, and their bytes.
     pub pending: u64,
     pub pending_bytes: u64,
-    /// Since the start: proposals taken while this member led, and while another one did.
+    /// Proposals since the start: received while this member led, and while it did not.
     pub local: u64,
     pub forwarded: u64,
-    /// True while a state is being fetched.
+    /// A state is being copied from another member.
     pub fetching: bool,
 }

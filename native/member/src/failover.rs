@@ -1,10 +1,9 @@
-//! What a member does from the moment its leader is lost until there is a new one, and what a bad disk means. The rule of
-//! who campaigns is in succession.rs.
+//! Replaces a lost leader, and moves leadership away from bad disks. succession.rs decides which member campaigns.
 //!
-//! A disk that cannot keep a leader's promises is a failure too, although everything looks alive: heartbeats need no disk,
-//! and raft hands out only what is persisted here. So on a stalled disk leadership is handed over (that needs no disk),
-//! and then the member looks dead to the others until the write returns (ARCHITECTURE.md, rule 12). A nearly full one
-//! only follows.
+//! A member with a stalled disk seems to be alive, because it needs no disk to answer heartbeats. But raft hands out
+//! only entries that are durable here, so its clients wait. The member therefore hands over leadership, which needs
+//! no disk. Then it closes all links until the write returns (ARCHITECTURE.md, rule 12). A member with a nearly full
+//! disk only follows.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,17 +11,16 @@ use std::time::Duration;
 use raft::eraftpb::{Message, MessageType};
 use raft::StateRole;
 
-use crate::event::{Action, Disk, Frame, LogEnd, NodeId, Role};
+use crate::event::{Action, Disk, Elected, Frame, LogEnd, Loss, NodeId, Role};
 use crate::member::Member;
 use crate::succession::{Succession, Verdict};
 use crate::timing::Timing;
 
-/// An election has about so many fsyncs in a row.
+/// An election needs about this many fsyncs in a row.
 const FSYNCS_OF_AN_ELECTION: u32 = 4;
-/// Patience does not grow beyond this: once the faults have ended there must be a leader soon.
+/// The largest factor for election timeouts. Once the faults have ended, there must be a leader soon.
 const MOST_PATIENCE: f64 = 16.0;
-/// Nor beyond this for elections that came to nothing: they say less than a slow disk does, for most of them were
-/// disturbed by faults that are over by now.
+/// The largest factor for failed elections. Most of them failed because of faults that have ended since.
 const MOST_FOR_DISPUTES: f64 = 4.0;
 
 pub(crate) struct Failover {
@@ -31,17 +29,17 @@ pub(crate) struct Failover {
     isolate_at: Option<Duration>,
     isolated: bool,
     transfer_again_at: Duration,
-    /// Whom leadership was offered to, in vain so far.
+    /// Members that were offered leadership and did not take it.
     offered_to: BTreeSet<NodeId>,
-    /// What a write took lately, of the slow ones.
+    /// How long slow writes have taken recently.
     usual_write: Duration,
-    /// What the last three took, the newest behind.
+    /// The durations of the last three writes, the newest last.
     last_writes: [Duration; 3],
-    /// Elections of this member since there was a leader.
+    /// How often this member became candidate since there was a leader.
     elections: i32,
-    lost_at: Duration,
-    story: Vec<String>,
-    /// The last request for votes of this member.
+    /// How the last leader was lost, until there is a new one.
+    loss: Option<Loss>,
+    /// This member's last request for votes.
     request: Option<Message>,
 }
 
@@ -57,8 +55,7 @@ impl Failover {
             usual_write: Duration::ZERO,
             last_writes: [Duration::ZERO; 3],
             elections: 0,
-            lost_at: Duration::ZERO,
-            story: Vec::new(),
+            loss: None,
             request: None,
         }
     }
@@ -80,7 +77,7 @@ impl Failover {
         self.last_writes[2] = took;
         let mut sorted = self.last_writes;
         sorted.sort_unstable();
-        // a single one says little: it may have stalled, and then it would hold up elections long after that is over
+        // the median leaves out a single stall, which would delay elections long after it ended
         self.usual_write = sorted[1].max(self.usual_write.mul_f64(0.9));
     }
 
@@ -90,48 +87,47 @@ impl Failover {
         }
     }
 
-    /// The term of another candidate is known here, perhaps with this member's vote for it.
+    /// Another candidate has begun a new term, perhaps with this member's vote.
     pub fn another_campaigns(&mut self, now: Duration) {
         self.succession.put_off(now);
     }
 
-    /// This member asks for votes.
     pub fn asked_for_votes(&mut self, request: &Message) {
         self.request = Some(request.clone());
     }
 
-    /// What happened before says nothing about how patient to be from now on.
+    /// Forgets failed elections, which lengthen timeouts.
     pub fn forgive(&mut self) {
         self.elections = 0;
     }
 
-    /// How many times longer than on a quick disk, and undisturbed, to wait for an election to end.
+    /// How much longer an election takes than on a quick disk and without other candidates.
     pub fn patience(&self, timing: &Timing) -> f64 {
         let disk = (self.usual_write * FSYNCS_OF_AN_ELECTION).as_secs_f64() / timing.election.as_secs_f64();
         let disputes = 2f64.powi(self.elections.saturating_sub(1)).min(MOST_FOR_DISPUTES);
         disk.max(disputes).clamp(1.0, MOST_PATIENCE)
     }
 
-    /// When to fall silent, on a stalled disk.
+    /// When to close all links, if the disk is stalled.
     pub fn isolate_at(&self) -> Option<Duration> {
         self.isolate_at
     }
 
-    /// When to ask for votes, unless there is a leader by then.
+    /// When to request votes, unless there is a leader by then.
     pub fn campaign_at(&self) -> Option<Duration> {
         self.succession.deadline()
     }
 }
 
 impl Member {
-    /// Whether this member could lead: it votes, its disk is good, and its log and state are whole.
+    /// Whether this member can lead: it is a voter, its disk is healthy, and its log and state are complete.
     pub(crate) fn may_campaign(&self) -> bool {
         let whole = self.fetching.is_none() && self.restoring == 0;
         self.failover.disk == Disk::Good && whole && self.raft.raft.promotable()
     }
 
-    /// The link of `peer` ended, or others say so. Does nothing unless it leads as far as known here.
-    pub(crate) fn leader_lost(&mut self, peer: NodeId, why: &str) {
+    /// The link to `peer` has ended, or others report its loss. Does nothing unless this member follows that peer.
+    pub(crate) fn leader_lost(&mut self, peer: NodeId, why: &'static str) {
         let term = self.view.term;
         let failover = &mut self.failover;
         if peer != self.view.leader || self.view.leads() || failover.succession.deals_with(peer, term) {
@@ -141,14 +137,12 @@ impl Member {
             return;
         }
         let now = self.now.monotonic;
-        failover.lost_at = now;
-        failover.story = vec![format!("leader {peer} of term {term} is lost ({why})")];
+        failover.loss = Some(Loss { leader: peer, term, why, at: now, asked_at: None });
         let log = &self.raft.raft.raft_log;
         let (last_term, last_index) = (log.last_term(), log.last_index());
         let usual_write = failover.usual_write;
         failover.succession.begin((peer, term), (last_term, last_index), now, usual_write, &self.timing);
-        // Votes are granted from now on, although the lease of that leader has not run out: in raft-rs a lease is in force
-        // while `leader_id` is set, so this is all it takes.
+        // Grants votes from now on. raft-rs refuses them during a leader's lease, but only while `leader_id` is set.
         if self.raft.raft.leader_id == peer {
             self.raft.raft.leader_id = 0;
         }
@@ -170,20 +164,20 @@ impl Member {
     pub(crate) fn decide(&mut self) {
         let linked = self.links.keys().copied();
         if self.failover.succession.decide(linked, self.now.monotonic) == Verdict::CampaignNow {
-            self.campaign(true);
-        }
-    }
-
-    /// A candidate does not start again: it would lose the votes that are on their way. raft's own timeout ends an election
-    /// that comes to nothing.
-    pub(crate) fn pass_succession_time(&mut self) {
-        let due = self.failover.succession.pass_time(self.now.monotonic) == Verdict::Campaign;
-        if due && self.raft.raft.state != StateRole::Candidate {
             self.campaign(false);
         }
     }
 
-    /// The request for votes, or the answer, may be lost with the link before this one.
+    /// A candidate does not campaign again, because it would lose the votes on their way. If it does not win, raft's
+    /// own timeout ends the election.
+    pub(crate) fn pass_succession_time(&mut self) {
+        let due = self.failover.succession.pass_time(self.now.monotonic) == Verdict::Campaign;
+        if due && self.raft.raft.state != StateRole::Candidate {
+            self.campaign(true);
+        }
+    }
+
+    /// The request for votes, or the response, may be lost with the previous link.
     pub(crate) fn ask_for_vote_again(&mut self, peer: NodeId) {
         let raft = &self.raft.raft;
         let Some(request) = self.failover.request.as_ref().filter(|request| request.term == raft.term) else { return };
@@ -192,22 +186,22 @@ impl Member {
         }
     }
 
-    /// `now`: without pre-vote, and voters ignore the leader's lease. Safe at any time (one vote per term, and only for a
-    /// log that is complete), but it deposes a live leader: only if a quorum has lost it.
-    fn campaign(&mut self, now: bool) {
+    /// Without `pre_vote`, voters ignore the leader's lease. Raft stays safe, but a live leader is deposed. Leave the
+    /// pre-vote out only if a quorum has lost the leader.
+    fn campaign(&mut self, pre_vote: bool) {
         if !self.may_campaign() || self.raft.raft.state == StateRole::Leader {
             return;
         }
-        let after = (self.now.monotonic - self.failover.lost_at).as_secs_f64() * 1000.0;
-        let last = self.raft.raft.raft_log.last_index();
-        self.failover.story.push(format!("after {after:.1} ms: campaign, the log ends at {last}"));
+        if let Some(loss) = &mut self.failover.loss {
+            loss.asked_at = Some(self.now.monotonic);
+        }
         let raft = &mut self.raft.raft;
-        if !now {
-            let _ = self.raft.campaign(); // refused while a change of membership is not applied: the clock tries again
+        if pre_vote {
+            let _ = self.raft.campaign(); // refused while a change of membership is not applied; raft tries again later
             return;
         }
         if raft.state != StateRole::Follower {
-            raft.become_follower(raft.term, 0); // only a follower listens to MsgTimeoutNow
+            raft.become_follower(raft.term, 0); // only a follower accepts MsgTimeoutNow
         }
         let mut message = Message { from: raft.id, to: raft.id, term: raft.term, ..Message::default() };
         message.set_msg_type(MessageType::MsgTimeoutNow);
@@ -215,26 +209,23 @@ impl Member {
     }
 
     pub(crate) fn leader_known(&mut self) {
-        // patience with elections ends: a new leader's heartbeats must not be late
+        // slow elections lengthen the ticks, but a new leader must send heartbeats in time
         self.next_tick = self.next_tick.min(self.now.monotonic + self.timing.tick);
         let failover = &mut self.failover;
         failover.succession.end();
         failover.offered_to.clear();
         failover.elections = 0;
-        let mut story = std::mem::take(&mut failover.story);
-        let after = (self.now.monotonic - failover.lost_at).as_secs_f64() * 1000.0;
-        let when = if story.is_empty() { String::new() } else { format!("after {after:.1} ms: ") };
-        let itself = if self.view.leads() { " (this member)" } else { "" };
-        story.push(format!("{when}leader {}{itself} in term {}", self.view.leader, self.view.term));
-        self.out.push(Action::Note(story.join("; ")));
+        let loss = failover.loss.take();
+        self.out.push(Action::Note(Elected { view: self.view, loss }));
     }
 
-    // -- leadership that has to go ------------------------------------------------------------------------------------
+    // -- leadership is handed over ------------------------------------------------------------------------------------
 
-    /// Hands leadership to the best other voter that is linked. Its disk may be no better, and then it does not
-    /// take it: so the next offer goes to the next best, and when all were asked to the best again. False: to nobody now.
+    /// Offers leadership to the linked voter with the longest log. That member ignores the offer if its own disk is
+    /// bad, so the next call offers it to the next one. False: nobody is left to ask, and the next call begins again
+    /// with the first.
     pub(crate) fn transfer(&mut self) -> bool {
-        // as raft sees it: it may have stepped down in this very turn, and would pass the offer on in another one's name
+        // `view` may be out of date within a turn, and a follower would forward the request to the new leader
         if self.raft.raft.state != StateRole::Leader {
             return false;
         }
@@ -243,7 +234,7 @@ impl Member {
             let votes = **peer != self.me && members.conf().voters().contains(**peer);
             votes && self.links.contains_key(peer) && !self.failover.offered_to.contains(peer)
         });
-        // the least id among equals, so that a run can be repeated
+        // the least id among equals, so that the simulator can repeat a run
         let best = others.max_by_key(|(peer, progress)| (progress.matched, std::cmp::Reverse(**peer)));
         let Some(peer) = best.map(|(peer, _)| *peer) else {
             self.failover.offered_to.clear();
@@ -261,7 +252,7 @@ impl Member {
         }
         self.failover.transfer_again_at = self.now.monotonic;
         if disk == Disk::Stalled {
-            // the message that hands leadership over goes first
+            // leaves time to send the message that hands leadership over
             self.failover.isolate_at = Some(self.now.monotonic + self.timing.isolate);
         } else {
             self.failover.isolate_at = None;
@@ -274,7 +265,7 @@ impl Member {
     pub(crate) fn pass_disk_time(&mut self) {
         let now = self.now.monotonic;
         if self.failover.disk != Disk::Good && self.view.leads() && now >= self.failover.transfer_again_at {
-            // raft gives an offer up after an election timeout, and takes no proposals meanwhile
+            // raft gives up after an election timeout, and accepts no proposals until then
             let pause = if self.transfer() { self.timing.election } else { self.timing.transfer_again };
             self.failover.transfer_again_at = now + pause;
         }

@@ -1,38 +1,40 @@
-//! One member of a consensus group, as rules only. Events go in, actions come out; there is no clock, socket, file, thread
-//! or chance in here, so that a simulator can drive it through every order of things and replay each (../sim).
+//! The rules of one member of a consensus group. Events go in, actions come out. There is no clock, socket, file,
+//! thread or random number, so that a simulator can run every order of events and replay each. The simulator also runs
+//! the tests of the rules (../sim/tests/rules).
 //!
 //! ```text
-//!   links, clock, log thread, Python          one turn of the driver
-//!            |  Event                              member.step(now, events) -> actions
-//!            v
-//!      [ member.rs ]  raft-rs inside; order of persist, send and apply
-//!       |     |    |
-//!  succession reads proposals                 who campaigns / read index / own clients' writes
-//!            |  Action
-//!            v
+//!   links, clock, log thread, Python          the driver calls member.step(now, events) once in each turn
+//!       |  Event
+//!       v
+//!   member.rs                                 takes events in
+//!     failover.rs, succession.rs              a lost leader: who campaigns, and when
+//!     proposals.rs, reads.rs                  writes and reads of this member's clients
+//!     snapshots.rs, memberships.rs            compaction, copies of the state, changes of members
+//!   turn.rs                                   exchanges all of it with raft-rs, in the order that safety needs
+//!     store.rs, log_writes.rs                 the log as raft reads it, and what waits until a write is durable
+//!       |  Action
+//!       v
 //!   log thread, links, Python
 //! ```
 //!
-//! The consensus algorithm is TiKV's raft-rs. What is ours: who campaigns and when, how a proposal finds its way through
-//! changes of leader, when a read is asked again, what a bad disk means, what is refused.
+//! The consensus algorithm is TiKV's raft-rs. This crate decides who campaigns and when, how proposals survive changes
+//! of leader, when a read is requested again, and what a bad disk means.
 
-mod archive;
 mod event;
 mod failover;
-mod flights;
 mod limits;
+mod log_writes;
 mod member;
 mod memberships;
 mod proposals;
 mod reads;
 mod rollback;
-mod screen;
+mod snapshots;
 mod store;
 mod succession;
 mod timing;
 mod turn;
 
-pub use archive::{Archive, Records, Unusable};
 pub use event::{
     Action, Change, Committed, Compaction, Disk, Event, Frame, Item, LogEnd, NodeId, Now, Role, Status, Ticket, View,
     Write,
@@ -40,4 +42,5 @@ pub use event::{
 pub use limits::Limits;
 pub use member::{Member, Opening};
 pub use rollback::DiskPosition;
+pub use store::{Archive, Records, Unusable};
 pub use timing::Timing;

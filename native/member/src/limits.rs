@@ -1,21 +1,20 @@
-//! How much of everything a member carries. Bytes count commands and a little for each (`Item::bytes`).
+//! Limits of what a member holds. Each command counts with its overhead, `Item::BYTES`.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Of one log entry's data. A post takes at least 3 bytes, so an entry cannot outgrow the 16 bits that number the
-    /// posts in it (tinysns/domain/positions.py).
+    /// The data of a log entry. A post takes at least 3 bytes, so 16 bits can number the posts of an entry
+    /// (tinysns/domain/positions.py).
     pub entry_bytes: usize,
-    /// Rounds to the disks that a leader has on their way at once. More is slower (measured).
+    /// Rounds of writes that a leader has on their way at once. More are slower (measured).
     pub rounds: usize,
-    /// Of one round.
     pub round_bytes: usize,
-    /// Own proposals that wait: beyond it clients are refused, definitely and at once.
+    /// Own proposals that are not committed. The member refuses any more, and those have no effect.
     pub pending_bytes: usize,
-    /// Of those, what is on its way to another leader. With this each member's share of the leader's memory is bounded.
+    /// Own proposals on their way to the leader. It bounds each member's share of the leader's memory.
     pub forward_bytes: usize,
-    /// Of one Forward frame.
+    /// One Forward frame.
     pub frame_bytes: usize,
-    /// Entries on disk that are kept in memory as well, for followers that are just behind.
+    /// Durable entries that are kept in memory, for followers that are slightly behind.
     pub cache_bytes: usize,
 }
 

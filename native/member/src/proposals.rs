@@ -1,13 +1,14 @@
-//! The way of a proposal into the log. `Pending`: at the member that took it from a client. `Queue`: at the leader.
+//! How a proposal reaches the log. `Pending` holds it at the member that received it from a client, `Queue` at the
+//! leader.
 //!
-//! A proposal is pending until it is seen in this member's own committed log, whoever put it there. It is sent once to each
-//! leader of a term over each link, in the order of the tickets, and all of them again whenever leader, term or link are
-//! new: what was on its way may be lost then. It may so come into the log twice (the state machine knows: writes have a
-//! session and a number), but never behind a later one for the first time: a Forward names the term its sender believes
-//! in, and a leader drops those of another term, and everything queued when its own leadership ends.
+//! A proposal is pending until its own member sees it committed, under any leader. A member sends each one once, in the
+//! order of the tickets. When the leader, its term or the link changes, it sends all of them again, because some may be
+//! lost. So a proposal may be in the log twice, which the state machine recognizes by session and number. But its first
+//! copy always comes before all later proposals. To ensure this, each Forward names a term. A leader drops those of
+//! other terms, and its whole queue when its leadership ends.
 //!
-//! Before there is a leader, a member sends its proposals to the candidate that it votes for. If that one wins, they are in
-//! its first write, and clients do not wait until the voters have heard who leads.
+//! Before there is a leader, a member sends its proposals to the candidate that it votes for. If that one wins, they
+//! are in its first write, and clients do not wait until the voters know their leader.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -19,13 +20,14 @@ use tinysns_wire as wire;
 use crate::event::{Item, NodeId, Ticket};
 use crate::limits::Limits;
 
-/// Own proposals that are not committed.
+/// Proposals of this member that are not committed.
 pub(crate) struct Pending {
     items: BTreeMap<Ticket, Item>,
     bytes: usize,
-    /// Who gets them now: a leader, or a candidate that may become it, and its term.
+    /// The leader, or the candidate that may become it, and its term.
     receiver: (NodeId, u64),
-    /// The last one that was sent to the receiver over its link of now, and the bytes that are on their way so.
+    /// The last ticket that was sent over the current link to the receiver, and the size of all sent proposals that are
+    /// not committed.
     sent: Ticket,
     sent_bytes: usize,
 }
@@ -50,7 +52,7 @@ impl Pending {
         self.items.insert(item.ticket, item);
     }
 
-    /// It is committed. False: it was not pending (any more).
+    /// A proposal is committed. Returns whether it was pending.
     pub fn settle(&mut self, ticket: Ticket) -> bool {
         let Some(item) = self.items.remove(&ticket) else { return false };
         self.bytes -= item.bytes();
@@ -60,23 +62,22 @@ impl Pending {
         true
     }
 
-    /// Everything has to be sent again.
-    pub fn forget_sent(&mut self) {
+    /// All proposals have to be sent again.
+    pub fn send_again(&mut self) {
         (self.sent, self.sent_bytes) = (0, 0);
     }
 
-    /// What was on its way to this member may be lost.
+    /// Proposals on their way to this peer may be lost.
     pub fn link_lost(&mut self, peer: NodeId) {
         if self.receiver.0 == peer {
-            self.forget_sent();
+            self.send_again();
         }
     }
 
-    /// What may be sent now to this leader or candidate of a term, in order, without more than `most_bytes` being on their
-    /// way.
+    /// The next proposals for this leader or candidate of a term, in order. At most `most_bytes` are on their way.
     pub fn next(&mut self, receiver: (NodeId, u64), most_bytes: usize) -> Vec<Item> {
         if std::mem::replace(&mut self.receiver, receiver) != receiver {
-            self.forget_sent();
+            self.send_again();
         }
         let mut next = Vec::new();
         for (ticket, item) in self.items.range((Excluded(self.sent), Unbounded)) {
@@ -91,7 +92,7 @@ impl Pending {
     }
 }
 
-/// Cuts items into pieces of at most `most_bytes` (a larger single item is a piece of its own).
+/// Splits items into pieces of at most `most_bytes`. A larger item is a piece of its own.
 pub(crate) fn pieces(items: Vec<Item>, most_bytes: usize) -> Vec<Vec<Item>> {
     let mut pieces: Vec<Vec<Item>> = Vec::new();
     let mut size = 0;
@@ -108,10 +109,10 @@ pub(crate) fn pieces(items: Vec<Item>, most_bytes: usize) -> Vec<Vec<Item>> {
     pieces
 }
 
-/// What a leader has to put into the log, its own and what others forwarded, as it came.
+/// Proposals that a leader has to put into the log, its own and forwarded ones, in the order of arrival.
 pub(crate) struct Queue {
     items: VecDeque<Item>,
-    /// The last index of each round that is not committed yet.
+    /// The last index of each round that is not committed.
     rounds: VecDeque<u64>,
 }
 
@@ -132,18 +133,18 @@ impl Queue {
         self.items.extend(items);
     }
 
-    /// This member leads no longer, or in another term. What is its own is pending, the rest is pending at its origin.
+    /// The leadership of this term has ended. Each proposal is still pending at its origin.
     pub fn clear(&mut self) {
         self.items.clear();
         self.rounds.clear();
     }
 
-    /// The link to `origin` is new: it sends everything again.
-    pub fn forget(&mut self, origin: NodeId) {
+    /// The link to `origin` was lost. That member sends all of them again over the next one.
+    pub fn drop_items_of(&mut self, origin: NodeId) {
         self.items.retain(|item| item.origin != origin);
     }
 
-    /// The data of the entries of the next round, stamped with the time, and how many items they hold.
+    /// The data of the entries of the next round, and how many items they hold.
     pub fn pack(&self, limits: &Limits, unix_ns: u64) -> (Vec<Bytes>, usize) {
         let (mut items, mut round_bytes) = (Vec::new(), 0);
         for item in &self.items {
@@ -163,13 +164,12 @@ impl Queue {
         (entries.collect(), count)
     }
 
-    /// The round that `pack` gave is in the log; its last entry stands at `last`.
+    /// The round of the last `pack` is in the log, up to the index `last`.
     pub fn proposed(&mut self, items: usize, last: u64) {
         self.items.drain(..items);
         self.rounds.push_back(last);
     }
 
-    /// Everything up to this index is committed.
     pub fn committed(&mut self, index: u64) {
         while self.rounds.front().is_some_and(|last| *last <= index) {
             self.rounds.pop_front();
@@ -177,7 +177,7 @@ impl Queue {
     }
 }
 
-/// Tickets of this node's items in an entry's data. Data that is none (it came from another release) has none.
+/// The tickets of this member in the data of an entry. Data of another format has none.
 pub(crate) fn tickets_of(me: NodeId, data: Bytes) -> Vec<Ticket> {
     let Ok(entry) = wire::Entry::decode(data) else { return Vec::new() };
     entry.items.iter().filter(|item| item.origin == me).map(|item| item.ticket).collect()
@@ -238,7 +238,7 @@ mod tests {
     fn a_new_link_drops_what_its_origin_sends_again() {
         let mut queue = Queue::new();
         queue.extend([item(1, 1), Item { origin: 2, ..item(5, 1) }, item(2, 1)]);
-        queue.forget(1);
+        queue.drop_items_of(1);
         let (entries, count) = queue.pack(&Limits::default(), 9);
         assert_eq!((entries.len(), count), (1, 1));
         assert_eq!(tickets_of(2, entries[0].clone()), [5]);

@@ -1,10 +1,10 @@
 //! Linearizable reads (raft thesis, 6.4, read index): one round to a quorum serves all reads that wait for it.
 //!
-//! A read may be answered from a state that has reached the position which the leader, confirmed by a quorum *after* the
-//! read arrived, had committed. No clock and no lease is involved.
+//! A read may be answered from a state that has reached the commit index of the leader, which a quorum confirmed
+//! *after* the read arrived. No clock and no lease is involved.
 //!
-//! raft drops a request silently until a new leader has committed in its own term, and a lost link loses it: so it is
-//! asked again, soon after a change of leader, and then each time twice as long after the last.
+//! raft-rs drops a request silently until a new leader has committed an entry of its own term, and a lost link loses
+//! it. So a member repeats it soon after a change of leader, and then at intervals that double.
 
 use std::time::Duration;
 
@@ -12,32 +12,30 @@ use crate::event::{NodeId, Ticket};
 use crate::timing::Timing;
 
 pub(crate) struct Reads {
-    me: NodeId,
-    /// A context is never used again, not by a later life of this member either: a leader may still hold the same one
-    /// from the life before, with what was committed then, and would answer with that.
-    incarnation: u64,
+    /// All contexts of this process begin with this. A context is never used twice: a leader may hold the one of an
+    /// earlier incarnation, and would answer with the commit index of that time.
+    prefix: Vec<u8>,
     round: u64,
-    /// For the next round.
+    /// Reads for the next round.
     waiting: Vec<Ticket>,
-    /// For rounds under way: each with the first one that it is in, ascending.
-    asked: Vec<(u64, Ticket)>,
-    again_at: Duration,
-    patience: Duration,
-    /// Confirmed, and not yet handed out so far: (position, tickets).
-    ripening: Vec<(u64, Vec<Ticket>)>,
+    /// Requested reads, each with its first round, in ascending order.
+    requested: Vec<(u64, Ticket)>,
+    repeat_at: Duration,
+    interval: Duration,
+    /// Confirmed reads, with the index that must be handed out before them.
+    confirmed: Vec<(u64, Vec<Ticket>)>,
 }
 
 impl Reads {
     pub fn new(me: NodeId, incarnation: u64) -> Reads {
         Reads {
-            me,
-            incarnation,
+            prefix: [me, incarnation].iter().flat_map(|number| number.to_le_bytes()).collect(),
             round: 0,
             waiting: Vec::new(),
-            asked: Vec::new(),
-            again_at: Duration::ZERO,
-            patience: Duration::ZERO,
-            ripening: Vec::new(),
+            requested: Vec::new(),
+            repeat_at: Duration::ZERO,
+            interval: Duration::ZERO,
+            confirmed: Vec::new(),
         }
     }
 
@@ -45,52 +43,54 @@ impl Reads {
         self.waiting.push(ticket);
     }
 
-    /// The leader, or the link to it, is new: what was asked may never be answered.
-    pub fn ask_soon(&mut self) {
-        (self.again_at, self.patience) = (Duration::ZERO, Duration::ZERO);
+    /// The leader, or the link to it, is new: requests may be lost.
+    pub fn request_soon(&mut self) {
+        (self.repeat_at, self.interval) = (Duration::ZERO, Duration::ZERO);
     }
 
-    /// The context to ask with, if it is time to ask; it is then taken for asked.
+    /// The context of the next request, if it is time for one.
     pub fn due(&mut self, now: Duration, timing: &Timing) -> Option<Vec<u8>> {
-        if self.asked.is_empty() && self.waiting.is_empty() || !self.asked.is_empty() && now < self.again_at {
+        if self.requested.is_empty() {
+            if self.waiting.is_empty() {
+                return None;
+            }
+            self.interval = Duration::ZERO;
+        } else if now < self.repeat_at {
             return None;
         }
-        if self.asked.is_empty() {
-            self.patience = Duration::ZERO;
-        }
         self.round += 1;
-        self.asked.extend(self.waiting.drain(..).map(|ticket| (self.round, ticket)));
-        self.patience = (2 * self.patience).clamp(timing.ask_again, timing.ask_again_most);
-        self.again_at = now + self.patience;
-        Some([&self.life()[..], &self.round.to_le_bytes()].concat())
+        self.requested.extend(self.waiting.drain(..).map(|ticket| (self.round, ticket)));
+        self.interval = (2 * self.interval).clamp(timing.ask_again, timing.ask_again_most);
+        self.repeat_at = now + self.interval;
+        Some([&self.prefix[..], &self.round.to_le_bytes()].concat())
     }
 
-    /// When to ask again, if anything was asked.
+    /// When to repeat the request, if one is on its way.
     pub fn deadline(&self) -> Option<Duration> {
-        (!self.asked.is_empty()).then_some(self.again_at)
+        (!self.requested.is_empty()).then_some(self.repeat_at)
     }
 
-    /// The leader of `context` had committed `index`. An answer to an older round is none to reads that have joined since;
-    /// to the others it is, or they would never get one where the way is longer than `ask_again_most`.
-    pub fn confirmed(&mut self, context: &[u8], index: u64) {
-        let Some((_, round)) = context.split_last_chunk().filter(|(life, _)| *life == self.life()) else { return };
+    /// The leader had committed `index` when it received this context. That confirms all reads that were first
+    /// requested in this round or before. If only the newest round counted, no response would be in time where messages
+    /// take longer than `ask_again_most`.
+    pub fn confirm(&mut self, context: &[u8], index: u64) {
+        let Some((prefix, round)) = context.split_last_chunk() else { return };
+        if prefix != self.prefix {
+            return;
+        }
         let round = u64::from_le_bytes(*round);
-        let count = self.asked.partition_point(|(since, _)| *since <= round);
+        let count = self.requested.partition_point(|(first, _)| *first <= round);
         if count > 0 {
-            self.ripening.push((index, self.asked.drain(..count).map(|(_, ticket)| ticket).collect()));
+            self.confirmed.push((index, self.requested.drain(..count).map(|(_, ticket)| ticket).collect()));
         }
     }
 
-    /// Everything up to `handed_out` was handed to the state machine: these reads may follow it.
-    pub fn ripe(&mut self, handed_out: u64) -> Vec<(u64, Vec<Ticket>)> {
-        let (ripe, later) = std::mem::take(&mut self.ripening).into_iter().partition(|(index, _)| *index <= handed_out);
-        self.ripening = later;
-        ripe
-    }
-
-    /// What all contexts of this life begin with.
-    fn life(&self) -> Vec<u8> {
-        [self.me, self.incarnation].iter().flat_map(|number| number.to_le_bytes()).collect()
+    /// The confirmed reads that may follow the entries up to `handed_out`.
+    pub fn ready(&mut self, handed_out: u64) -> Vec<(u64, Vec<Ticket>)> {
+        let (ready, later) =
+            std::mem::take(&mut self.confirmed).into_iter().partition(|(index, _)| *index <= handed_out);
+        self.confirmed = later;
+        ready
     }
 }
 
@@ -108,29 +108,29 @@ mod tests {
         let context = reads.due(NOW, &timing).expect("two wait");
         reads.add(3);
         assert_eq!(reads.due(NOW, &timing), None, "a round is under way");
-        reads.confirmed(&context, 10);
-        assert_eq!(reads.ripe(9), []);
-        assert_eq!(reads.ripe(10), [(10, vec![1, 2])]);
-        assert!(reads.due(NOW, &timing).is_some(), "now it is the third one's turn");
+        reads.confirm(&context, 10);
+        assert_eq!(reads.ready(9), []);
+        assert_eq!(reads.ready(10), [(10, vec![1, 2])]);
+        assert!(reads.due(NOW, &timing).is_some(), "the third read needs a round of its own");
     }
 
     #[test]
-    fn an_answer_to_an_older_round_is_none_to_who_joined_later() {
+    fn a_response_to_an_older_round_does_not_confirm_later_reads() {
         let (mut reads, timing) = (Reads::new(1, 1), Timing::default());
         reads.add(1);
         let old = reads.due(NOW, &timing).expect("one waits");
         reads.add(2);
         let new = reads.due(NOW + timing.ask_again, &timing).expect("no answer came");
-        reads.confirmed(&old, 10);
-        assert_eq!(reads.ripe(99), [(10, vec![1])]);
-        reads.confirmed(&old, 10);
-        assert_eq!(reads.ripe(99), []);
-        reads.confirmed(&new, 11);
-        assert_eq!(reads.ripe(99), [(11, vec![2])]);
+        reads.confirm(&old, 10);
+        assert_eq!(reads.ready(99), [(10, vec![1])]);
+        reads.confirm(&old, 10);
+        assert_eq!(reads.ready(99), []);
+        reads.confirm(&new, 11);
+        assert_eq!(reads.ready(99), [(11, vec![2])]);
     }
 
     #[test]
-    fn contexts_of_two_lives_differ() {
+    fn contexts_of_two_incarnations_differ() {
         let context = |incarnation| {
             let mut reads = Reads::new(1, incarnation);
             reads.add(1);
@@ -140,19 +140,19 @@ mod tests {
     }
 
     #[test]
-    fn patience_doubles_up_to_its_most_and_is_short_again_behind_a_change() {
+    fn intervals_double_up_to_a_limit_and_are_short_again_after_a_change() {
         let (mut reads, timing) = (Reads::new(1, 1), Timing::default());
         reads.add(1);
         let mut now = NOW;
         let mut waits = Vec::new();
         for _ in 0..7 {
             reads.due(now, &timing).expect("it is time");
-            let next = reads.deadline().expect("it will ask again");
+            let next = reads.deadline().expect("a request is on its way");
             waits.push((next - now).as_millis());
             now = next;
         }
         assert_eq!(waits, [5, 10, 20, 40, 80, 100, 100]);
-        reads.ask_soon();
+        reads.request_soon();
         reads.due(now, &timing).expect("at once");
         assert_eq!(reads.deadline(), Some(now + timing.ask_again));
     }

@@ -1,10 +1,10 @@
-//! Finds members that have lost data and do not know it: an older copy of their disk was put back, or their log lost its
-//! newest entries.
+//! Finds members that have lost data without noticing: an older copy of their disk was restored, or their log lost its
+//! end.
 //!
-//! Votes and acknowledgements leave a member only when they are on its disk (ARCHITECTURE.md, rule 2). So each of them
-//! proves how far that disk had come, and an honest disk never goes back: its term only grows, and within a term an
-//! acknowledged entry is never replaced. Each member remembers the furthest proof of every peer. A peer that starts again
-//! with less has forgotten what others count on, and must not vote (rule 14).
+//! A member sends votes and acknowledgements only when they are durable (ARCHITECTURE.md, rule 2). So each of them
+//! proves a position of its disk, and a healthy disk never goes back: its term only grows, and within a term an
+//! acknowledged entry is never replaced. Each member remembers the furthest position of every peer. A peer that starts
+//! at an earlier position has lost data that others count on, and must not vote (rule 14).
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,20 @@ use raft::eraftpb::{Message, MessageType};
 
 use crate::event::NodeId;
 
-/// How far a disk has come. The term counts first.
+/// The position of a log on disk, ordered by term first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DiskPosition {
     pub term: u64,
-    /// Last index of the log.
+    /// The last index.
     pub index: u64,
 }
 
-/// The furthest proof of each peer, and the incarnation that it came from. Kept in memory only.
+/// The furthest position that each peer has proved, and the incarnation that did. Kept in memory only.
 #[derive(Default)]
 pub(crate) struct Proofs(BTreeMap<NodeId, (DiskPosition, u64)>);
 
 impl Proofs {
-    /// A message that this incarnation of a peer has sent.
+    /// This incarnation of a peer has sent a message.
     pub fn note(&mut self, incarnation: u64, message: &Message) {
         let index = match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => message.index,
@@ -40,7 +40,7 @@ impl Proofs {
         }
     }
 
-    /// Whether a peer that starts with this disk has lost data. Only earlier incarnations can tell.
+    /// Whether a peer that starts at this position has lost data that an earlier incarnation had.
     pub fn refute(&self, peer: NodeId, incarnation: u64, start: DiskPosition) -> bool {
         self.0.get(&peer).is_some_and(|(furthest, from)| *from < incarnation && start < *furthest)
     }

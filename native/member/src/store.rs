@@ -1,31 +1,63 @@
-//! What raft reads: the log as it will be once everything that was handed out is on disk.
+//! The log as raft reads it: as it will be once everything that was handed out is durable.
 //!
-//! Writes do not pass through here; they are `Action::Write`s, which the driver executes. The contract of
-//! `RawNode::advance_append_async` is that entries can be read back at once, so whatever is not on disk yet stays in
-//! `cache`, and the newest part of what is stays too, for followers that are just behind.
+//! Writes do not pass through here. They are `Action::Write`s, which the driver executes.
+//! `RawNode::advance_append_async` requires that their entries can be read at once, so `cache` holds all entries that
+//! are not durable. It also holds the newest durable ones, for followers that are slightly behind.
 
 use std::collections::VecDeque;
+use std::fmt;
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
-use crate::archive::{Archive, Records, Unusable};
 use crate::rollback::DiskPosition;
 
-/// Estimate of what an entry takes in memory beside its data.
+/// The records in the log on disk when the member is opened.
+#[derive(Clone, Debug, Default)]
+pub struct Records {
+    /// Term, vote and commit index.
+    pub hard: HardState,
+    /// The compaction point: a position that the durable state has reached, with the members there.
+    pub point: SnapshotMetadata,
+    /// Index and term of the entry before the first one that is kept.
+    pub base: SnapshotMetadata,
+    /// Index of the last entry.
+    pub last: u64,
+}
+
+/// Reads durable entries. `Member::step` calls it for entries that the member does not keep in memory: for a follower
+/// that is far behind, and after a start.
+pub trait Archive {
+    /// Entries from `low` to before `high`, at least one, and then as many as `max_bytes` allow.
+    fn entries(&self, low: u64, high: u64, max_bytes: usize) -> std::result::Result<Vec<Entry>, Unusable>;
+}
+
+/// The log or the state cannot be used, and the member must not vote. The string is a sentence for people.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unusable(pub String);
+
+impl fmt::Display for Unusable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Unusable {}
+
+/// About the memory that an entry takes besides its data.
 const ENTRY_BYTES: usize = 64;
 
 pub(crate) struct Store {
     archive: Box<dyn Archive + Send>,
     hard: HardState,
-    /// The newest durable compaction point; what a follower is told that needs entries from before `base`.
+    /// The newest durable compaction point.
     point: SnapshotMetadata,
-    /// The newest change of membership that was walked over, as a compaction point would say it.
+    /// The position of the newest applied change of membership, with the members there.
     changed: SnapshotMetadata,
-    /// Index and term of the entry just before the first one that may be read.
+    /// Index and term of the entry before the first one that can be read.
     base: SnapshotMetadata,
     last: u64,
-    /// Entries up to here are on disk as they stand, and may leave the cache.
+    /// Entries up to this index are durable, and may leave the cache.
     durable: u64,
     cache: VecDeque<Entry>,
     cache_bytes: usize,
@@ -33,7 +65,7 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// `most_cache_bytes`: of entries on disk that are kept in memory as well.
+    /// `most_cache_bytes`: how many bytes of durable entries are kept in memory.
     pub fn new(records: Records, archive: Box<dyn Archive + Send>, most_cache_bytes: usize) -> Store {
         let Records { mut hard, point, base, last } = records;
         hard.commit = hard.commit.max(point.index);
@@ -56,7 +88,7 @@ impl Store {
         &self.hard
     }
 
-    /// Of what was read at the start: nothing was written since.
+    /// Where the log on disk ends. Call it before the first write.
     pub fn disk_position(&self) -> DiskPosition {
         DiskPosition { term: self.hard.term, index: self.last }
     }
@@ -73,7 +105,7 @@ impl Store {
         &self.base
     }
 
-    /// Makes entries readable at once. True: a conflicting suffix was replaced.
+    /// Makes entries readable at once. Returns whether they replace others.
     pub fn append(&mut self, entries: &[Entry]) -> bool {
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
             return false;
@@ -84,7 +116,7 @@ impl Store {
             let entry = self.cache.pop_back().expect("not empty");
             self.cache_bytes -= entry.data.len() + ENTRY_BYTES;
         }
-        // until the new suffix is written, the disk still holds the old one
+        // the disk has the replaced entries until the new ones are durable
         self.durable = self.durable.min(first.index - 1);
         self.last = last.index;
         self.cache_bytes += entries.iter().map(|entry| entry.data.len() + ENTRY_BYTES).sum::<usize>();
@@ -92,12 +124,12 @@ impl Store {
         replaces
     }
 
-    /// Whether more than `most_bytes` wait for the disk: what is there already leaves the cache beyond its own limit.
+    /// Whether more than `most_bytes` of entries are not durable. Durable ones take no more than `most_cache_bytes`.
     pub fn waits_for_more_than(&self, most_bytes: usize) -> bool {
         self.cache_bytes > self.most_cache_bytes + most_bytes
     }
 
-    /// Entries up to `index` are on disk: the oldest of them may leave the cache.
+    /// Entries up to `index` are durable. The oldest of them may leave the cache.
     pub fn set_durable(&mut self, index: u64) {
         self.durable = self.durable.max(index.min(self.last));
         while self.cache_bytes > self.most_cache_bytes
@@ -107,8 +139,7 @@ impl Store {
         }
     }
 
-    /// Entries up to `base` may not be read any more. This comes before the write that removes them: that one runs on
-    /// another thread, and raft must not read an entry that is about to go.
+    /// Hides entries up to `base` from raft. Call it before the write that removes them, which runs on another thread.
     pub fn truncate(&mut self, base: &SnapshotMetadata) {
         self.base = base.clone();
         while self.cache.front().is_some_and(|entry| entry.index <= self.base.index) {
@@ -116,14 +147,14 @@ impl Store {
         }
     }
 
-    /// A compaction point is on disk now.
+    /// This compaction point is durable.
     pub fn set_point(&mut self, point: SnapshotMetadata) {
         if point.index > self.point.index {
             self.point = point;
         }
     }
 
-    /// The membership is another one from this position on.
+    /// The membership changed at this position.
     pub fn set_changed(&mut self, changed: SnapshotMetadata) {
         self.changed = changed;
     }
@@ -220,15 +251,17 @@ impl Storage for Store {
         Ok(self.last)
     }
 
-    /// Where a follower has to start: position, term and members, no data. The state itself travels outside of raft, and
-    /// may come from any member that has applied so much; so one that joined behind the compaction point need not wait
-    /// for the next one, but starts where it joined. Not yet (raft asks again) while a truncation is on its way to the
-    /// disk, or if `to` is not a member there: it would refuse a snapshot that does not name it.
+    /// The position at which the log of the follower `to` has to begin, and the members there. The driver copies the
+    /// state itself, from any member that has applied that position. A follower that joined after the compaction point
+    /// begins where it joined.
+    ///
+    /// Temporarily unavailable, so that raft asks again, while a truncation is not durable, or if `to` is not a member
+    /// there. A follower refuses a snapshot that does not name it.
     fn snapshot(&self, at_least: u64, to: u64) -> Result<Snapshot> {
         let fits = |start: &&SnapshotMetadata| {
             let members = start.get_conf_state();
-            let lists = [&members.voters, &members.learners, &members.voters_outgoing];
-            lists.iter().any(|list| list.contains(&to)) && start.index >= at_least.max(self.base.index)
+            let is_member = members.voters.contains(&to) || members.learners.contains(&to);
+            is_member && start.index >= at_least.max(self.base.index)
         };
         match [&self.point, &self.changed].into_iter().find(fits) {
             Some(start) => {

@@ -1,8 +1,8 @@
-//! Every duration of the consensus member and its links, and how they must relate.
+//! Every duration of the consensus member and its links, and the relations that must hold.
 //!
-//! None of them is on the path of a failover after a kill: that one follows events (succession.rs). They are for hangs,
-//! lost hosts and cut networks, and none may pass merely because a machine is busy: what judges a thread or a process
-//! reads that one's own note of time, and a member that was not run itself does not count the ticks that it missed.
+//! None of them delays a failover after a kill, which follows events (succession.rs). They are for hangs, lost hosts
+//! and network partitions. A busy machine does not make them expire. Whether a thread or process hangs is decided by
+//! its own record of time. A member that did not run ignores the ticks that it missed.
 
 use std::time::Duration;
 
@@ -10,43 +10,42 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// See the module. `validate` says whether a set of them can work.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Timing {
-    /// Resolution of raft's own clock (heartbeat, election).
+    /// The resolution of `heartbeat` and `election`.
     pub tick: Duration,
-    /// The leader says to each follower that it leads. Also the latest moment at which followers hear of a commit.
+    /// The interval of the leader's heartbeats. Also the longest time until followers know of a commit.
     pub heartbeat: Duration,
-    /// Without a word from a leader for so long, the first follower asks for pre-votes; the one of rank n waits
-    /// `election_per_rank` n times longer, so that they do not ask all at once. A leader without a quorum for so long
-    /// steps down.
+    /// A follower that receives nothing from a leader for so long requests pre-votes. The one of rank n waits for n
+    /// times `election_per_rank` more, so that not all campaign at once. A leader without a quorum for so long steps
+    /// down.
     pub election: Duration,
     pub election_per_rank: Duration,
-    /// Something is said on each link at least so often.
+    /// The longest time between two frames on a link.
     pub pulse: Duration,
-    /// A link on which nothing was heard for so long is replaced by a new connection: after a healed network TCP's own
-    /// retransmission can take seconds.
+    /// A link that received nothing for so long is replaced by a new connection. After a partition, TCP may wait for
+    /// seconds before it sends again.
     pub silence: Duration,
-    /// Between two tries to connect to a peer, and how long one may take.
+    /// Between two attempts to connect to a peer, and how long one may take.
     pub redial: Duration,
     pub connect: Duration,
-    /// A survivor that may not campaign at once does so after this, and so much later for each rank (succession.rs);
-    /// both grow with the disk: they are for fsyncs of at most `quick_fsync`.
+    /// A survivor that was not chosen campaigns after this, and after `succession_per_rank` more for each rank
+    /// (succession.rs). Both are for fsyncs of up to `quick_fsync`, and grow with slower ones.
     pub succession: Duration,
     pub succession_per_rank: Duration,
     pub quick_fsync: Duration,
-    /// A read request that raft may have dropped is asked again after this, then after twice as long, up to the second.
+    /// A read request is repeated after `ask_again`, then after twice as long, up to `ask_again_most`.
     pub ask_again: Duration,
     pub ask_again_most: Duration,
-    /// While a round is on its way to the disks, the next one waits so long for company. A lone write never waits.
+    /// While a round is on its way to the disks, the next one waits so long for more writes. A lone write never waits.
     pub gather: Duration,
     /// The longest time between the beginnings of two rounds on a busy machine (`Timing::gather_when_late`).
     pub gather_most: Duration,
-    /// A log write that has been in its system calls for so long means that this disk cannot lead.
+    /// A disk is stalled when a log write has been in its system calls for so long.
     pub disk_stall: Duration,
-    /// Between the message that hands leadership over and silence, on a stalled disk.
+    /// On a stalled disk: between the message that hands over leadership and the end of all links.
     pub isolate: Duration,
-    /// A leader that cannot lead (disk) and has asked all others in vain to take over asks again after this.
+    /// A leader with a bad disk that no other member replaces offers leadership again after this.
     pub transfer_again: Duration,
 }
 
@@ -75,17 +74,17 @@ impl Default for Timing {
     }
 }
 
-/// Those that nothing else depends on, and nobody has to set.
+/// Durations that cannot be set.
 impl Timing {
-    /// Free space on the disk is measured so often while the log is written, and while it is not.
+    /// How often free space is measured while the log is written, and while it is not.
     pub const SPACE_BUSY: Duration = ms(200);
     pub const SPACE_IDLE: Duration = ms(1000);
-    /// What somebody else can cause as often as they like is told to people so often.
+    /// The shortest time between two equal log lines that a peer can cause.
     pub const TOLD_AGAIN: Duration = ms(10_000);
 }
 
 impl Timing {
-    /// Err: a sentence that names the two that do not fit.
+    /// Err: a sentence that names two durations that do not fit.
     pub fn validate(&self) -> Result<(), String> {
         let relations = [
             (self.tick, "tick", self.heartbeat, "heartbeat"),
@@ -112,12 +111,12 @@ impl Timing {
     }
 
     /// The least time between the beginnings of two rounds. Each round wakes threads on every member. If they run late,
-    /// posts queue for the processor and not for the disk, and fewer and larger rounds make all of them quicker.
+    /// posts queue for the processor and not for the disk, and fewer and larger rounds are faster.
     pub(crate) fn gather_when_late(&self, owner_late: Duration) -> Duration {
         (owner_late * 20).min(self.gather_most) // measured by `make bench-loopback BENCH="--only busy_posts"`
     }
 
-    /// How many ticks make this duration, at least one.
+    /// A duration in ticks, at least one.
     pub(crate) fn ticks(&self, duration: Duration) -> usize {
         let ticks = duration.as_nanos().div_ceil(self.tick.as_nanos()).max(1);
         usize::try_from(ticks).expect("durations are seconds at most")

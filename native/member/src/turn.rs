@@ -1,9 +1,12 @@
-//! What a turn does with raft, in this order, which must hold (ARCHITECTURE.md, rules 1-3):
+//! Exchanges a turn's messages, writes and entries with raft-rs, in an order that must hold (ARCHITECTURE.md,
+//! rules 1 to 3):
 //!
-//! 1. notice a change of leader, so that what waits for the new one goes with its first entry into one write
-//! 2. propose what queued
-//! 3. for each Ready: send what may go before the disk, hand out its write, hand out what is committed
-//! 4. once written (`Event::Written`): send what had to wait (votes, acknowledgements), and turn again
+//! 1. Notice a change of leader, so that the commands that wait for a new one are in its first write.
+//! 2. Propose what is queued.
+//! 3. For each `Ready`: send the messages that need not wait for the disk, then hand out its write and the
+//!    committed entries.
+//! 4. Once the write is durable (`Event::Written`): send the messages that had to wait, such as votes and
+//!    acknowledgements.
 
 use std::time::Duration;
 
@@ -12,9 +15,10 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType, SnapshotMetadata};
 use raft::StateRole;
 
 use crate::event::{Action, Committed, Frame, Role, View, Write};
-use crate::flights::After;
-use crate::member::{Fetching, Member};
+use crate::log_writes::OnceDurable;
+use crate::member::Member;
 use crate::proposals::{pieces, tickets_of};
+use crate::snapshots::Fetching;
 
 impl Member {
     pub(crate) fn turn(&mut self) {
@@ -26,7 +30,7 @@ impl Member {
             self.send_pending();
             self.propose();
             self.announce();
-            self.ask_reads();
+            self.request_reads();
             if !self.raft.has_ready() {
                 break;
             }
@@ -34,7 +38,7 @@ impl Member {
             if self.fetching.is_some() {
                 return;
             }
-            self.complete();
+            self.complete_writes();
         }
         self.hand_out_reads();
     }
@@ -49,13 +53,13 @@ impl Member {
         assert!(view.term >= old.term, "a term never goes back");
         let elected = view.leads() && old.role == Role::Candidate && old.term == view.term;
         if !elected {
-            self.queue.clear(); // else it holds what the voters have sent to their candidate
+            self.queue.clear(); // a candidate that wins keeps the commands of its voters
         }
         self.gather_until = None;
         self.announced = 0;
         self.failover.role_is(view.role);
         if view.leader != 0 && (view.leader, view.term) != (old.leader, old.term) {
-            self.reads.ask_soon();
+            self.reads.request_soon();
             self.leader_known();
         }
         self.out.push(Action::View(view));
@@ -63,7 +67,7 @@ impl Member {
 
     // -- proposals ---------------------------------------------------------------------------------------------------
 
-    /// Own proposals, to the leader or to the candidate that has this member's vote.
+    /// Sends own proposals to the leader, or to the candidate that has this member's vote.
     fn send_pending(&mut self) {
         let (term, most_bytes) = (self.view.term, self.limits.forward_bytes);
         if self.view.leads() {
@@ -78,7 +82,7 @@ impl Member {
     }
 
     fn propose(&mut self) {
-        if !self.view.leads() || !self.has_to_propose() || !self.gathered() {
+        if !self.view.leads() || !self.has_to_propose() || !self.may_begin_round() {
             return;
         }
         let (entries, items) = self.queue.pack(&self.limits, self.now.unix_ns);
@@ -86,7 +90,7 @@ impl Member {
         let mut message = Message { from: self.me, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.set_entries(entries.into());
-        // what raft does not take (too much is uncommitted) stays queued for a later turn
+        // if raft refuses it, because too much is uncommitted, it stays queued for a later turn
         if self.raft.step(message).is_ok() {
             let log = &self.raft.raft.raft_log;
             self.queue.proposed(items, log.last_index());
@@ -94,19 +98,19 @@ impl Member {
         }
     }
 
-    /// Something is queued, and nothing but its time is in the way.
+    /// Whether proposals are queued, and only their round has to begin.
     pub(crate) fn has_to_propose(&self) -> bool {
-        let transferring = self.raft.raft.lead_transferee.is_some(); // raft takes nothing meanwhile
+        let transferring = self.raft.raft.lead_transferee.is_some(); // raft accepts no proposals meanwhile
         !self.queue.is_empty() && !transferring && !self.disk_is_behind()
     }
 
-    /// Whether a round may begin. A lone write never waits; while rounds are on their way, or follow each other closely on
-    /// a busy machine, the next one waits a little so that it grows.
-    fn gathered(&mut self) -> bool {
+    /// A lone write never waits. While rounds are on their way, or follow each other closely on a busy machine, the
+    /// next one waits a little so that it grows.
+    fn may_begin_round(&mut self) -> bool {
         let now = self.now.monotonic;
-        self.queue.committed(self.raft.raft.raft_log.committed); // by a quorum: this member's own disk may be the slowest
+        self.queue.committed(self.raft.raft.raft_log.committed); // by a quorum, perhaps without this member's disk
         if self.queue.rounds() >= self.limits.rounds {
-            self.gather_until = None; // the end of a round is an event of its own
+            self.gather_until = None; // the end of a round is an event
             return false;
         }
         let gather = if self.queue.rounds() == 0 { Duration::ZERO } else { self.timing.gather };
@@ -118,7 +122,8 @@ impl Member {
         true
     }
 
-    /// As leader: tells the followers of a new commit index at once, unless the entries just proposed have carried it.
+    /// As leader: sends a new commit index to the followers at once, unless the last appends carried it. raft-rs would
+    /// send it each time.
     fn announce(&mut self) {
         let committed = self.raft.raft.raft_log.committed;
         if self.view.leads() && committed > self.announced {
@@ -129,8 +134,8 @@ impl Member {
 
     // -- reads -------------------------------------------------------------------------------------------------------
 
-    /// As leader not before it has committed in its own term: raft would drop the request.
-    pub(crate) fn can_ask_reads(&self) -> bool {
+    /// raft-rs drops a request if the leader has not committed an entry of its own term.
+    pub(crate) fn can_request_reads(&self) -> bool {
         if self.view.leads() {
             self.raft.raft.commit_to_current_term()
         } else {
@@ -138,8 +143,8 @@ impl Member {
         }
     }
 
-    fn ask_reads(&mut self) {
-        if self.can_ask_reads() {
+    fn request_reads(&mut self) {
+        if self.can_request_reads() {
             if let Some(context) = self.reads.due(self.now.monotonic, &self.timing) {
                 self.raft.read_index(context);
             }
@@ -147,7 +152,7 @@ impl Member {
     }
 
     fn hand_out_reads(&mut self) {
-        for (index, tickets) in self.reads.ripe(self.handed_out()) {
+        for (index, tickets) in self.reads.ready(self.handed_out()) {
             self.out.push(Action::Read { tickets, index });
         }
     }
@@ -161,12 +166,12 @@ impl Member {
         if !ready.snapshot().is_empty() {
             let start = ready.snapshot().get_metadata().clone();
             self.restore(&start);
-            write.hard.get_or_insert_with(|| self.raft.store().hard().clone()); // a restore leaves nothing else on disk
+            write.hard.get_or_insert_with(|| self.raft.store().hard().clone()); // a restore replaces the whole log
             write.restore = Some(start);
         }
         let store = self.raft.mut_store();
         if store.append(&write.entries) || write.restore.is_some() {
-            self.flights.wait_for_next();
+            self.log_writes.wait_for_next();
         }
         if let Some(hard) = &write.hard {
             if hard.term > store.hard().term && hard.vote != self.me {
@@ -176,21 +181,22 @@ impl Member {
         }
         let mut early = ready.take_messages();
         for read in ready.take_read_states() {
-            self.reads.confirmed(&read.request_ctx, read.index);
+            self.reads.confirm(&read.request_ctx, read.index);
         }
-        let (now, requests, mut waiting) = self.flights.need_not_wait(&write, ready.take_persisted_messages());
+        let (now, requests, mut waiting) = self.log_writes.need_not_wait(&write, ready.take_persisted_messages());
         early.extend(now);
-        if self.raft.raft.state == StateRole::Leader && !self.flights.term_landed(self.raft.raft.term) {
-            // A sole voter leads before its vote is on disk. A crash could take this term back, and give it to another log.
+        if self.raft.raft.state == StateRole::Leader && !self.log_writes.is_term_durable(self.raft.raft.term) {
+            // A sole voter leads before its vote is durable. After a crash it could lead the same term with another
+            // log.
             waiting.splice(..0, early.drain(..));
         }
         for message in early {
             self.send(message);
         }
         if !requests.is_empty() {
-            self.flights.no_write(None, After::Log { requests });
+            self.log_writes.without_write(None, OnceDurable::RequestVotes { requests });
         }
-        let after = After::Ready {
+        let then = OnceDurable::Ready {
             number: ready.number(),
             last: write.entries.last().map_or(0, |entry| entry.index),
             term: self.raft.store().hard().term,
@@ -198,22 +204,22 @@ impl Member {
             messages: waiting,
         };
         let committed = ready.take_committed_entries();
-        self.raft.advance_append_async(ready); // from here on raft reads what is in the write from the store
-        self.hand_out_write(must_write, write, after);
-        self.commit(committed);
+        self.raft.advance_append_async(ready); // from now on raft reads these entries from the store
+        self.hand_out_write(must_write, write, then);
+        self.hand_out_committed(committed);
     }
 
-    fn hand_out_write(&mut self, must_write: bool, mut write: Write, after: After) {
+    fn hand_out_write(&mut self, must_write: bool, mut write: Write, then: OnceDurable) {
         if !must_write {
-            return self.flights.no_write(write.hard, after);
+            return self.log_writes.without_write(write.hard, then);
         }
         let votes = write.hard.is_some() && self.raft.raft.state == StateRole::Candidate;
-        self.flights.write(&mut write, after);
+        self.log_writes.write(&mut write, then);
         if votes {
-            self.flights.own_vote();
+            self.log_writes.own_vote_handed_out();
         }
         match write.restore.as_ref().map(|start| start.index) {
-            Some(index) if index > self.skip => {
+            Some(index) if index > self.state_index => {
                 self.out.push(Action::FetchState { index });
                 self.fetching = Some(Fetching { index, write });
             }
@@ -221,39 +227,30 @@ impl Member {
         }
     }
 
-    /// What waited for writes that are on disk now, in order.
-    pub(crate) fn complete(&mut self) {
-        if let Some(number) = self.flights.written_ready() {
+    /// Executes the tasks whose writes are durable, in order.
+    pub(crate) fn complete_writes(&mut self) {
+        if let Some(number) = self.log_writes.last_durable_ready() {
             self.raft.on_persist_ready(number);
         }
-        while let Some(after) = self.flights.next() {
-            match after {
-                After::Compaction { point } => self.compaction_landed(point),
-                After::Membership { index } => self.memberships.landed(index),
-                After::Log { requests } => requests.into_iter().for_each(|request| self.send(request)),
-                After::Ready { last, restored, messages, .. } => {
+        while let Some(then) = self.log_writes.next() {
+            match then {
+                OnceDurable::Compacted { point } => self.compaction_durable(point),
+                OnceDurable::MembershipChanged { index } => self.memberships.durable_up_to(index),
+                OnceDurable::RequestVotes { requests } => requests.into_iter().for_each(|request| self.send(request)),
+                OnceDurable::Ready { last, restored, messages, .. } => {
                     if let Some(start) = restored {
-                        self.restoring -= 1;
-                        self.memberships.landed(start.index);
-                        self.raft.mut_store().set_point(start);
-                        // Not before: raft ends the process if a snapshot counts as applied that is not durable (rule 4);
-                        // there may be a second one behind this, and `walked` is that one's then.
-                        if self.restoring == 0 {
-                            self.raft.advance_apply_to(self.walked);
-                        }
+                        self.restore_durable(start);
                     }
                     if last > 0 && self.raft.raft.raft_log.persisted >= last {
                         self.raft.mut_store().set_durable(last);
                     }
-                    for message in messages {
-                        self.send(message);
-                    }
+                    messages.into_iter().for_each(|message| self.send(message));
                 }
             }
         }
-        if self.own_vote_landed() {
-            for vote in self.flights.take_early_votes() {
-                let _ = self.tell_raft(vote); // it was screened when it came
+        if self.is_own_vote_durable() {
+            for vote in self.log_writes.take_early_votes() {
+                let _ = self.pass_to_raft(vote); // raft checks its term
             }
         }
     }
@@ -261,7 +258,7 @@ impl Member {
     pub(crate) fn send(&mut self, mut message: Message) {
         match message.get_msg_type() {
             MessageType::MsgRequestVote => self.failover.asked_for_votes(&message),
-            // raft does not use this field here: it tells the others how far this disk has come (rollback.rs)
+            // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
             MessageType::MsgHeartbeat => message.index = self.raft.raft.raft_log.persisted,
             _ => {}
         }
@@ -271,62 +268,63 @@ impl Member {
         self.out.push(Action::Send { to: message.to, frame: Frame::Raft(message) });
     }
 
-    /// An acknowledgement that this link has carried already: it answers a mere notice of commit.
+    /// Whether this link has carried the same acknowledgement before. It responds to an append without entries.
     fn is_echo(&mut self, message: &Message) -> bool {
         if message.get_msg_type() != MessageType::MsgAppendResponse {
             return false;
         }
         if message.reject {
-            self.acknowledged.remove(&message.to); // the leader probes, and waits for an answer again
+            self.acknowledged.remove(&message.to); // the leader probes, and needs the next response
             return false;
         }
-        let what = (message.term, message.index);
-        self.acknowledged.insert(message.to, what) == Some(what)
+        let acknowledged = (message.term, message.index);
+        self.acknowledged.insert(message.to, acknowledged) == Some(acknowledged)
     }
 
-    /// Hands committed entries out, in log order.
-    fn commit(&mut self, entries: Vec<Entry>) {
+    // -- committed entries -------------------------------------------------------------------------------------------
+
+    fn hand_out_committed(&mut self, entries: Vec<Entry>) {
         let Some(last) = entries.last().map(|entry| entry.index) else { return };
-        let mut changed_at = 0;
+        let mut changed_at = None;
         for entry in entries {
-            assert!(entry.index == self.walked + 1, "entry {} behind {}", entry.index, self.walked);
-            self.walked = entry.index;
+            assert!(entry.index == self.raft_applied + 1, "entry {} after {}", entry.index, self.raft_applied);
+            self.raft_applied = entry.index;
             if entry.get_entry_type() != EntryType::EntryNormal {
                 self.memberships.apply(&mut self.raft, &entry);
-                self.note_membership();
+                self.membership_changed();
                 let (index, term) = (entry.index, entry.term);
                 let mut changed = SnapshotMetadata { index, term, ..SnapshotMetadata::default() };
                 changed.set_conf_state(self.memberships.at(index));
                 self.raft.mut_store().set_changed(changed);
-                changed_at = index;
+                changed_at = Some(index);
             }
-            if entry.index > self.skip {
+            if entry.index > self.state_index {
                 self.hand_out(entry);
             }
         }
-        // raft needs this only to know which membership is in force, and that it now is
+        // raft needs this only to know that the membership is in force
         self.raft.advance_apply_to(last);
-        if changed_at > 0 {
-            self.land_membership(changed_at);
+        if let Some(index) = changed_at {
+            self.make_membership_durable(index);
         }
         self.step_down_if_removed();
     }
 
-    /// Usually a commit index need not be on disk. After a crash the membership is the one of the last commit index that is,
-    /// and in the one before there may be somebody whose host is gone for good.
-    fn land_membership(&mut self, index: u64) {
-        let after = After::Membership { index };
-        if self.flights.commit_rides() {
+    /// Usually a commit index need not be durable. After a crash, the membership is that of the last durable commit
+    /// index, and an older one may have a member whose host is gone for good.
+    fn make_membership_durable(&mut self, index: u64) {
+        let then = OnceDurable::MembershipChanged { index };
+        if self.log_writes.has_commit() {
             let mut write = Write::default();
-            self.flights.write(&mut write, after);
+            self.log_writes.write(&mut write, then);
             self.out.push(Action::Write(write));
         } else {
-            self.flights.no_write(None, after);
+            self.log_writes.without_write(None, then);
         }
     }
 
-    /// A leader that has been removed, or made a learner, stops leading once that is committed (raft thesis 4.2.2); raft-rs
-    /// leaves it to us, and would look for itself among the members. It says first that its removal is committed.
+    /// A leader that was removed, or became a learner, steps down once that is committed (raft thesis 4.2.2). It sends
+    /// the commit index first. raft-rs leaves this to us.
     fn step_down_if_removed(&mut self) {
         let raft = &mut self.raft.raft;
         if raft.state == StateRole::Leader && !raft.promotable() {

@@ -1,11 +1,11 @@
-//! The clocks that the threads read, and the time in which the event loop was really run.
+//! The clocks of the threads, and the time in which the event loop could run.
 
 use std::time::{Duration, SystemTime};
 
 use rustix::time::{clock_gettime, ClockId};
 use tinysns_member::Now;
 
-/// Never goes back. All threads share it; the moment that it counts from means nothing.
+/// The monotonic clock. All threads share it, and only differences have a meaning.
 pub fn monotonic() -> Duration {
     let time = clock_gettime(ClockId::Monotonic);
     let seconds = u64::try_from(time.tv_sec).expect("it counts from the start of the machine");
@@ -13,15 +13,14 @@ pub fn monotonic() -> Duration {
     Duration::new(seconds, nanoseconds)
 }
 
-/// What the member is told at each step.
+/// The clocks for `Member::step`.
 pub fn now(owner_late: Duration) -> Now {
     let unix = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Now { monotonic: monotonic(), unix_ns: u64::try_from(unix.as_nanos()).unwrap_or(u64::MAX), owner_late }
 }
 
-/// The time in which this thread could have noticed something: the clock without the spans in which it wanted to run and
-/// was not run (the process was stopped, the machine was busy). Peers are judged on it: their silence counts only as far
-/// as somebody was there to listen.
+/// The monotonic clock without the time in which this thread wanted to run and could not, because the process was
+/// stopped or the machine was busy. The silence of a peer counts only while this thread could receive something.
 pub struct AwakeTime {
     turn_at: Duration,
     planned: Duration,
@@ -33,24 +32,24 @@ impl AwakeTime {
         AwakeTime { turn_at: now, planned: now, lost: Duration::ZERO }
     }
 
-    /// The thread goes to sleep until this moment at the latest.
+    /// The thread sleeps until this moment at the latest.
     pub fn sleep_until(&mut self, deadline: Duration) {
         self.planned = deadline;
     }
 
-    /// A turn begins. Whatever lies behind the end of the sleep that was planned is lost; a turn that was itself
-    /// interrupted shows here as well, at the beginning of the next one.
+    /// A turn begins. The time since the planned end of the sleep does not count. If the previous turn was interrupted,
+    /// that shows here as well.
     pub fn turn(&mut self, now: Duration) {
         self.lost += now.saturating_sub(self.planned.max(self.turn_at));
         self.turn_at = now;
     }
 
-    /// Of the turn that runs.
+    /// The time at the beginning of the current turn.
     pub fn now(&self) -> Duration {
         self.turn_at - self.lost
     }
 
-    /// The moment on the common clock at which this time will be reached, if nothing is lost meanwhile.
+    /// When the monotonic clock will reach this awake time, if the thread can run until then.
     pub fn on_the_clock(&self, awake: Duration) -> Duration {
         awake + self.lost
     }
@@ -68,7 +67,7 @@ mod tests {
     fn sleep_counts_as_far_as_it_was_planned() {
         let mut awake = AwakeTime::starting(ms(1000));
         awake.sleep_until(ms(1100));
-        awake.turn(ms(1050)); // something came in
+        awake.turn(ms(1050)); // woken by an event
         assert_eq!(awake.now(), ms(1050));
         awake.sleep_until(ms(1200));
         awake.turn(ms(6200)); // stopped for five seconds

@@ -1,16 +1,16 @@
 //! The thread that runs the member. One turn:
 //!
 //! ```text
-//!   sleep until something is there or due
-//!   sockets -> frames, inbox -> what was written, proposed, asked for            all of it becomes the member's events
-//!   timers of links, disk and watchdog                                           behind the reading: they judge silence
-//!   member.step                                                                  once
-//!   its actions: writes to the log thread, frames into the links' buffers, the rest for Python
-//!   one write for each socket
-//!   status and room, events to Python and one wake-up if it needs one
+//!   sleep until there is input, or a deadline has come
+//!   read sockets and inbox    frames, durable writes, proposals and reads become events of the member
+//!   check timeouts            after reading, because a peer whose frames are here is not silent
+//!   call member.step          once
+//!   execute its actions       writes go to the log thread, frames into the buffers of links, the rest to Python
+//!   flush the links           one system call for each socket
+//!   publish                   status and events for Python, with at most one wake-up
 //! ```
 //!
-//! It never takes Python's GIL and never waits for the disk, but to read old entries for a peer that is far behind.
+//! This thread never takes Python's GIL. It waits for the disk only to read old entries, for a peer that is far behind.
 
 use std::io::ErrorKind;
 use std::sync::mpsc::Sender;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mio::{Events, Poll, Token};
-use tinysns_member::{Action, Event, Member, Write};
+use tinysns_member::{Action, Event, Member, Now, Write};
 
 use crate::clock::{self, AwakeTime};
 use crate::disk::log_thread::Job;
@@ -27,17 +27,17 @@ use crate::inbox::Inbox;
 use crate::lifeline::lifelines::Lifelines;
 use crate::link::greeting::Peer;
 use crate::link::links::Links;
-use crate::outbox::{DiskState, Made, Outbox, Output};
+use crate::outbox::{Loss, Made, Outbox, Output};
 use crate::published::Published;
 use crate::turn::Turn;
 use crate::wake::{WakePolicy, Watchdog};
 
 pub const WAKER: Token = Token(usize::MAX);
 pub const LISTENER: Token = Token(usize::MAX - 1);
-/// The kernel is asked for so many events at a time.
+/// The most events that one call of epoll returns.
 const EVENTS: usize = 64;
 
-/// What the thread begins with.
+/// The parts that the thread uses.
 pub struct EventLoop {
     pub poll: Poll,
     pub member: Member,
@@ -51,23 +51,25 @@ pub struct EventLoop {
     pub watchdog: Watchdog,
 }
 
-/// How a turn went.
+/// The event loop between two turns.
 struct Running {
     this: EventLoop,
     turn: Turn,
     awake: AwakeTime,
     wake: WakePolicy,
-    /// Python was woken and has not asked since.
+    /// Python was woken and has not polled since.
     woken: bool,
+    /// The term in which this member was elected and has committed nothing yet, or 0.
+    elected_in: u64,
 }
 
 impl EventLoop {
-    /// Until the inbox says stop.
+    /// Runs until the inbox has `stop`.
     pub fn run(self) {
         let now = clock::monotonic();
         let turn = Turn::starting(now);
-        let mut running =
-            Running { this: self, turn, awake: AwakeTime::starting(now), wake: WakePolicy::default(), woken: false };
+        let (awake, wake) = (AwakeTime::starting(now), WakePolicy::default());
+        let mut running = Running { this: self, turn, awake, wake, woken: false, elected_in: 0 };
         running.this.links.knock(&mut running.turn);
         let mut events = Events::with_capacity(EVENTS);
         while running.turn(&mut events) {}
@@ -75,7 +77,7 @@ impl EventLoop {
 }
 
 impl Running {
-    /// False: it was the last one.
+    /// Runs one turn. Returns false after the last one.
     fn turn(&mut self, events: &mut Events) -> bool {
         self.sleep(events);
         let now = clock::now(self.this.outbox.owner_late());
@@ -91,8 +93,8 @@ impl Running {
         }
         let events = std::mem::take(&mut self.turn.events);
         let actions = self.this.member.step(now, events);
-        actions.into_iter().for_each(|action| self.act(action));
-        self.this.links.flush(&mut self.turn); // a link that breaks here is an event of the next turn
+        actions.into_iter().for_each(|action| self.act(action, now));
+        self.this.links.flush(&mut self.turn); // if a link breaks here, the next turn handles it
         self.publish();
         true
     }
@@ -108,7 +110,7 @@ impl Running {
         }
     }
 
-    /// On the monotonic clock.
+    /// When the next turn begins at the latest, on the monotonic clock.
     fn deadline(&self) -> Duration {
         let EventLoop { member, links, lifelines, disk, watchdog, .. } = &self.this;
         let awake = [links.deadline(), lifelines.deadline(), disk.deadline(), watchdog.deadline()];
@@ -116,7 +118,7 @@ impl Running {
         awake.chain(self.wake.deadline()).fold(member.deadline(), Duration::min)
     }
 
-    // -- what has happened -------------------------------------------------------------------------------------------
+    // -- input -------------------------------------------------------------------------------------------------------
 
     fn read_sockets(&mut self, events: &Events) {
         let EventLoop { links, lifelines, .. } = &mut self.this;
@@ -136,7 +138,7 @@ impl Running {
         }
     }
 
-    /// True: stop.
+    /// Returns whether to stop.
     fn take_inbox(&mut self) -> bool {
         let Some(mail) = self.this.inbox.take() else { return false };
         if let Some((order, took)) = mail.written {
@@ -158,10 +160,6 @@ impl Running {
         lifelines.clock(&links.linked().filter_map(linked).collect::<Vec<_>>(), awake);
         if let Some(health) = disk.look(now, awake) {
             self.turn.events.push(Event::Disk(health.disk.for_member()));
-            match health.disk {
-                DiskState::Good => self.turn.journal.note(health.sentence.clone()),
-                _ => self.turn.journal.warn(health.sentence.clone()),
-            }
             self.turn.made.push(Made::Output(Output::Health(health)));
         }
         if let Some(waited) = watchdog.look(self.woken, outbox.polls(), awake) {
@@ -171,13 +169,19 @@ impl Running {
         }
     }
 
-    // -- what to do --------------------------------------------------------------------------------------------------
+    // -- actions -----------------------------------------------------------------------------------------------------
 
-    fn act(&mut self, action: Action) {
+    fn act(&mut self, action: Action, now: Now) {
         let made = match action {
             Action::Write(write) => return self.write(write),
             Action::Send { to, frame } => return self.this.links.send(to, &frame),
-            Action::Commit(entry) => Made::Commit(entry),
+            Action::Commit(entry) => {
+                if entry.term == self.elected_in {
+                    self.elected_in = 0;
+                    self.turn.made.push(Made::Output(Output::FirstCommit { at: now.unix_ns, term: entry.term }));
+                }
+                Made::Commit(entry)
+            }
             Action::Read { tickets, index } => Made::Output(Output::Reads { tickets, index }),
             Action::View(view) => Made::Output(Output::View(view)),
             Action::FetchState { index } => Made::Output(Output::StateWanted { index }),
@@ -185,14 +189,24 @@ impl Running {
             Action::Refuse { peer } => return self.this.links.refuse_peer(peer, &mut self.turn),
             Action::DropLink { peer, why } => return self.this.links.drop_link(peer, why, &mut self.turn),
             Action::Isolate(isolated) => return self.this.links.isolate(isolated, &mut self.turn),
-            Action::Note(text) => return self.turn.journal.note(text),
+            Action::Note(elected) => {
+                self.elected_in = if elected.view.leads() { elected.view.term } else { 0 };
+                let loss = elected.loss.map(|loss| Loss {
+                    leader: loss.leader,
+                    term: loss.term,
+                    why: loss.why,
+                    ago: now.monotonic - loss.at,
+                    asked_ago: loss.asked_at.map_or(Duration::ZERO, |at| now.monotonic - at),
+                });
+                Made::Output(Output::Elected { at: now.unix_ns, view: elected.view, loss })
+            }
         };
         self.turn.made.push(made);
     }
 
     fn write(&mut self, write: Write) {
         if write.restore.is_some() {
-            self.this.outbox.forget_committed(); // first: they may be read from the log until then
+            self.this.outbox.forget_committed(); // before the write, because Python may read these entries from the log
         }
         self.this.disk.handed_over(write.order, self.turn.awake);
         self.job(Job::Write(Box::new(write)));

@@ -1,5 +1,5 @@
-//! What other threads have for the event loop: a list under a lock, and one wake-up on its way from empty to not empty,
-//! so that a burst costs one system call.
+//! Passes events from other threads to the event loop. It wakes the loop only for the first event since the loop last
+//! looked, so that a burst costs one system call.
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard};
@@ -9,14 +9,14 @@ use bytes::Bytes;
 use mio::Waker;
 use tinysns_member::{Event, Item, Ticket};
 
-/// What the event loop finds in its inbox.
+/// The content of the inbox.
 #[derive(Default)]
 pub struct Mail {
-    /// For the member, in the order in which they came.
+    /// For the member, in order of arrival.
     pub events: Vec<Event>,
-    /// All writes up to this order are on disk; what the last one took.
+    /// The order up to which all writes are durable, and how long the last batch of them took.
     pub written: Option<(u64, Duration)>,
-    /// How long committed entries may wait before Python is woken for them.
+    /// See `Node::lazy`.
     pub lazy: Option<Duration>,
     pub stop: bool,
 }
@@ -24,21 +24,20 @@ pub struct Mail {
 struct State {
     mail: Mail,
     last_ticket: Ticket,
-    /// What the member said at the end of its last turn, and the bytes that came since: those in the mail, and those
-    /// that the turn of now has taken.
+    /// `Member::room` after the last turn, and the size of later proposals: those in `mail`, and those that the current
+    /// turn has taken.
     room: usize,
     in_mail: usize,
     in_turn: usize,
 }
 
-/// See the module.
 pub struct Inbox {
     state: Mutex<State>,
     waker: Waker,
     woken: AtomicBool,
 }
 
-/// So much waits already that this is refused. It has no effect.
+/// Too many bytes of proposals are waiting, so these were refused. They have no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Overloaded {
     pub asked_bytes: usize,
@@ -46,7 +45,7 @@ pub struct Overloaded {
 }
 
 impl Inbox {
-    /// `last_ticket`: the next one follows it.
+    /// The first ticket follows `last_ticket`.
     pub fn new(waker: Waker, last_ticket: Ticket, room: usize) -> Inbox {
         let state = State { mail: Mail::default(), last_ticket, room, in_mail: 0, in_turn: 0 };
         Inbox { state: Mutex::new(state), waker, woken: AtomicBool::new(false) }
@@ -56,7 +55,7 @@ impl Inbox {
         self.state.lock().expect("no thread panics with it: nothing in here does")
     }
 
-    /// Wakes the event loop, unless it was woken already and has not looked yet.
+    /// Wakes the event loop, unless it was woken and has not looked yet.
     pub fn wake(&self) {
         if !self.woken.swap(true, SeqCst) {
             self.waker.wake().expect("an eventfd can be written");
@@ -68,7 +67,7 @@ impl Inbox {
         self.wake();
     }
 
-    /// All of these, in this order and behind all earlier ones, or none.
+    /// Accepts all of these commands or none, in this order and after all earlier ones.
     pub fn propose(&self, commands: Vec<Bytes>) -> Result<(), Overloaded> {
         if commands.is_empty() {
             return Ok(());
@@ -90,7 +89,7 @@ impl Inbox {
         Ok(())
     }
 
-    /// Asks for a linearizable read; returns its ticket.
+    /// Begins a linearizable read, and returns its ticket.
     pub fn read(&self) -> Ticket {
         let mut state = self.state();
         state.last_ticket += 1;
@@ -101,7 +100,6 @@ impl Inbox {
         ticket
     }
 
-    /// Anything else for the member.
     pub fn event(&self, event: Event) {
         self.put(|mail| mail.events.push(event));
     }
@@ -118,8 +116,8 @@ impl Inbox {
         self.put(|mail| mail.written = Some((order, took)));
     }
 
-    /// For the event loop: takes what is there, if it was woken. The flag goes down before the look, so that nothing
-    /// that is put later is slept over.
+    /// Called by the event loop: takes the content, if there was a wake-up. Clears the flag before it looks, so that
+    /// later events cause another wake-up.
     pub fn take(&self) -> Option<Mail> {
         if !self.woken.swap(false, SeqCst) {
             return None;
@@ -129,7 +127,7 @@ impl Inbox {
         Some(std::mem::take(&mut state.mail))
     }
 
-    /// For the event loop, behind each step: what the member has room for, with everything in it that was taken.
+    /// Called by the event loop after each step. `room` already counts all proposals that the turn has taken.
     pub fn set_room(&self, room: usize) {
         let mut state = self.state();
         state.room = room;

@@ -1,4 +1,4 @@
-//! What the node's threads have to say to people: collected during a turn, and told at a bounded rate.
+//! Collects log lines for people during a turn, and limits how often one repeats.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tinysns_member::Timing;
 
 use crate::outbox::{Made, Output};
 
-/// See the module. Times are of the monotonic clock.
+/// Times are those of the monotonic clock.
 #[derive(Default)]
 pub struct Journal {
     notes: Vec<Made>,
@@ -28,7 +28,8 @@ impl Journal {
         self.notes.push(Made::Output(Output::Note { text, warning: true }));
     }
 
-    /// What somebody else can cause as often as they like: at most one of a kind in a while, and then how many it were.
+    /// For warnings that a peer can cause at any rate. Logs one of each kind per `Timing::TOLD_AGAIN`, and how
+    /// many it left out.
     pub fn warn_rarely(&mut self, now: Duration, kind: &'static str, text: impl FnOnce() -> String) {
         let text = match self.kinds.get_mut(kind) {
             Some(known) if now < known.told + Timing::TOLD_AGAIN => {
@@ -42,7 +43,7 @@ impl Journal {
         self.warn(text);
     }
 
-    /// What was noted since the last time.
+    /// Returns the lines since the last call.
     pub fn take(&mut self) -> Vec<Made> {
         std::mem::take(&mut self.notes)
     }

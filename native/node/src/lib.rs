@@ -1,14 +1,14 @@
-//! The IO around one consensus member (../member): what it decides, these threads do.
+//! Runs one consensus member (../member) in threads of its own, which do all IO for it.
 //!
 //! ```text
-//!   Python  -- inbox -->  event loop  -- jobs -->  log thread        the only one that waits for the disk
+//!   Python  -- inbox -->  event loop  -- jobs -->  log thread        writes the log, and waits for the disk
 //!   Python  <- outbox --  (member)    <- inbox --  log thread
-//!                           |     \-- hand over --> lifeline thread   holds what ends first when the process is killed
+//!                           |     \-- hand over --> holder thread    has the connections that close first after a kill
 //!                         links to the peers
 //! ```
 //!
-//! No thread waits for Python. What they judge by time (a silent peer, a stalled disk, a Python that does not come) they
-//! judge by notes of those concerned, and only while they were running themselves.
+//! No thread waits for Python. Timeouts count only the time in which the waiting thread could run, so a busy machine
+//! does not look like a silent peer or a stalled disk.
 
 mod clock;
 mod disk;
@@ -30,7 +30,7 @@ pub use inbox::Overloaded;
 pub use link::frame::COMMAND_BYTES;
 pub use link::tls::Credentials;
 pub use node::{found, Counters, Node};
-pub use outbox::{Batch, DiskState, Health, Output};
+pub use outbox::{Batch, DiskState, Health, Loss, Output};
 pub use settings::{timing, Settings, StartError};
 pub use tinysns_member::{Change, Limits, NodeId, Role, Status, Ticket, Timing, View};
 

@@ -1,4 +1,4 @@
-//! `Node`: a member with its threads. Every method returns at once; what happens is told by `poll`.
+//! Starts and stops a member with its threads, and passes calls to them. Results return through `poll` and `committed`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -35,17 +35,18 @@ use crate::settings::{Settings, StartError};
 use crate::threads::{self, Signals};
 use crate::wake::Watchdog;
 
-/// Writes the record that each founding member starts from, on disk when it returns. Nothing happens if just that was
-/// done and the log was never used since. A log that was used is `Unusable`. `index`: where the state stands that all
-/// voters begin with; 1 for an empty one.
+/// Creates the log of a member of a new group. It is durable when this returns. `index`: the log index of the state
+/// with which all voters begin; 1 for an empty one.
+///
+/// Can be repeated: does nothing if the log was created in the same way and never used. Any other log that exists
+/// is `Unusable`.
 pub fn found(path: &Path, voters: &[NodeId], index: u64) -> Result<(), StartError> {
-    // small files: what is written here fits into any, and they are used whatever their size
+    // small files are enough for one record, and the log can use files of any size
     Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, index)
 }
 
 const FOUNDING_FILE_MB: u64 = 16;
 
-/// See the module.
 pub struct Node {
     inbox: Arc<Inbox>,
     outbox: Arc<Outbox>,
@@ -55,15 +56,15 @@ pub struct Node {
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
-/// A node's numbers beside those of its member; for people.
+/// Figures of a node, in addition to the `Status` of its member. For people.
 #[derive(Clone, Copy, Debug)]
 pub struct Counters {
     pub fsyncs: u64,
-    /// Of the event loop.
+    /// Turns of the event loop.
     pub turns: u64,
     /// How often Python was woken.
     pub wakes: u64,
-    /// What a write to the log took lately.
+    /// How long slow writes to the log have taken recently.
     pub usual_write: Duration,
     pub log_bytes: u64,
     pub space: Space,
@@ -74,7 +75,7 @@ impl Node {
     pub fn start(settings: Settings) -> Result<Node, StartError> {
         settings.validate().map_err(StartError::Invalid)?;
         let tls = settings.tls.as_ref().map(Tls::load).transpose().map_err(StartError::Invalid)?;
-        let _signals = Signals::block(); // those of the process are Python's: no thread that starts here takes one
+        let _signals = Signals::block(); // signals must reach Python's main thread, not these threads
         let log = Arc::new(Log::open(&settings.path, settings.file_mb, settings.keep_mb)?);
         let member = open_member(&settings, &log)?;
         let poll = Poll::new().map_err(no_resources)?;
@@ -90,7 +91,6 @@ impl Node {
         let (hand_over, lifelines) = holder::pair().map_err(no_resources)?;
         let (jobs, queue) = mpsc::channel();
         let registry = || poll.registry().try_clone().map_err(no_resources);
-        let data = settings.path.parent().unwrap_or(&settings.path).to_path_buf(); // people know its disk by that
         let event_loop = EventLoop {
             links: Links::new(
                 identity(&settings, &log, &member),
@@ -105,13 +105,7 @@ impl Node {
             poll,
             member,
             jobs,
-            disk: DiskWatch::new(
-                log.notes.clone(),
-                space.clone(),
-                data,
-                settings.reserve_bytes,
-                settings.timing.disk_stall,
-            ),
+            disk: DiskWatch::new(log.notes.clone(), space.clone(), settings.reserve_bytes, settings.timing.disk_stall),
             inbox: inbox.clone(),
             outbox: outbox.clone(),
             published: published.clone(),
@@ -135,59 +129,59 @@ impl Node {
         Ok(Node { inbox, outbox, published, log, space, threads: Mutex::new(threads) })
     }
 
-    /// Readable when `poll` or `committed` has something.
+    /// A descriptor that is readable when `poll` or `committed` has something.
     pub fn fileno(&self) -> RawFd {
         self.outbox.fileno()
     }
 
-    /// What has happened, in order, but for committed entries.
+    /// Returns the events since the last call, in order, except committed entries.
     pub fn poll(&self) -> Vec<Output> {
         self.outbox.poll()
     }
 
-    /// The next committed entries, about so many bytes; what is left makes `fileno` readable again.
+    /// Returns the next committed entries, about `max_bytes` of them. If more are left, `fileno` is readable again.
     pub fn committed(&self, max_bytes: usize) -> Option<Batch> {
         self.outbox.committed(max_bytes)
     }
 
-    /// Puts these into the log through whoever leads, now or later: all, in this order and behind all earlier ones of
-    /// this node, or none. None of them has more than `COMMAND_BYTES`.
+    /// Proposes all of these commands, in this order and after all earlier ones of this node, or none of them. Without
+    /// a leader they wait. None may have more than `COMMAND_BYTES`.
     pub fn propose(&self, commands: Vec<Bytes>) -> Result<(), Overloaded> {
         assert!(commands.iter().all(|command| command.len() <= COMMAND_BYTES), "it would fit into no frame");
         self.inbox.propose(commands)
     }
 
-    /// The ticket of a linearizable read; it comes back in `Output::Reads`.
+    /// Begins a linearizable read, and returns its ticket, which comes back in `Output::Reads`.
     pub fn read_index(&self) -> Ticket {
         self.inbox.read()
     }
 
-    /// How long committed entries may wait before Python is woken for them, if nothing of its own is among them.
+    /// Sets how long committed entries may wait before they wake Python. Those with proposals of this node never wait.
     pub fn lazy(&self, lazy: Duration) {
         self.inbox.lazy(lazy);
     }
 
-    /// The state that was wanted is durable at this index.
+    /// The state that `Output::StateWanted` requested is durable, at this index.
     pub fn installed(&self, index: u64) {
         self.inbox.event(Event::Installed { index });
     }
 
-    /// The state is durable up to `index`: the log may go, but for `keep` entries before it.
+    /// The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
     pub fn compact(&self, index: u64, keep: u64) {
         self.inbox.event(Event::Compact { index, keep });
     }
 
-    /// Leadership should go to the best other member, if this one leads.
+    /// Hands leadership to the best other member, if this one leads.
     pub fn transfer(&self) {
         self.inbox.event(Event::Transfer);
     }
 
-    /// As leader: proposes changes of membership.
+    /// If this member leads: proposes these changes of membership.
     pub fn change(&self, changes: Vec<Change>) {
         self.inbox.event(Event::Change(changes));
     }
 
-    /// `(voters, learners)` in force.
+    /// See `Member::members`.
     pub fn members(&self) -> (Vec<NodeId>, Vec<NodeId>) {
         self.published.members()
     }
@@ -207,8 +201,8 @@ impl Node {
         }
     }
 
-    /// Ends the threads, closes links and log; returns when they have ended, on a stalled disk when it returns. What was
-    /// made for Python can still be polled.
+    /// Ends the threads, and closes links and log. On a stalled disk, this takes until the write returns. `poll` still
+    /// returns the events that are left.
     pub fn stop(&self) {
         self.inbox.stop();
         let threads = std::mem::take(&mut *self.threads.lock().expect("no thread panics with it"));
@@ -221,13 +215,13 @@ impl Node {
 }
 
 impl Drop for Node {
-    /// Does not wait: whoever drops it may hold a lock that others need.
+    /// Does not wait for the threads: the caller may hold the GIL, which others need.
     fn drop(&mut self) {
         self.inbox.stop();
     }
 }
 
-/// The log as the member reads it.
+/// The log, as the member reads it.
 struct Reading(Arc<Log>);
 
 impl Archive for Reading {

@@ -1,4 +1,4 @@
-//! Where the member stands, as of its last turn, for whoever asks.
+//! Publishes the status and the membership of the member after each turn, for other threads.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Mutex;
@@ -12,7 +12,6 @@ struct Standing {
     learners: Vec<NodeId>,
 }
 
-/// See the module.
 pub struct Published {
     standing: Mutex<Standing>,
     turns: AtomicU64,
@@ -25,11 +24,11 @@ impl Published {
         Published { standing: Mutex::new(standing), turns: AtomicU64::new(0) }
     }
 
-    /// For the event loop, behind each step. True: another membership is in force.
+    /// Called by the event loop after each step. Returns whether the membership has changed.
     pub fn set(&self, member: &Member) -> bool {
         self.turns.fetch_add(1, Relaxed);
         let status = member.status();
-        let (voters, learners) = member.members(); // of now: a change may take effect turns behind its commit
+        let (voters, learners) = member.members(); // a change can take effect several turns after its commit
         let mut standing = self.standing.lock().expect("no thread panics with it: nothing in here does");
         let before = std::mem::replace(&mut *standing, Standing { status, voters, learners });
         before.voters != standing.voters || before.learners != standing.learners
@@ -39,7 +38,7 @@ impl Published {
         self.standing.lock().expect("no thread panics with it: nothing in here does").status
     }
 
-    /// `(voters, learners)` in force.
+    /// See `Member::members`.
     pub fn members(&self) -> (Vec<NodeId>, Vec<NodeId>) {
         let standing = self.standing.lock().expect("no thread panics with it: nothing in here does");
         (standing.voters.clone(), standing.learners.clone())

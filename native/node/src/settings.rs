@@ -1,4 +1,4 @@
-//! How a node is started, and why it may not be.
+//! The settings of a node, and the reasons why it may not start.
 
 use std::fmt;
 use std::io;
@@ -10,39 +10,38 @@ use tinysns_member::{Limits, NodeId, Ticket, Timing, Unusable};
 
 use crate::link::tls::Credentials;
 
-/// How a node is started.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Folder of the log.
+    /// The folder of the log.
     pub path: PathBuf,
     pub node: NodeId,
-    /// Where links from other members come in.
+    /// The address on which this member accepts links.
     pub listen: SocketAddr,
-    /// All members, this one included, in the order of succession, and where links to them go.
+    /// All members, this one included, in the order of succession, with the addresses on which they accept links.
     pub peers: Vec<(NodeId, SocketAddr)>,
     pub cluster_id: String,
-    /// None: the links are plain.
+    /// None: links are not encrypted.
     pub tls: Option<Credentials>,
-    /// Greater with each start of this member.
+    /// Grows with each start of this member.
     pub incarnation: u64,
-    /// What the state machine has applied.
+    /// The index that the state machine has applied.
     pub applied: u64,
-    /// Where the copy stood from which the state began; 0 if it began empty.
+    /// The index at which the state was copied from another member, or 0.
     pub installed: u64,
-    /// With less free space than this the member follows but does not lead.
+    /// With less free space, the member follows but does not lead.
     pub reserve_bytes: u64,
-    /// A leader whose owner has not asked for events for so long hands over.
+    /// A leader hands over if Python does not poll for this long after it was woken.
     pub stuck: Duration,
     pub timing: Timing,
     pub limits: Limits,
-    /// Size of one file of the log.
+    /// The size of a log file, in MiB.
     pub file_mb: u64,
-    /// Files are given back when the log is larger than this.
+    /// The size of the log in MiB from which files with only compacted entries are removed or reused.
     pub keep_mb: u64,
 }
 
 impl Settings {
-    /// Err: a sentence about the first thing that cannot work.
+    /// Err: a sentence about the first setting that cannot work.
     pub fn validate(&self) -> Result<(), String> {
         if self.node == 0 || self.peers.iter().any(|(node, _)| *node == 0) {
             return Err("members are numbered from 1".into());
@@ -65,13 +64,13 @@ impl Settings {
         self.timing.validate()
     }
 
-    /// Before the first ticket of this life: greater than all of earlier ones.
+    /// The first ticket follows this one. It is greater than all tickets of earlier incarnations.
     pub(crate) fn first_ticket(&self) -> Ticket {
         self.incarnation << 32
     }
 }
 
-/// Durations by the names that `Timing` gives them; the others keep their defaults. Err: the name that is none.
+/// Sets durations by their names in `Timing`. The others keep their defaults. Err: a sentence with the unknown name.
 pub fn timing<'a>(durations: impl IntoIterator<Item = (&'a str, Duration)>) -> Result<Timing, String> {
     let mut timing = Timing::default();
     for (name, duration) in durations {
@@ -81,7 +80,7 @@ pub fn timing<'a>(durations: impl IntoIterator<Item = (&'a str, Duration)>) -> R
 }
 
 fn duration_named<'a>(timing: &'a mut Timing, name: &str) -> Option<&'a mut Duration> {
-    // taken apart without `..`: one that is missing here does not compile
+    // without `..` in the pattern, a duration that is missing here does not compile
     macro_rules! named {
         ($($field:ident)*) => {{
             let Timing { $($field),* } = timing;
@@ -92,20 +91,20 @@ fn duration_named<'a>(timing: &'a mut Timing, name: &str) -> Option<&'a mut Dura
            quick_fsync ask_again ask_again_most gather gather_most disk_stall isolate transfer_again)
 }
 
-/// Why a node did not start. str is a sentence for people.
+/// The reason why a node did not start. As text, it is a sentence for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StartError {
     /// These settings cannot work.
     Invalid(String),
-    /// The log, or log and state together, cannot be used as they are: the member must not vote.
+    /// The log cannot be used, or does not fit the state. The member must not vote.
     Unusable(String),
-    /// The operating system refuses the files of the log, with this error. The data in them can be good.
+    /// The operating system returned this error for the files of the log. Their data may be intact.
     NoAccess { path: PathBuf, errno: i32 },
-    /// Another process, or another node of this one, has the log open.
+    /// Another process has the log open, or another node in this process.
     InUse(String),
-    /// The address of the links cannot be had.
+    /// The address for links is taken, or does not belong to this host.
     CannotListen(String),
-    /// The operating system gave no thread or descriptor.
+    /// The operating system refused a thread or a descriptor.
     NoResources(String),
 }
 

@@ -1,4 +1,4 @@
-//! What tests of several modules need.
+//! Helpers for the tests of several modules.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::disk::log::Log;
 use crate::link::tls::Credentials;
 use crate::settings::StartError;
 
-/// A folder that goes away.
+/// A temporary folder, which is removed when this value is dropped.
 pub struct Folder(PathBuf);
 
 impl Folder {
@@ -36,8 +36,8 @@ impl Drop for Folder {
     }
 }
 
-/// The log in this folder. A program that another test starts shares all locks of this process until it has begun, so
-/// the lock of a log that was closed may stay for a moment.
+/// Opens the log in this folder. A program that another test starts shares the locks of this process until its `exec`.
+/// So the lock of a closed log can stay for a moment.
 pub fn log_in(folder: &Folder) -> Arc<Log> {
     loop {
         match Log::open(&folder.path().join("log"), 16, 64) {
@@ -53,7 +53,7 @@ pub fn entries(indexes: RangeInclusive<u64>, size: usize) -> Vec<Entry> {
     indexes.map(|index| Entry { index, term: 1, data: data(index), ..Entry::default() }).collect()
 }
 
-/// Makes certificates, with the openssl of the machine.
+/// A certificate authority (CA). It makes certificates with the `openssl` command.
 pub struct Authority(Folder);
 
 impl Authority {
@@ -63,7 +63,7 @@ impl Authority {
         authority
     }
 
-    /// For a holder like "h1.master.tinysns", among members 1 to 3 of that kind.
+    /// A certificate with a name like "h1.master.tinysns", and the names of members 1 to 3.
     pub fn credentials(&self, holder: &str) -> Credentials {
         let path = |name: &str| self.0.path().join(name);
         if !path(&format!("{holder}.pem")).exists() {
@@ -95,7 +95,7 @@ impl Authority {
     }
 }
 
-/// Those that an `Authority` has made in this folder.
+/// Credentials that an `Authority` has made in this folder.
 pub fn credentials_in(folder: &Path, holder: &str) -> Credentials {
     Credentials {
         ca: folder.join("ca.pem"),

@@ -1,10 +1,11 @@
-//! Threads of a node: without the process's signals, and never survived by the rest when they panic.
+//! Starts the threads of a node. They receive no signals, and a panic in one of them ends the process.
 
 use std::io;
 use std::mem::MaybeUninit;
 use std::thread::{self, Builder, JoinHandle};
 
-/// A thread whose panic ends the process: a broken invariant must not be outlived (for Python, ../../raftnode sees to it earlier).
+/// Starts a thread whose panic ends the process, because nothing may continue after a broken invariant. In Python, the
+/// panic hook of ../../raftnode does that earlier.
 pub fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
     Builder::new().name(name.into()).spawn(|| {
         let _guard = AbortOnPanic;
@@ -22,8 +23,7 @@ impl Drop for AbortOnPanic {
     }
 }
 
-/// While it lives, threads that are started get no signals: Python's main thread waits for those, and must be the one
-/// that they interrupt.
+/// Threads that are started while this value exists receive no signals. Python's main thread must receive them all.
 pub struct Signals(libc::sigset_t);
 
 impl Signals {

@@ -1,4 +1,4 @@
-//! What one turn of the event loop collects on its way: when it is, what the member will hear, what people will.
+//! Collects the results of one turn of the event loop: events for the member, outputs for Python, and log lines.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,17 +8,17 @@ use tinysns_member::{Event, NodeId};
 use crate::journal::Journal;
 use crate::outbox::Made;
 
-/// See the module.
 pub struct Turn {
-    /// On the monotonic clock.
+    /// The monotonic clock.
     pub now: Duration,
-    /// Of `AwakeTime`: peers and this node's owner are judged on it.
+    /// The `AwakeTime` of this turn, for timeouts of peers and of Python.
     pub awake: Duration,
     /// For the member, in the order in which they happened.
     pub events: Vec<Event>,
-    /// For Python, likewise.
+    /// For Python, in the same order.
     pub made: Vec<Made>,
-    /// The newest lives of all peers, if one of them is new: to be on disk before anything that follows from it.
+    /// The newest `life` of each peer (link/greeting.rs), if one has changed. It is written before the log
+    /// entries of this turn.
     pub heard: Option<BTreeMap<NodeId, u64>>,
     pub journal: Journal,
 }

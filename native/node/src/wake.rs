@@ -1,26 +1,26 @@
-//! When Python is woken for what a turn has made, and what follows when it does not come.
+//! Decides when to wake Python, and notices when it does not poll.
 
 use std::time::Duration;
 
-use crate::outbox::{Made, Output};
+use crate::outbox::Made;
 
-/// Decides when to wake Python. Times are of the monotonic clock.
+/// Times are those of the monotonic clock.
 #[derive(Default)]
 pub struct WakePolicy {
-    /// How long committed entries may wait that nobody here has proposed.
+    /// How long committed entries may wait, if no client of this node waits for them.
     lazy: Duration,
-    /// When to wake it for what it was not woken for yet.
+    /// When to wake Python for the outputs that wait.
     at: Option<Duration>,
 }
 
 impl WakePolicy {
-    /// Another one of these counts from now on, for what waits already, too.
+    /// A shorter time also holds for outputs that already wait.
     pub fn set_lazy(&mut self, lazy: Duration, now: Duration) {
         self.lazy = lazy;
         self.at = self.at.map(|at| at.min(now + lazy));
     }
 
-    /// True: wake it now.
+    /// Returns whether to wake Python now.
     pub fn decide(&mut self, made: &[Made], now: Duration) -> bool {
         let urgent = made.iter().any(is_urgent);
         if !urgent && !made.is_empty() {
@@ -38,20 +38,19 @@ impl WakePolicy {
     }
 }
 
-/// Somebody waits for it.
+/// Whether it must reach Python at once.
 fn is_urgent(made: &Made) -> bool {
     match made {
         Made::Commit(entry) => !entry.own.is_empty(),
-        Made::Output(Output::Note { .. }) => false,
-        Made::Output(_) => true,
+        Made::Output(output) => !output.is_news_for_people(),
     }
 }
 
-/// Watches whether Python comes when it was woken. Times are of `AwakeTime`: a process that was stopped as a whole has not
-/// left anything lying about.
+/// Notices when Python does not poll after a wake-up. Times are those of `AwakeTime`: if the whole process was
+/// suspended, Python does not hang.
 pub struct Watchdog {
     stuck: Duration,
-    /// How often Python had asked when it was woken, and when that was.
+    /// How often Python had polled when it was woken, and when that was.
     waiting: Option<(u64, Duration)>,
 }
 
@@ -60,8 +59,8 @@ impl Watchdog {
         Watchdog { stuck, waiting: None }
     }
 
-    /// Some: Python was woken so long ago and has not asked since; told once in each `stuck`. `woken`: it was woken and
-    /// has not asked since.
+    /// Returns how long Python has not polled after a wake-up, once per `stuck`. `woken`: it was woken and has
+    /// not polled since.
     pub fn look(&mut self, woken: bool, polls: u64, awake: Duration) -> Option<Duration> {
         match self.waiting {
             Some((then, since)) if woken && then == polls => {
@@ -78,7 +77,7 @@ impl Watchdog {
         }
     }
 
-    /// When (awake) to look again.
+    /// When to call `look` again, in awake time.
     pub fn deadline(&self) -> Option<Duration> {
         self.waiting.map(|(_, since)| since + self.stuck)
     }
@@ -90,6 +89,7 @@ mod tests {
     use tinysns_member::{Committed, View};
 
     use super::*;
+    use crate::outbox::Output;
 
     const fn ms(milliseconds: u64) -> Duration {
         Duration::from_millis(milliseconds)
@@ -146,7 +146,7 @@ mod tests {
         assert_eq!(watchdog.look(true, 3, ms(99)), None);
         assert_eq!(watchdog.look(true, 3, ms(105)), Some(ms(105)));
         assert_eq!(watchdog.look(true, 3, ms(106)), None);
-        assert_eq!(watchdog.look(true, 4, ms(210)), None); // it came, and was woken again
+        assert_eq!(watchdog.look(true, 4, ms(210)), None); // it polled, and was woken again
         assert_eq!(watchdog.look(false, 5, ms(400)), None);
         assert_eq!(watchdog.deadline(), None);
     }

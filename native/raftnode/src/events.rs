@@ -1,4 +1,6 @@
-//! What `Node.poll` and `Node.committed` return, as Python sees it.
+//! The Python classes of the values that `Node.poll` and `Node.committed` return.
+
+use std::time::Duration;
 
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList, PyType};
@@ -46,7 +48,7 @@ struct StateWanted {
 #[pyclass(frozen, get_all, module = "raftnode")]
 struct Health {
     disk: u8,
-    sentence: String,
+    stalled_seconds: f64,
 }
 
 #[pyclass(frozen, get_all, module = "raftnode")]
@@ -63,13 +65,32 @@ struct RolledBack {
 }
 
 #[pyclass(frozen, get_all, module = "raftnode")]
+struct Elected {
+    at: f64,
+    leader: u64,
+    term: u64,
+    here: bool,
+    lost: u64,
+    lost_term: u64,
+    why: &'static str,
+    lost_ms: f64,
+    asked_ms: f64,
+}
+
+#[pyclass(frozen, get_all, module = "raftnode")]
+struct FirstCommit {
+    at: f64,
+    term: u64,
+}
+
+#[pyclass(frozen, get_all, module = "raftnode")]
 struct Note {
     text: String,
     warning: bool,
 }
 
-/// All of them, in the order of raftnode.pyi.
-pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 7] {
+/// The classes of all events, in the order of raftnode.pyi.
+pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 9] {
     [
         py.get_type::<View>(),
         py.get_type::<Reads>(),
@@ -77,6 +98,8 @@ pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 7] {
         py.get_type::<Health>(),
         py.get_type::<Contact>(),
         py.get_type::<RolledBack>(),
+        py.get_type::<Elected>(),
+        py.get_type::<FirstCommit>(),
         py.get_type::<Note>(),
     ]
 }
@@ -88,7 +111,7 @@ impl Committed {
     }
 }
 
-/// One event as an object of its class.
+/// Converts an event to an object of its class.
 pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
     Ok(match output {
         Output::View(view) => {
@@ -96,11 +119,37 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         }
         Output::Reads { tickets, index } => Bound::new(py, Reads { tickets, index })?.into_any(),
         Output::StateWanted { index } => Bound::new(py, StateWanted { index })?.into_any(),
-        Output::Health(tinysns_node::Health { disk, sentence }) => {
-            Bound::new(py, Health { disk: disk as u8, sentence })?.into_any()
+        Output::Health(tinysns_node::Health { disk, stalled }) => {
+            Bound::new(py, Health { disk: disk as u8, stalled_seconds: stalled.as_secs_f64() })?.into_any()
         }
         Output::Contact { peer, up, incarnation } => Bound::new(py, Contact { peer, up, incarnation })?.into_any(),
         Output::RolledBack { peer, incarnation } => Bound::new(py, RolledBack { peer, incarnation })?.into_any(),
+        Output::Elected { at, view, loss } => {
+            let lost = loss.as_ref();
+            let elected = Elected {
+                at: unix_seconds(at),
+                leader: view.leader,
+                term: view.term,
+                here: view.leads(),
+                lost: lost.map_or(0, |loss| loss.leader),
+                lost_term: lost.map_or(0, |loss| loss.term),
+                why: lost.map_or("", |loss| loss.why),
+                lost_ms: lost.map_or(0.0, |loss| ms(loss.ago)),
+                asked_ms: lost.map_or(0.0, |loss| ms(loss.asked_ago)),
+            };
+            Bound::new(py, elected)?.into_any()
+        }
+        Output::FirstCommit { at, term } => Bound::new(py, FirstCommit { at: unix_seconds(at), term })?.into_any(),
         Output::Note { text, warning } => Bound::new(py, Note { text, warning })?.into_any(),
     })
+}
+
+/// Rounded to 0.1 ms.
+fn unix_seconds(unix_ns: u64) -> f64 {
+    (unix_ns as f64 / 1e5).round() / 1e4
+}
+
+/// Rounded to 0.1 ms.
+fn ms(duration: Duration) -> f64 {
+    (duration.as_secs_f64() * 1e4).round() / 10.0
 }

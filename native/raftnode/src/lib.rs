@@ -1,5 +1,4 @@
-//! `raftnode`: a consensus member with threads of its own, for Python. What everything means is told in raftnode.pyi; what
-//! it does, in ../node. Here is only the translation.
+//! The Python module `raftnode`, a thin layer on ../node. raftnode.pyi documents it.
 
 mod events;
 mod node;
@@ -16,8 +15,8 @@ pyo3::create_exception!(raftnode, InUse, PyException, "Another process has this 
 pyo3::create_exception!(raftnode, CannotListen, PyException, "The address of the links is taken or not this host's.");
 pyo3::create_exception!(raftnode, Overloaded, PyException, "So much waits already that this is refused; no effect.");
 
-/// Fail-stop: a broken invariant ends the process where it is found, before a destructor could send or write anything.
-/// (Not by `panic = "abort"`: the simulator, of the same profile, goes on to say which seed broke it.)
+/// A broken invariant ends the process at once, before a destructor can send or write anything. `panic = "abort"` would
+/// do the same, but the simulator shares the build profile, and reports the seed after a panic.
 fn abort_on_panic() {
     let describe = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {

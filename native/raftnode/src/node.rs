@@ -1,4 +1,4 @@
-//! `Node` and `found`, as Python sees them.
+//! The Python class `Node`, and the function `found`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl From<NotStarted> for PyErr {
     }
 }
 
-/// A foreign type becomes a foreign error by way of one of ours.
+/// Wraps a `StartError`, because Rust allows conversions to `PyErr` only from types of this crate.
 struct NotStarted(StartError);
 
 #[pyfunction]
@@ -50,7 +50,7 @@ impl Node {
     #[new]
     #[pyo3(signature = (path, node, listen, peers, cluster_id, incarnation, applied, installed, *, reserve_bytes = 0,
                         stuck_seconds = 30.0, durations_ms = None, file_mb = 16, keep_mb = 64, tls = None))]
-    #[allow(clippy::too_many_arguments)] // named in Python
+    #[allow(clippy::too_many_arguments)] // Python passes them by name
     fn new(
         py: Python<'_>,
         path: PathBuf,
@@ -117,7 +117,7 @@ impl Node {
             let (long, most) = (long.len(), COMMAND_BYTES);
             return Err(PyValueError::new_err(format!("a command of {long} bytes; {most} are the most")));
         }
-        // copied: the threads that drop them must not need the GIL for it
+        // copied, because threads without the GIL drop them
         let commands = commands.iter().map(|command| Bytes::copy_from_slice(command)).collect();
         self.node.propose(commands).map_err(|refused| {
             let (asked, room) = (refused.asked_bytes, refused.room_bytes);

@@ -1,4 +1,4 @@
-//! What will happen and when: the queue of events over virtual time.
+//! The event queue over virtual time.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -7,65 +7,66 @@ use std::time::Duration;
 use tinysns_member::NodeId;
 
 use crate::network::{ConnId, End};
+use crate::state::State;
 
-/// A start of a member's process; greater with each one.
-pub type Life = u64;
+/// Names a process of a host; each start gets the next one.
+pub type Pid = u64;
 
-/// Something that happens at a moment of virtual time. What names a life that is over means nothing any more.
+/// Something that happens at a moment of virtual time. It has no effect if its process has ended.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Happening {
     /// The event loop of this process runs once.
-    Turn { node: NodeId, life: Life },
-    /// The next frame of a connection is there for this end.
+    Turn { node: NodeId, pid: Pid },
+    /// The next frame of a connection arrives at this end.
     Arrive { conn: ConnId, end: End },
     /// The handshake of a connection is complete at this end.
     Established { conn: ConnId, end: End },
-    /// This end of a connection learns that it is over.
+    /// This end of a connection is notified that the other end closed it.
     Ended { conn: ConnId, end: End },
-    /// All links are looked at: silent ones end, missing ones are dialled.
+    /// Silent links end, missing ones are dialled.
     LinkWatch,
     /// The log thread has returned from its system calls.
-    LogDone { node: NodeId, life: Life, batch: u64 },
+    LogDone { node: NodeId, pid: Pid, batch: u64 },
     /// The log thread has been in its system calls for `Timing::disk_stall`.
-    LogStalls { node: NodeId, life: Life, batch: u64 },
-    /// The applier takes what waits for it.
-    Apply { node: NodeId, life: Life },
-    /// The state machine asks for a compaction.
-    Compact { node: NodeId, life: Life },
-    /// A copy of another member's state has come in.
-    Fetched { node: NodeId, life: Life },
+    LogStalls { node: NodeId, pid: Pid, batch: u64 },
+    /// The applier runs.
+    Apply { node: NodeId, pid: Pid },
+    /// The state machine requests a compaction.
+    Compact { node: NodeId, pid: Pid },
+    /// A member begins to copy the state of another one.
+    Fetch { node: NodeId, pid: Pid },
+    /// The copy is complete.
+    Fetched { node: NodeId, pid: Pid, state: State },
     /// A client has time for its next operation.
     Client(usize),
     /// The next fault.
     Fault,
-    /// Whoever leads is asked to hand leadership over.
+    /// The leader is asked to hand over leadership.
     Transfer,
     /// The end of a fault.
     Undo(Undo),
-    /// A dead process is started.
+    /// A host starts a process, unless one runs.
     Start { node: NodeId },
-    /// The person who replaces a member looks again.
+    /// The operator looks at the replacement of a member.
     Operator,
 }
 
 /// How a fault ends.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Undo {
-    /// The network carries everything again from one of these to the other.
+    /// The network carries messages again from the first to the second of each pair.
     Cut(Vec<(NodeId, NodeId)>),
-    /// This process gets the processor again.
-    Pause { node: NodeId, life: Life },
-    /// Fsyncs of this host take their usual time.
-    Slow(NodeId),
-    /// There is room on this disk again.
+    Pause {
+        node: NodeId,
+        pid: Pid,
+    },
+    SlowDisk(NodeId),
     Scarce(NodeId),
-    /// The applier of this host is as fast as before.
-    Applier(NodeId),
-    /// Messages take their usual time.
+    SlowApplier(NodeId),
     Latency,
 }
 
-/// One entry; order of entry decides between those of the same moment.
+/// Ordered by time, then by the order of insertion.
 struct Entry(Reverse<(Duration, u64)>, Happening);
 
 impl PartialEq for Entry {
@@ -85,26 +86,22 @@ impl Ord for Entry {
     }
 }
 
-/// The queue.
 #[derive(Default)]
 pub struct Agenda {
     queue: BinaryHeap<Entry>,
-    entered: u64,
+    inserted: u64,
 }
 
 impl Agenda {
-    /// Enters something at a moment.
     pub fn at(&mut self, moment: Duration, happening: Happening) {
-        self.entered += 1;
-        self.queue.push(Entry(Reverse((moment, self.entered)), happening));
+        self.inserted += 1;
+        self.queue.push(Entry(Reverse((moment, self.inserted)), happening));
     }
 
-    /// The next one.
     pub fn pop(&mut self) -> Option<(Duration, Happening)> {
         self.queue.pop().map(|Entry(Reverse((moment, _)), happening)| (moment, happening))
     }
 
-    /// When the next one is.
     pub fn next_at(&self) -> Option<Duration> {
         self.queue.peek().map(|Entry(Reverse((moment, _)), _)| *moment)
     }

@@ -1,140 +1,126 @@
-//! The state machine of a host: it applies behind the member, as slowly as it likes, answers, and is copied to others.
+//! The state machine of a host. It applies committed entries with a delay, answers clients, and is copied to other
+//! members.
 
 use std::time::Duration;
 
 use tinysns_member::{Event, NodeId, Ticket};
 
-use crate::agenda::{Happening, Life};
-use crate::check::{violated, Checked};
+use crate::agenda::{Happening, Pid};
+use crate::check::READS;
 use crate::host::Todo;
+use crate::state::State;
 use crate::world::World;
 
 impl World {
-    /// There is something to apply.
-    pub(crate) fn apply_soon(&mut self, node: NodeId, life: Life) {
-        let (now, usual) = (self.now, self.plan.apply);
-        let Some(host) = self.hosts.get_mut(&node) else { return };
-        let delay = host.slow_apply.unwrap_or(usual);
-        let delay = host.rng.about(delay);
-        let Some(process) = host.alive(life) else { return };
-        if !process.applying && !process.todo.is_empty() {
+    /// Schedules the applier if it has work.
+    pub(crate) fn apply_soon(&mut self, node: NodeId) {
+        let host = self.hosts.get_mut(&node).expect("the host exists");
+        let delay = host.rng.about(host.slow_apply.unwrap_or(self.plan.apply));
+        let Some(process) = host.process.as_mut().filter(|process| !process.applying) else { return };
+        if !process.todo.is_empty() {
             process.applying = true;
-            self.agenda.at(now + delay, Happening::Apply { node, life });
+            let pid = process.pid;
+            self.agenda.at(self.now + delay, Happening::Apply { node, pid });
         }
     }
 
-    /// The applier takes what waits, or a part of it; answers follow.
-    pub(crate) fn apply(&mut self, node: NodeId, life: Life) -> Checked {
+    /// The applier takes all of its work, or now and then a part of it.
+    pub(crate) fn apply(&mut self, node: NodeId, pid: Pid) {
         let checkpoint = self.plan.checkpoint;
-        let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&node) else { return };
         let (part, number, checkpoint) = (host.rng.chance(0.2), host.rng.number(), host.rng.chance(checkpoint));
-        let Some(process) = host.alive(life) else { return Ok(()) };
+        let Some(process) = host.process.as_mut().filter(|process| process.pid == pid) else { return };
         process.applying = false;
-        let waits = process.todo.len();
-        let count = if part { 1 + number as usize % waits.max(1) } else { waits };
-        for _ in 0..count.min(waits) {
-            let process = self.process(node, life).expect("it runs");
-            match process.todo.pop_front().expect("counted") {
-                Todo::Entry(committed, own) => {
-                    // what came with a copied state is applied already
-                    if committed.index > process.state.position {
-                        if let Err(what) = process.state.apply(&committed) {
-                            return violated("Entries are applied in log order.", format!("n{node}: {what}"));
-                        }
+        let waiting = process.todo.len();
+        let count = if part { 1 + number as usize % waiting.max(1) } else { waiting };
+        for todo in process.todo.drain(..count.min(waiting)) {
+            match todo {
+                Todo::Entry(entry, own) => {
+                    if entry.index > process.state.position {
+                        process.state.apply(&entry); // else it came with a copied state
                     }
                     for (client, command) in own {
-                        self.checker.acknowledged(node, command)?;
+                        self.checker.acknowledged(node, command);
                         self.clients[client].acknowledged(command.number, self.now);
                     }
                 }
                 Todo::Answer(reads) => {
                     let position = process.state.position;
-                    for read in reads {
-                        self.checker.answered(node, read.floor, position)?;
-                    }
+                    reads.iter().for_each(|read| self.checker.answered(node, read.floor, position));
                 }
             }
         }
-        let host = self.hosts.get_mut(&node).expect("it is there");
-        let process = host.process.as_ref().expect("it runs");
-        self.checker.state(node, &process.state)?;
+        self.checker.state(node, &process.state);
         if checkpoint {
             host.checkpoint = process.state.clone();
         }
-        self.apply_soon(node, life);
-        Ok(())
+        self.apply_soon(node);
     }
 
-    /// A quorum has confirmed that these reads may follow what is handed out.
-    pub(crate) fn read_confirmed(&mut self, node: NodeId, life: Life, tickets: &[Ticket], index: u64) -> Checked {
-        let process = self.process(node, life).expect("it runs");
-        let mut reads = Vec::new();
-        for ticket in tickets {
-            match process.reads.remove(ticket) {
-                Some(read) => reads.push(read),
-                None => return violated("A read comes back once.", format!("n{node}, ticket {ticket:x}")),
-            }
-        }
+    /// A quorum has confirmed that these reads may be answered once `index` is applied.
+    pub(crate) fn read_confirmed(&mut self, node: NodeId, tickets: &[Ticket], index: u64) {
+        let process = self.process(node);
+        let reads = tickets.iter().map(|ticket| process.reads.remove(ticket).expect("a read returns once"));
+        let reads: Vec<_> = reads.collect();
         let handed_out = process.next_commit - 1;
-        process.todo.push_back(Todo::Answer(reads.clone()));
-        if index > handed_out {
-            return violated(
-                "A read is confirmed behind all that it must see.",
-                format!("n{node} confirms at {index}, but has handed out {handed_out} only"),
-            );
+        assert!(
+            index <= handed_out,
+            "A read is confirmed after all entries that it must see.\n  n{node} confirms {index}, after {handed_out}"
+        );
+        for read in &reads {
+            assert!(index >= read.floor, "{READS}\n  n{node} confirms {index}; {} was known before", read.floor);
         }
-        for read in reads {
-            if index < read.floor {
-                return violated(
-                    "A read sees every write that was acknowledged, and all that any read saw, before it was asked for.",
-                    format!("n{node} confirms it at {index}; {} was known when it was asked", read.floor),
-                );
-            }
-        }
-        self.apply_soon(node, life);
-        Ok(())
+        process.todo.push_back(Todo::Answer(reads));
+        self.apply_soon(node);
     }
 
-    /// The state machine of this member wants the log to become shorter.
-    pub(crate) fn compact(&mut self, node: NodeId, life: Life) -> Checked {
-        let (now, every, keep) = (self.now, self.plan.compact_every, self.plan.keep);
-        let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
-        let (delay, keep) = (host.rng.about(every), host.rng.between(0, keep));
+    /// The state machine requests a compaction of the log.
+    pub(crate) fn compact(&mut self, node: NodeId, pid: Pid) {
+        let Some(host) = self.hosts.get_mut(&node).filter(|host| host.pids == pid) else { return };
+        let (delay, keep) = (host.rng.about(self.plan.compact_every), host.rng.between(0, self.plan.keep));
         let index = host.checkpoint.position;
-        if host.alive(life).is_some() {
-            if index > 0 {
-                self.tell(node, Event::Compact { index, keep });
-            }
-            self.agenda.at(now + delay + Duration::from_millis(1), Happening::Compact { node, life });
+        if index > 0 {
+            self.notify(node, Event::Compact { index, keep });
         }
-        Ok(())
+        self.agenda.at(self.now + delay + Duration::from_millis(1), Happening::Compact { node, pid });
     }
 
-    /// A state has come from another member, if there is one that is far enough; else there is another try.
-    pub(crate) fn fetched(&mut self, node: NodeId, life: Life) -> Checked {
+    /// Begins to copy the state of another member that is new enough. The copy is as old as its beginning.
+    pub(crate) fn fetch(&mut self, node: NodeId, pid: Pid) {
         let now = self.now;
-        let Some(index) = self.process(node, life).and_then(|process| process.fetching) else { return Ok(()) };
+        let Some(index) = self.alive(node, pid).and_then(|process| process.fetching) else { return };
         let fits = |other: &NodeId| {
             let process = self.hosts[other].process.as_ref();
-            let far = process.is_some_and(|process| process.state.position >= index && process.fetching.is_none());
-            far && *other != node && self.network.open(*other, node) && self.network.open(node, *other)
+            let new = process.is_some_and(|process| process.state.position >= index && process.fetching.is_none());
+            new && *other != node && self.network.open(*other, node) && self.network.open(node, *other)
         };
         let sources: Vec<NodeId> = self.hosts.keys().copied().filter(fits).collect();
-        if sources.is_empty() || self.rng.chance(0.2) {
+        if sources.is_empty() {
             let again = self.rng.about(Duration::from_millis(30));
-            self.agenda.at(now + again, Happening::Fetched { node, life });
-            return Ok(());
+            return self.agenda.at(now + again, Happening::Fetch { node, pid });
         }
         let source = *self.rng.pick(&sources);
-        let state = self.hosts[&source].process.as_ref().expect("it fits").state.clone();
-        let position = state.position;
-        self.trace.line(now, || format!("n{node} has the state of n{source} at {position}"));
-        let host = self.hosts.get_mut(&node).expect("it is there");
-        (host.checkpoint, host.installed) = (state.clone(), position);
-        let process = host.alive(life).expect("it runs");
-        (process.fetching, process.next_commit) = (None, process.next_commit.max(position + 1));
+        let state = self.process(source).state.clone();
+        self.trace.line(now, || format!("n{node} copies the state of n{source} at {}", state.position));
+        let takes = self.plan.copy_state / 2 + self.rng.about(self.plan.copy_state / 2);
+        self.agenda.at(now + takes, Happening::Fetched { node, pid, state });
+    }
+
+    /// A copy of the state is complete, or now and then it failed.
+    pub(crate) fn fetched(&mut self, node: NodeId, pid: Pid, state: State) {
+        if self.alive(node, pid).is_none() {
+            return;
+        }
+        if self.rng.chance(0.2) {
+            return self.fetch(node, pid);
+        }
+        let index = state.position;
+        self.trace.line(self.now, || format!("n{node} has a state at {index}"));
+        let host = self.hosts.get_mut(&node).expect("the host exists");
+        (host.checkpoint, host.installed) = (state.clone(), index);
+        let process = self.process(node);
+        (process.fetching, process.next_commit) = (None, process.next_commit.max(index + 1));
         process.state = state;
-        self.tell(node, Event::Installed { index: position });
-        Ok(())
+        self.notify(node, Event::Installed { index });
     }
 }

@@ -1,44 +1,36 @@
-//! Clients: each has a session, numbers its writes, has several on their way through one member, and sends all that are
-//! not acknowledged through another one, in order, when that member dies or keeps it waiting.
+//! Clients. Each has a session and numbers its writes. It has several on their way through one member, its home. When
+//! that member dies or does not answer, the client sends all that are not acknowledged through another one, in order.
 
 use std::time::Duration;
 
-use tinysns_member::{Event, NodeId};
+use tinysns_member::{Event, Item, NodeId};
 
-use crate::agenda::{Happening, Life};
-use crate::check::Checked;
+use crate::agenda::{Happening, Pid};
 use crate::entry::Command;
 use crate::host::Read;
 use crate::planted::Bug;
 use crate::rng::Rng;
 use crate::world::World;
 
-/// A client between two operations.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// Its session.
     pub session: u64,
-    /// Writes that it wants done: 1 to this.
+    /// The number of the last write that it wants, that it has given to its home, and that was acknowledged.
     pub wanted: u64,
-    /// Of those, what it gave to the member of now.
     pub sent: u64,
-    /// Of those, what it was told is done.
     pub done: u64,
-    /// The member of now, and its life.
-    home: (NodeId, Life),
-    /// Since when it waits for the oldest one.
+    home: (NodeId, Pid),
+    /// Since when it waits for the oldest write.
     waits_since: Duration,
     rng: Rng,
 }
 
 impl Client {
-    /// One that has not found a member yet.
     pub fn new(number: usize, rng: &mut Rng) -> Client {
         let (session, home, rng) = (number as u64 + 1, (0, 0), rng.fork());
         Client { session, wanted: 0, sent: 0, done: 0, home, waits_since: Duration::ZERO, rng }
     }
 
-    /// It is told that all up to this write are done.
     pub fn acknowledged(&mut self, number: u64, now: Duration) {
         if number > self.done {
             self.done = number;
@@ -53,46 +45,56 @@ impl Client {
 }
 
 impl World {
+    /// A new client writes so many times, through this member if it can. Returns its session.
+    pub fn write(&mut self, node: NodeId, count: u64) -> u64 {
+        let number = self.clients.len();
+        let mut client = Client::new(number, &mut self.rng);
+        (client.home, client.wanted) = ((node, self.hosts[&node].pids), count);
+        let session = client.session;
+        self.clients.push(client);
+        self.submit(number);
+        self.agenda.at(self.now + self.plan.think, Happening::Client(number));
+        session
+    }
+
     /// A client has time for its next operation.
-    pub(crate) fn client(&mut self, number: usize) -> Checked {
+    pub(crate) fn client(&mut self, number: usize) {
         self.find_home(number);
-        let (reads, window, open) = (self.plan.reads, self.plan.window, self.open);
+        let (reads, window) = (self.plan.reads, self.plan.window);
         let client = &mut self.clients[number];
-        let (mut read, mut writes) = (false, 0);
-        if open {
-            read = client.rng.chance(reads);
-            writes = if read { 0 } else { client.rng.between(1, 1 + window / 4) };
+        let read = self.clients_active && client.rng.chance(reads);
+        if self.clients_active && !read {
+            let writes = client.rng.between(1, 1 + window / 4);
+            client.wanted = (client.wanted + writes).min(client.done + window).max(client.wanted);
         }
-        client.wanted = (client.wanted + writes).min(client.done + window).max(client.wanted);
         let think = client.rng.about(self.plan.think);
         self.submit(number);
         if read {
-            self.read(number)?;
+            self.read(number);
         }
         self.agenda.at(self.now + think + Duration::from_micros(50), Happening::Client(number));
-        Ok(())
     }
 
-    /// Goes to another member if the one of now is dead, or has kept the client waiting for too long.
+    /// Chooses another home if the current one is dead, or has not answered for `Plan::patience`.
     fn find_home(&mut self, number: usize) {
         let running = self.running();
         let (now, patience) = (self.now, self.plan.patience);
-        let (home, life) = self.clients[number].home;
-        let lives = self.process(home, life).is_some();
+        let (home, pid) = self.clients[number].home;
+        let lives = self.alive(home, pid).is_some();
         let client = &mut self.clients[number];
-        let patient = !client.waits() || now - client.waits_since < patience;
-        if lives && patient || running.is_empty() {
+        let answers = !client.waits() || now - client.waits_since < patience;
+        if lives && answers || running.is_empty() {
             return;
         }
         let others: Vec<NodeId> = running.iter().copied().filter(|node| *node != home).collect();
         let home = *client.rng.pick(if others.is_empty() { &running } else { &others });
-        client.home = (home, self.hosts[&home].lives);
+        client.home = (home, self.hosts[&home].pids);
         (client.sent, client.waits_since) = (client.done, now);
         let (session, done) = (client.session, client.done);
-        self.trace.line(now, || format!("client {session} goes to n{home}, with all behind {done}"));
+        self.trace.line(now, || format!("client {session} goes to n{home}, with all after {done}"));
     }
 
-    /// Gives its member what that one has room for, in order.
+    /// Gives its home the writes that it has room for, in order.
     fn submit(&mut self, number: usize) {
         let now = self.now;
         loop {
@@ -100,15 +102,15 @@ impl World {
             if client.sent >= client.wanted {
                 return;
             }
-            let (home, life) = client.home;
+            let (home, pid) = client.home;
             let command = Command { session: client.session, number: client.sent + 1 };
             let bytes = command.encode(client.rng.between(0, self.plan.command_bytes) as usize);
-            let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.alive(life)) else { return };
-            // what a member counts for an item: its command and a little more
-            if process.member.room() < process.room_taken + bytes.len() + 24 {
-                return; // refused, definitely: it tries again with this one
+            let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return };
+            let size = bytes.len() + Item::BYTES;
+            if process.pid != pid || process.member.room() < process.room_taken + size {
+                return; // refused; the client tries again
             }
-            process.room_taken += bytes.len() + 24;
+            process.room_taken += size;
             let ticket = process.ticket();
             process.proposed.insert(ticket, (number, command));
             let client = &mut self.clients[number];
@@ -118,26 +120,25 @@ impl World {
             client.sent += 1;
             self.trace
                 .line(now, || format!("client {} writes {} at n{home}: {ticket:x}", command.session, command.number));
-            self.tell(home, Event::Propose { ticket, command: bytes });
+            self.notify(home, Event::Propose { ticket, command: bytes });
         }
     }
 
-    /// Reads through its own member, or through any.
-    fn read(&mut self, number: usize) -> Checked {
+    /// Reads through the client's home, or through any member.
+    fn read(&mut self, number: usize) {
         let running = self.running();
-        let (floor, asked, bug) = (self.checker.revealed(), self.now, self.bug);
+        let (floor, began, bug) = (self.checker.revealed(), self.now, self.bug);
         let client = &mut self.clients[number];
         let home =
             if client.rng.chance(0.5) || running.is_empty() { client.home.0 } else { *client.rng.pick(&running) };
-        let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return Ok(()) };
+        let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return };
         if Bug::answers_at_once(bug, process) {
             let position = process.state.position;
             return self.checker.answered(home, floor, position);
         }
         let ticket = process.ticket();
-        process.reads.insert(ticket, Read { floor, asked });
-        self.trace.line(asked, || format!("client {} reads at n{home}: {ticket:x}", number + 1));
-        self.tell(home, Event::Read { ticket });
-        Ok(())
+        process.reads.insert(ticket, Read { floor, began });
+        self.trace.line(began, || format!("client {} reads at n{home}: {ticket:x}", number + 1));
+        self.notify(home, Event::Read { ticket });
     }
 }

@@ -1,5 +1,5 @@
-//! A model of the log on disk. It holds what an fsync has confirmed and nothing else; what was on its way when the
-//! process or the power went is decided by `host.rs`.
+//! A model of the log on disk. It holds what is durable. host.rs decides what remains of the writes that were under way
+//! when a process or the power failed.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -9,49 +9,47 @@ use tinysns_member::{Archive, Records, Unusable, Write};
 
 use crate::entry::bytes_of;
 
-/// The records and entries of one member.
+/// The log of one member: its records and entries.
 #[derive(Clone, Debug, Default)]
-pub struct Platter {
+pub struct Log {
     /// Term, vote and commit index.
     pub hard: HardState,
     /// The compaction point.
     pub point: SnapshotMetadata,
-    /// The entry just before the first one that is kept.
+    /// The position before the first entry.
     pub base: SnapshotMetadata,
     entries: VecDeque<Entry>,
 }
 
-impl Platter {
-    /// Of a founding member: the log begins at index 1 of term 1, as if an empty state had been applied there. Without
-    /// voters: of one that joins later.
-    pub fn founded(voters: Vec<u64>) -> Platter {
-        let mut platter = Platter::default();
+impl Log {
+    /// The log of a new group begins at index 1 of term 1, which stands for the empty state. Without voters: the empty
+    /// log of a member that joins later.
+    pub fn created(voters: Vec<u64>) -> Log {
+        let mut log = Log::default();
         if !voters.is_empty() {
-            (platter.hard.term, platter.hard.commit) = (1, 1);
-            (platter.base.index, platter.base.term) = (1, 1);
-            platter.base.set_conf_state(ConfState { voters, ..ConfState::default() });
-            platter.point = platter.base.clone();
+            (log.hard.term, log.hard.commit) = (1, 1);
+            (log.base.index, log.base.term) = (1, 1);
+            log.base.set_conf_state(ConfState { voters, ..ConfState::default() });
+            log.point = log.base.clone();
         }
-        platter
+        log
     }
 
-    /// Index of the last entry.
+    /// The index of the last entry.
     pub fn last(&self) -> u64 {
         self.base.index + self.entries.len() as u64
     }
 
-    /// What a member is opened with.
     pub fn records(&self) -> Records {
         let (hard, point, base) = (self.hard.clone(), self.point.clone(), self.base.clone());
         Records { hard, point, base, last: self.last() }
     }
 
-    /// The entry at this index, if it is kept.
     pub fn entry(&self, index: u64) -> Option<&Entry> {
         self.entries.get(index.checked_sub(self.base.index + 1)? as usize)
     }
 
-    /// The term at this index; known for the entry before the first one, too.
+    /// The term at this index, which is also known for the position before the first entry.
     pub fn term(&self, index: u64) -> Option<u64> {
         if index == self.base.index {
             return Some(self.base.term);
@@ -59,13 +57,13 @@ impl Platter {
         self.entry(index).map(|entry| entry.term)
     }
 
-    /// Whether this log holds that entry, or has replaced it by a state that includes it.
+    /// Whether this log holds that entry, or begins after it.
     pub fn holds(&self, index: u64, term: u64) -> bool {
         index < self.base.index || self.term(index) == Some(term)
     }
 
-    /// Executes a write, all of it. Err: the write is not one that a log can take.
-    pub fn execute(&mut self, write: &Write) -> Result<(), String> {
+    /// Executes all of a write.
+    pub fn execute(&mut self, write: &Write) {
         if let Some(start) = &write.restore {
             (self.base, self.point) = (start.clone(), start.clone());
             self.entries.clear();
@@ -74,62 +72,49 @@ impl Platter {
             self.hard = hard.clone();
         }
         if let Some(first) = write.entries.first() {
-            self.append(first.index, &write.entries)?;
+            assert!(first.index > self.base.index, "A write fits the log.\n  {} is compacted", first.index);
+            self.entries.truncate((first.index - self.base.index - 1) as usize);
         }
-        if let Some(compaction) = &write.compact {
-            if compaction.base.index > self.last() || self.term(compaction.base.index) != Some(compaction.base.term) {
-                return Err(format!("it compacts at {}, which is not in the log", compaction.base.index));
-            }
-            self.entries.drain(..(compaction.base.index - self.base.index) as usize);
-            (self.base, self.point) = (compaction.base.clone(), compaction.point.clone());
-        }
-        Ok(())
-    }
-
-    fn append(&mut self, first: u64, entries: &[Entry]) -> Result<(), String> {
-        if first <= self.base.index || first > self.last() + 1 {
-            return Err(format!("entry {first} does not fit a log from {} to {}", self.base.index + 1, self.last()));
-        }
-        self.entries.truncate((first - self.base.index - 1) as usize);
-        for entry in entries {
-            if entry.index != self.last() + 1 {
-                return Err(format!("entry {} follows {}", entry.index, self.last()));
-            }
+        for entry in &write.entries {
+            assert_eq!(entry.index, self.last() + 1, "A write fits the log.");
             self.entries.push_back(entry.clone());
         }
-        Ok(())
+        if let Some(compaction) = &write.compact {
+            let base = &compaction.base;
+            assert_eq!(self.term(base.index), Some(base.term), "A compaction ends at an entry of the log.");
+            self.entries.drain(..(base.index - self.base.index) as usize);
+            (self.base, self.point) = (base.clone(), compaction.point.clone());
+        }
     }
 
-    /// Loses the last entries although they were fsynced: only a planted bug does this.
+    /// Removes the last entries although they were durable.
     pub fn lose_tail(&mut self, entries: usize) {
         self.entries.truncate(self.entries.len().saturating_sub(entries));
         self.hard.commit = self.hard.commit.min(self.last());
     }
 }
 
-/// A platter that the member reads while the world writes it.
+/// A log that the member reads while the world writes it.
 #[derive(Clone, Debug, Default)]
-pub struct Disk(Arc<Mutex<Platter>>);
+pub struct Disk(Arc<Mutex<Log>>);
 
 impl Disk {
-    /// A disk that holds this.
-    pub fn new(platter: Platter) -> Disk {
-        Disk(Arc::new(Mutex::new(platter)))
+    pub fn new(log: Log) -> Disk {
+        Disk(Arc::new(Mutex::new(log)))
     }
 
-    /// What is on it.
-    pub fn platter(&self) -> MutexGuard<'_, Platter> {
+    pub fn log(&self) -> MutexGuard<'_, Log> {
         self.0.lock().expect("one thread runs a world")
     }
 }
 
 impl Archive for Disk {
     fn entries(&self, low: u64, high: u64, max_bytes: usize) -> Result<Vec<Entry>, Unusable> {
-        let platter = self.platter();
+        let log = self.log();
         let (mut found, mut size) = (Vec::new(), 0);
         for index in low..high {
             let missing = || Unusable(format!("entry {index} is read, but is not on disk"));
-            let entry = platter.entry(index).ok_or_else(missing)?;
+            let entry = log.entry(index).ok_or_else(missing)?;
             size += bytes_of(entry);
             if size > max_bytes && !found.is_empty() {
                 break;
@@ -144,26 +129,31 @@ impl Archive for Disk {
 mod tests {
     use super::*;
 
-    fn write(first: u64, term: u64, count: u64) -> Write {
-        let entries = (first..first + count).map(|index| Entry { index, term, ..Entry::default() }).collect();
-        Write { entries, ..Write::default() }
+    fn log(writes: &[(u64, u64, u64)]) -> Log {
+        let mut log = Log::created(vec![1, 2, 3]);
+        for (first, term, count) in writes {
+            let entry = |index| Entry { index, term: *term, ..Entry::default() };
+            log.execute(&Write { entries: (*first..first + count).map(entry).collect(), ..Write::default() });
+        }
+        log
     }
 
     #[test]
-    fn the_first_entry_of_a_write_replaces_what_is_behind_it() {
-        let mut platter = Platter::founded(vec![1, 2, 3]);
-        platter.execute(&write(2, 2, 5)).expect("it fits");
-        platter.execute(&write(4, 3, 1)).expect("it fits");
-        assert_eq!((platter.last(), platter.term(3), platter.term(4)), (4, Some(2), Some(3)));
-        assert!(platter.execute(&write(6, 3, 1)).is_err(), "a gap");
+    fn the_first_entry_of_a_write_replaces_all_after_it() {
+        let log = log(&[(2, 2, 5), (4, 3, 1)]);
+        assert_eq!((log.last(), log.term(3), log.term(4)), (4, Some(2), Some(3)));
     }
 
     #[test]
-    fn what_is_not_on_disk_cannot_be_read() {
-        let mut platter = Platter::founded(vec![1]);
-        platter.execute(&write(2, 2, 2)).expect("it fits");
-        let disk = Disk::new(platter);
-        assert_eq!(disk.entries(2, 4, 0).expect("they are there").len(), 1, "at least one");
+    #[should_panic(expected = "A write fits the log.")]
+    fn a_write_leaves_no_gap() {
+        log(&[(2, 2, 1), (4, 2, 1)]);
+    }
+
+    #[test]
+    fn a_read_returns_at_least_one_entry_and_fails_beyond_the_end() {
+        let disk = Disk::new(log(&[(2, 2, 2)]));
+        assert_eq!(disk.entries(2, 4, 0).expect("both are on disk").len(), 1);
         assert!(disk.entries(3, 5, 1 << 20).is_err());
     }
 }

@@ -1,247 +1,209 @@
-//! What a driver does around a member (../node in the product): its turn, its log thread.
+//! The driver of a member (../node in the product): its event loop and its log thread.
 
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Action, Committed, Disk as DiskHealth, Event, Frame, NodeId, Now, Write};
+use tinysns_member::{Action, Committed, Event, Frame, NodeId, Write};
 
-use crate::agenda::{Happening, Life};
-use crate::check::{violated, Checked, Said};
-use crate::disk::Disk;
+use crate::agenda::{Happening, Pid};
 use crate::host::Todo;
 use crate::planted::Bug;
 use crate::trace;
 use crate::world::World;
 
-/// So many turns without an event or an action, each wanted at once, are too many.
+/// A member that requests more turns in a row than this, without an event or an action, spins.
 const MOST_IDLE_TURNS: u32 = 50;
 
 impl World {
-    /// The event loop of a process runs once.
-    pub(crate) fn turn(&mut self, node: NodeId, life: Life) -> Checked {
+    /// The event loop of a process runs once. It takes the events of its inbox, or now and then only the first ones.
+    pub(crate) fn turn(&mut self, node: NodeId, pid: Pid) {
         let now = self.now;
-        let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
-        let local = Now { owner_late: self.plan.owner_late, ..host.clock.at(now) };
-        let all = host.rng.chance(0.95);
-        let some = host.rng.number();
-        let Some(process) = host.alive(life) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&node) else { return };
+        let (all, number) = (host.rng.chance(0.95), host.rng.number());
+        let Some(process) = self.alive(node, pid) else { return };
         if process.turn_at != Some(now) || process.paused {
-            return Ok(()); // it was put off, or there was one meanwhile
+            return; // the turn was moved
         }
-        (process.turn_at, process.room_taken) = (None, 0);
-        let count = if all { process.inbox.len() } else { some as usize % (process.inbox.len() + 1) };
-        let events: Vec<Event> = process.inbox.drain(..count).collect();
-        self.trace_events(node, &events);
-        let process = self.process(node, life).expect("it runs");
-        let idle = events.is_empty();
-        let actions = process.member.step(local, events);
-        let at_once = now - process.last_turn < Duration::from_millis(1);
-        process.last_turn = now;
-        process.busy_turns = if idle && actions.is_empty() && at_once { process.busy_turns + 1 } else { 0 };
-        let die_after = process.die_after.filter(|_| !actions.is_empty());
-        let die_after = die_after.map(|after| after as usize % (actions.len() + 1));
-        let count = actions.len();
-        for (done, action) in actions.into_iter().enumerate() {
-            if die_after == Some(done) {
-                return self.die_within_turn(node, done, count);
-            }
-            self.execute(node, life, action)?;
-        }
-        if die_after == Some(count) {
-            return self.die_within_turn(node, count, count);
-        }
-        self.next_turn(node, life)
+        let waiting = process.inbox.len();
+        let count = if all { waiting } else { number as usize % (waiting + 1) };
+        let events = process.inbox.drain(..count).collect();
+        self.step(node, events);
     }
 
-    fn die_within_turn(&mut self, node: NodeId, done: usize, count: usize) -> Checked {
-        self.trace.line(self.now, || format!("n{node} dies behind action {done} of {count} of a turn"));
-        let down = self.rng.about(self.plan.fault_lasts);
-        self.kill(node, false, Some(down))
-    }
-
-    fn next_turn(&mut self, node: NodeId, life: Life) -> Checked {
+    /// One turn of a member with these events. Executes its actions.
+    pub fn step(&mut self, node: NodeId, events: Vec<Event>) {
         let now = self.now;
-        let host = self.hosts.get_mut(&node).expect("it has just been there");
+        events.iter().for_each(|event| self.trace.line(now, || trace::event(node, event)));
+        let host = self.hosts.get_mut(&node).expect("the host exists");
+        let local = host.clock.now(now, &self.plan);
+        let process = host.process.as_mut().expect("the member runs");
+        let idle = events.is_empty();
+        let mut actions = process.member.step(local, events);
+        let idle = idle && actions.is_empty() && now - process.last_turn < Duration::from_millis(1);
+        process.idle_turns = if idle { process.idle_turns + 1 } else { 0 };
+        assert!(
+            process.idle_turns <= MOST_IDLE_TURNS,
+            "A member does not spin.\n  n{node} wants a turn at once, always"
+        );
+        (process.turn_at, process.last_turn, process.room_taken) = (None, now, 0);
+        let dies_after = process.dies_after.filter(|_| !actions.is_empty());
+        if let Some(count) = dies_after {
+            actions.truncate(count as usize % (actions.len() + 1));
+        }
+        actions.into_iter().for_each(|action| self.execute(node, action));
+        if dies_after.is_some() {
+            let down = self.rng.about(self.plan.fault_lasts);
+            return self.kill(node, Some(down));
+        }
+        self.schedule_turn(node);
+    }
+
+    fn schedule_turn(&mut self, node: NodeId) {
+        let now = self.now;
+        let host = self.hosts.get_mut(&node).expect("the host exists");
         let late = if host.rng.chance(0.95) {
             Duration::from_micros(host.rng.below(300))
         } else {
             host.rng.about(Duration::from_millis(3))
         };
-        let process = host.alive(life).expect("it has just run");
-        if process.busy_turns > MOST_IDLE_TURNS {
-            return violated("A member does not spin.", format!("n{node} wants a turn at once, again and again"));
-        }
-        let (deadline, more) = (process.member.deadline(), !process.inbox.is_empty());
-        let at = host.clock.when(deadline).max(now + Duration::from_micros(5)) + late;
-        self.wake(node, life, if more { now + Duration::from_micros(20) } else { at });
-        Ok(())
+        let process = host.process.as_ref().expect("the member runs");
+        let deadline = host.clock.when(process.member.deadline()).max(now + Duration::from_micros(5)) + late;
+        let at = if process.inbox.is_empty() { deadline } else { now + Duration::from_micros(20) };
+        let pid = process.pid;
+        self.wake(node, pid, at);
     }
 
-    fn execute(&mut self, node: NodeId, life: Life, action: Action) -> Checked {
-        let now = self.now;
-        self.trace.line(now, || trace::action(node, &action));
+    fn execute(&mut self, node: NodeId, action: Action) {
+        self.trace.line(self.now, || trace::action(node, &action));
         match action {
-            Action::Write(write) => self.hand_to_log(node, life, write),
-            Action::Send { to, frame } => self.send(node, life, to, frame),
-            Action::Commit(committed) => self.committed(node, life, committed),
-            Action::Read { tickets, index } => self.read_confirmed(node, life, &tickets, index),
+            Action::Write(write) => self.hand_to_log(node, write),
+            Action::Send { to, frame } => self.send(node, to, frame),
+            Action::Commit(entry) => self.committed(node, entry),
+            Action::Read { tickets, index } => self.read_confirmed(node, &tickets, index),
             Action::View(view) => {
-                self.process(node, life).expect("it runs").view = view;
+                let process = self.process(node);
+                process.view = view;
+                let pid = process.pid;
                 if view.leads() {
-                    self.checker.leads(node, life, view.term)?;
+                    self.checker.leads(node, pid, view.term);
                 }
-                Ok(())
             }
             Action::FetchState { index } => {
-                self.process(node, life).expect("it runs").fetching = Some(index);
-                let takes = self.rng.about(Duration::from_millis(40));
-                self.agenda.at(now + takes, Happening::Fetched { node, life });
-                Ok(())
+                let process = self.process(node);
+                process.fetching = Some(index);
+                let pid = process.pid;
+                self.fetch(node, pid);
             }
-            Action::Refuse { peer } => self.refuse(node, peer),
-            Action::DropLink { peer, why } => violated(
-                "What an honest member says is never refused.",
-                format!("n{node} drops the link of n{peer}: {why}"),
-            ),
+            Action::Refuse { peer } => {
+                // the peer receives the reason, marks its data and ends; only an operator starts it again
+                let lost_data = self.hosts.get(&peer).is_some_and(|host| host.lost_data);
+                assert!(lost_data, "A member that lost no data is never refused.\n  n{node} refuses n{peer}");
+                self.kill(peer, None);
+            }
+            Action::DropLink { peer, why } => {
+                panic!("A message of a correct member is never refused.\n  n{node} drops the link of n{peer}: {why}")
+            }
             Action::Isolate(isolated) => {
-                self.process(node, life).expect("it runs").isolated = isolated;
+                self.process(node).isolated = isolated;
                 let ends = if isolated { self.network.ends_of(node) } else { Vec::new() };
-                ends.into_iter().try_for_each(|(conn, end)| self.end_link(conn, end))
+                ends.into_iter().for_each(|(conn, end)| self.end_link(conn, end));
             }
-            Action::Compacted | Action::Note(_) => Ok(()),
+            _ => {} // for people, and to free disk space
         }
     }
 
-    /// The peer hears why with the next hello, marks its data and ends. Nobody starts it again.
-    fn refuse(&mut self, node: NodeId, peer: NodeId) -> Checked {
-        if !self.hosts.get(&peer).is_some_and(|host| host.lost_data) {
-            return violated("A member that lost nothing is never refused.", format!("n{node} refuses n{peer}"));
-        }
-        self.kill(peer, false, None)
-    }
-
-    fn send(&mut self, from: NodeId, life: Life, to: NodeId, frame: Frame) -> Checked {
+    fn send(&mut self, from: NodeId, to: NodeId, frame: Frame) {
         let process_of = |node: &NodeId| self.hosts.get(node).and_then(|host| host.process.as_ref());
+        let pid = process_of(&from).expect("the member runs").pid;
         let mut leaders_log = None;
         if let Frame::Raft(message) = &frame {
             if message.get_msg_type() == MessageType::MsgAppendResponse {
                 let leads = |view: tinysns_member::View| view.leads() && view.term == message.term;
                 leaders_log = process_of(&to).filter(|leader| leads(leader.view)).map(|leader| &leader.handed_out);
             }
+            self.checker.sent(from, pid, message, leaders_log);
         }
-        self.checker.said(&Said { by: from, life, frame: &frame, leaders_log })?;
         for frame in Bug::on_send(self, from, to, frame) {
             self.network.send(from, to, frame, self.now, &mut self.agenda);
         }
-        Ok(())
     }
 
-    fn committed(&mut self, node: NodeId, life: Life, committed: Committed) -> Checked {
-        let process = self.hosts.get_mut(&node).and_then(|host| host.alive(life)).expect("it runs");
-        self.checker.commit(node, process.next_commit, &committed)?;
+    fn committed(&mut self, node: NodeId, entry: Committed) {
+        let next = self.process(node).next_commit;
+        self.checker.commit(node, next, &entry);
+        let process = self.process(node);
         process.next_commit += 1;
-        let mut own = Vec::new();
-        for ticket in &committed.own {
-            match process.proposed.remove(ticket) {
-                Some(proposed) => own.push(proposed),
-                None => {
-                    return violated(
-                        "A member's own proposal comes back once.",
-                        format!("n{node} says that ticket {ticket:x} is in entry {}", committed.index),
-                    )
-                }
-            }
-        }
-        process.todo.push_back(Todo::Entry(committed, own));
-        self.apply_soon(node, life);
-        Ok(())
+        let own = entry.own.iter().map(|ticket| process.proposed.remove(ticket).expect("a proposal returns once"));
+        let own = own.collect();
+        process.todo.push_back(Todo::Entry(entry, own));
+        self.apply_soon(node);
     }
 
-    // -- the log thread --------------------------------------------------------------------------------------------------
+    // -- the log thread ----------------------------------------------------------------------------------------------
 
-    fn hand_to_log(&mut self, node: NodeId, life: Life, write: Write) -> Checked {
-        let process = self.hosts.get_mut(&node).and_then(|host| host.alive(life)).expect("it runs");
-        if write.order != process.writes + 1 {
-            let what = format!("n{node}: write {} behind {}", write.order, process.writes);
-            return violated("Writes are counted from 1.", what);
-        }
-        process.writes = write.order;
-        self.checker.write(node, &write, &process.handed_out)?;
-        if let Err(what) = process.handed_out.execute(&write) {
-            return violated("A write fits the log.", format!("n{node}, write {}: {what}", write.order));
-        }
-        process.log.queue.push_back(write);
-        self.begin_write(node, life)
+    fn hand_to_log(&mut self, node: NodeId, write: Write) {
+        let process = self.hosts.get_mut(&node).and_then(|host| host.process.as_mut()).expect("the member runs");
+        process.writes += 1;
+        assert_eq!(write.order, process.writes, "Writes are numbered from 1.");
+        self.checker.write(node, &write, &process.handed_out);
+        process.handed_out.execute(&write);
+        process.log_thread.queue.push_back(write);
+        self.begin_write(node);
     }
 
-    /// The log thread takes what waits, all at once, unless it is busy.
-    fn begin_write(&mut self, node: NodeId, life: Life) -> Checked {
+    /// The log thread takes all writes that wait, unless it is busy.
+    fn begin_write(&mut self, node: NodeId) {
         let (now, stall_after) = (self.now, self.plan.timing.disk_stall);
-        let host = self.hosts.get_mut(&node).expect("it is there");
-        let Some(process) = host.alive(life) else { return Ok(()) };
-        let log = &mut process.log;
-        if !log.batch.is_empty() || log.queue.is_empty() {
-            return Ok(());
+        let process = self.process(node);
+        let (pid, log_thread) = (process.pid, &mut process.log_thread);
+        if !log_thread.batch.is_empty() || log_thread.queue.is_empty() {
+            return;
         }
-        log.batch = log.queue.drain(..).collect();
-        (log.since, log.batches) = (now, log.batches + 1);
-        let (batch, order) = (log.batches, log.batch.last().expect("not empty").order);
-        let takes = host.fsync(&self.plan);
-        self.agenda.at(now + takes, Happening::LogDone { node, life, batch });
+        log_thread.batch = log_thread.queue.drain(..).collect();
+        (log_thread.since, log_thread.batches) = (now, log_thread.batches + 1);
+        let (batch, order) = (log_thread.batches, log_thread.batch.last().expect("not empty").order);
+        let takes = self.hosts.get_mut(&node).expect("the host exists").fsync(&self.plan);
+        self.agenda.at(now + takes, Happening::LogDone { node, pid, batch });
         if takes > stall_after {
-            self.agenda.at(now + stall_after, Happening::LogStalls { node, life, batch });
+            self.agenda.at(now + stall_after, Happening::LogStalls { node, pid, batch });
         }
         if self.bug == Some(Bug::AckBeforeFsync) {
-            self.tell(node, Event::Written { order, took: Duration::from_micros(300) });
+            self.notify(node, Event::Written { order, took: Duration::from_micros(300) });
         }
-        Ok(())
     }
 
-    pub(crate) fn log_done(&mut self, node: NodeId, life: Life, batch: u64) -> Checked {
+    pub(crate) fn log_done(&mut self, node: NodeId, pid: Pid, batch: u64) {
         let now = self.now;
-        let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
-        let disk = host.disk.clone();
-        let scarce = if host.scarce { DiskHealth::Scarce } else { DiskHealth::Good };
-        let Some(process) = host.alive(life) else { return Ok(()) };
-        if process.log.batches != batch || process.log.batch.is_empty() {
-            return Ok(()); // its stall was ended before
+        let Some(log_thread) = self.alive(node, pid).map(|process| &mut process.log_thread) else { return };
+        if log_thread.batches != batch || log_thread.batch.is_empty() {
+            return; // the end of all faults has completed this batch already
         }
-        let (took, stalled) = (now - process.log.since, std::mem::take(&mut process.log.stalls));
-        let writes = std::mem::take(&mut process.log.batch);
-        for write in &writes {
-            self.put_on_disk(node, &disk, write)?;
-        }
-        let order = writes.last().expect("not empty").order;
-        let good_first = stalled && self.rng.chance(0.5);
-        if good_first {
-            self.tell(node, Event::Disk(scarce));
-        }
+        let (took, stalled) = (now - log_thread.since, std::mem::take(&mut log_thread.stalled));
+        let writes = std::mem::take(&mut log_thread.batch);
+        writes.iter().for_each(|write| self.make_durable(node, write));
+        let mut events = Vec::new();
         if self.bug != Some(Bug::AckBeforeFsync) {
-            self.tell(node, Event::Written { order, took });
+            events.push(Event::Written { order: writes.last().expect("not empty").order, took });
         }
-        if stalled && !good_first {
-            self.tell(node, Event::Disk(scarce));
+        if stalled {
+            let at = self.rng.below(events.len() as u64 + 1) as usize;
+            events.insert(at, Event::Disk(self.hosts[&node].disk_health()));
         }
-        self.begin_write(node, life)
+        events.into_iter().for_each(|event| self.notify(node, event));
+        self.begin_write(node);
     }
 
-    pub(crate) fn log_stalls(&mut self, node: NodeId, life: Life, batch: u64) -> Checked {
-        let Some(process) = self.process(node, life) else { return Ok(()) };
-        if process.log.batches == batch && !process.log.batch.is_empty() {
-            process.log.stalls = true;
-            self.tell(node, Event::Disk(DiskHealth::Stalled));
+    pub(crate) fn log_stalls(&mut self, node: NodeId, pid: Pid, batch: u64) {
+        let Some(log_thread) = self.alive(node, pid).map(|process| &mut process.log_thread) else { return };
+        if log_thread.batches == batch && !log_thread.batch.is_empty() {
+            log_thread.stalled = true;
+            self.notify(node, Event::Disk(self.hosts[&node].disk_health()));
         }
-        Ok(())
     }
 
-    /// A write is on disk from here on.
-    pub(crate) fn put_on_disk(&mut self, node: NodeId, disk: &Disk, write: &Write) -> Checked {
-        let mut platter = disk.platter();
-        self.checker.durable(node, write)?;
-        self.trace.line(self.now, || format!("n{node} disk {}", write.order));
-        match platter.execute(write) {
-            Ok(()) => Ok(()),
-            Err(what) => violated("A write fits the log.", format!("n{node}, write {}: {what}", write.order)),
-        }
+    pub(crate) fn make_durable(&mut self, node: NodeId, write: &Write) {
+        self.trace.line(self.now, || format!("n{node} write {} is durable", write.order));
+        self.checker.durable(node, write);
+        self.hosts[&node].disk.log().execute(write);
     }
 }

@@ -1,11 +1,10 @@
-//! What goes wrong, when, and for how long. A run's plan says which kinds occur.
+//! Injects faults at random times, and undoes them. The plan of a run says which kinds occur.
 
 use std::time::Duration;
 
 use tinysns_member::{Event, NodeId};
 
 use crate::agenda::{Happening, Undo};
-use crate::check::Checked;
 use crate::network::Latency;
 use crate::plan::Fault;
 use crate::world::World;
@@ -15,107 +14,88 @@ const fn ms(milliseconds: u64) -> Duration {
 }
 
 impl World {
-    /// The next fault, and when the one after it comes.
-    pub(crate) fn fault(&mut self) -> Checked {
-        if !self.faulty {
-            return Ok(());
+    /// Injects a fault, and schedules the next one.
+    pub(crate) fn fault(&mut self) {
+        if !self.faults_active {
+            return;
         }
         let next = self.now + self.rng.about(self.plan.fault_every) + ms(1);
         self.agenda.at(next, Happening::Fault);
         let fault = *self.rng.pick(&self.plan.faults);
         let running = self.running();
         if running.is_empty() {
-            return Ok(());
+            return;
         }
-        // the leader is where it hurts
+        // faults of the leader have the most effects
         let leader = self.leader().filter(|_| self.rng.chance(0.4));
         let node = leader.unwrap_or_else(|| *self.rng.pick(&running));
-        self.inject(fault, node)
+        self.inject(fault, node);
     }
 
-    /// Lets this go wrong at this node (or around it), until a matching `Undo`.
-    pub fn inject(&mut self, fault: Fault, node: NodeId) -> Checked {
+    /// Injects this fault at a running member, or around it.
+    pub fn inject(&mut self, fault: Fault, node: NodeId) {
         self.trace.line(self.now, || format!("fault: {fault:?}, n{node}"));
         let lasts = self.rng.about(self.plan.fault_lasts) + ms(1);
-        match fault {
-            Fault::Kill => self.kill(node, false, Some(lasts)),
-            Fault::PowerCut => self.kill(node, true, Some(lasts + ms(20))),
-            Fault::Blackout => self.blackout(lasts),
-            Fault::CutOneWay | Fault::CutPair | Fault::Partition => {
-                self.cut(fault, node, lasts);
-                Ok(())
-            }
-            Fault::Reset => self.reset(node),
-            Fault::Flap => {
-                self.flap(node);
-                Ok(())
-            }
-            Fault::Replace => {
-                self.begin_replacement(node);
-                Ok(())
-            }
-            _ => {
-                self.disturb(fault, node, lasts);
-                Ok(())
-            }
-        }
-    }
-
-    /// What leaves processes, connections and members where they are.
-    fn disturb(&mut self, fault: Fault, node: NodeId, lasts: Duration) {
         let after = self.now + lasts;
-        let host = self.hosts.get_mut(&node).expect("it runs");
+        let host = self.hosts.get_mut(&node).expect("the host exists");
+        let process = host.process.as_mut().expect("the member runs");
         match fault {
-            Fault::KillWithinTurn => {
-                let Some(process) = &mut host.process else { return };
-                process.die_after = Some(self.rng.below(12));
-            }
+            Fault::Kill => self.kill(node, Some(lasts)),
+            Fault::KillWithinTurn => process.dies_after = Some(self.rng.below(12)),
+            Fault::PowerCut => self.cut_power(node, Some(lasts + ms(20))),
+            Fault::Blackout => self.blackout(lasts),
             Fault::Pause => {
-                let Some(process) = &mut host.process else { return };
                 (process.paused, process.turn_at) = (true, None);
-                let life = process.life;
-                self.agenda.at(after, Happening::Undo(Undo::Pause { node, life }));
+                let pid = process.pid;
+                self.agenda.at(after, Happening::Undo(Undo::Pause { node, pid }));
+            }
+            Fault::CutOneWay | Fault::CutPair | Fault::Partition => self.cut(fault, node, lasts),
+            Fault::Reset => {
+                let ends = self.network.ends_of(node);
+                if !ends.is_empty() {
+                    let (conn, end) = *self.rng.pick(&ends);
+                    self.end_link(conn, end);
+                }
+            }
+            Fault::Latency => {
+                self.network.latency = Latency { least: ms(5), jitter: *self.rng.pick(&[ms(10), ms(60)]) };
+                self.agenda.at(after, Happening::Undo(Undo::Latency));
             }
             Fault::SlowDisk => {
                 host.slow_fsync = Some(*self.rng.pick(&[ms(20), ms(100), ms(400)]));
-                self.agenda.at(after, Happening::Undo(Undo::Slow(node)));
+                self.agenda.at(after, Happening::Undo(Undo::SlowDisk(node)));
             }
             Fault::SlowDisks => {
                 for (node, host) in &mut self.hosts {
                     host.slow_fsync = Some(ms(400));
-                    self.agenda.at(after, Happening::Undo(Undo::Slow(*node)));
+                    self.agenda.at(after, Happening::Undo(Undo::SlowDisk(*node)));
                 }
             }
             Fault::Stall => host.stall = Some(self.rng.span(ms(600), ms(4000))),
             Fault::Scarce => {
                 host.scarce = true;
-                let health = host.health();
-                self.tell(node, Event::Disk(health));
+                let health = host.disk_health();
+                self.notify(node, Event::Disk(health));
                 self.agenda.at(after, Happening::Undo(Undo::Scarce(node)));
             }
+            Fault::Transfer => self.notify(node, Event::Transfer),
+            Fault::Flap => self.flap(node),
             Fault::SlowApplier => {
                 host.slow_apply = Some(*self.rng.pick(&[ms(50), ms(300), ms(1500)]));
-                self.agenda.at(after, Happening::Undo(Undo::Applier(node)));
+                self.agenda.at(after, Happening::Undo(Undo::SlowApplier(node)));
             }
-            Fault::WallClock => host.clock.set_wall(&mut self.rng),
-            Fault::Transfer => self.tell(node, Event::Transfer),
-            Fault::Latency => {
-                self.network.latency = Latency { least: ms(5), jitter: *self.rng.pick(&[ms(10), ms(60)]) };
-                self.agenda.at(after, Happening::Undo(Undo::Latency));
-            }
-            other => unreachable!("{other:?} is another function's"),
+            Fault::Replace => self.begin_replacement(node),
         }
     }
 
-    fn blackout(&mut self, lasts: Duration) -> Checked {
+    fn blackout(&mut self, lasts: Duration) {
         let mut nodes = self.running();
         self.rng.shuffle(&mut nodes);
         let count = self.rng.between(nodes.len() as u64 / 2, nodes.len() as u64) as usize;
         for node in nodes.into_iter().take(count) {
             let down = lasts + self.rng.span(ms(1), ms(300));
-            self.kill(node, true, Some(down))?;
+            self.cut_power(node, Some(down));
         }
-        Ok(())
     }
 
     fn cut(&mut self, fault: Fault, node: NodeId, lasts: Duration) {
@@ -141,14 +121,14 @@ impl World {
         self.agenda.at(self.now + lasts, Happening::Undo(Undo::Cut(cut)));
     }
 
-    /// A follower that does not hear the leader still speaks to it, and believes in a leadership that came and went.
+    /// A follower that receives nothing from the leader still sends to it, and may act on a leadership that has ended.
     fn flap(&mut self, node: NodeId) {
         if self.rng.chance(0.7) {
-            let deaf = *self.rng.pick(&self.running());
-            if deaf != node {
-                self.network.cut(node, deaf);
+            let follower = *self.rng.pick(&self.running());
+            if follower != node {
+                self.network.cut(node, follower);
                 let after = self.now + self.rng.span(ms(10), ms(300));
-                self.agenda.at(after, Happening::Undo(Undo::Cut(vec![(node, deaf)])));
+                self.agenda.at(after, Happening::Undo(Undo::Cut(vec![(node, follower)])));
             }
         }
         let mut at = self.now;
@@ -158,68 +138,56 @@ impl World {
         }
     }
 
-    fn reset(&mut self, node: NodeId) -> Checked {
-        let ends = self.network.ends_of(node);
-        if ends.is_empty() {
-            return Ok(());
-        }
-        let (conn, end) = *self.rng.pick(&ends);
-        self.end_link(conn, end)
-    }
-
-    /// A fault is over.
-    pub(crate) fn undo(&mut self, undo: Undo) -> Checked {
-        let (now, latency) = (self.now, self.plan.latency);
-        self.trace.line(now, || format!("over: {undo:?}"));
+    pub fn undo(&mut self, undo: Undo) {
+        let now = self.now;
+        self.trace.line(now, || format!("fault undone: {undo:?}"));
         match undo {
-            Undo::Cut(cut) => cut.into_iter().for_each(|(from, to)| self.network.heal(from, to, now, &mut self.agenda)),
-            Undo::Pause { node, life } => {
-                if let Some(process) = self.process(node, life) {
+            Undo::Cut(cut) => {
+                cut.into_iter().for_each(|(from, to)| self.network.restore(from, to, now, &mut self.agenda));
+            }
+            Undo::Pause { node, pid } => {
+                if let Some(process) = self.alive(node, pid) {
                     process.paused = false;
-                    self.wake(node, life, now + Duration::from_micros(50));
+                    self.wake(node, pid, now + Duration::from_micros(50));
                 }
             }
-            Undo::Slow(node) => drop(self.hosts.get_mut(&node).map(|host| host.slow_fsync = None)),
-            Undo::Applier(node) => drop(self.hosts.get_mut(&node).map(|host| host.slow_apply = None)),
+            Undo::SlowDisk(node) => drop(self.hosts.get_mut(&node).map(|host| host.slow_fsync = None)),
+            Undo::SlowApplier(node) => drop(self.hosts.get_mut(&node).map(|host| host.slow_apply = None)),
             Undo::Scarce(node) => {
-                let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
+                let Some(host) = self.hosts.get_mut(&node) else { return };
                 host.scarce = false;
-                let health = host.health();
-                self.tell(node, Event::Disk(health));
+                let health = host.disk_health();
+                self.notify(node, Event::Disk(health));
             }
-            Undo::Latency => self.network.latency = latency,
+            Undo::Latency => self.network.latency = self.plan.latency,
         }
-        Ok(())
     }
 
-    /// All faults are over now, and no new one comes.
-    pub fn heal(&mut self) -> Checked {
-        self.faulty = false;
+    /// Undoes all faults, starts dead members, and injects no new faults.
+    pub(crate) fn undo_all(&mut self) {
+        self.faults_active = false;
         let now = self.now;
-        self.undo(Undo::Cut(self.network.cuts()))?;
-        self.undo(Undo::Latency)?;
+        self.undo(Undo::Cut(self.network.cuts()));
+        self.undo(Undo::Latency);
         let nodes: Vec<NodeId> = self.hosts.keys().copied().collect();
         for node in nodes {
-            self.undo(Undo::Slow(node))?;
-            self.undo(Undo::Applier(node))?;
+            self.undo(Undo::SlowDisk(node));
+            self.undo(Undo::SlowApplier(node));
             if self.hosts[&node].scarce {
-                self.undo(Undo::Scarce(node))?;
+                self.undo(Undo::Scarce(node));
             }
-            let host = self.hosts.get_mut(&node).expect("it is there");
+            let host = self.hosts.get_mut(&node).expect("the host exists");
             host.stall = None;
             let Some(process) = &mut host.process else {
                 self.agenda.at(now + self.rng.span(ms(1), ms(20)), Happening::Start { node });
                 continue;
             };
-            (process.die_after, process.applying) = (None, false);
-            let (life, batch, writes) = (process.life, process.log.batches, !process.log.batch.is_empty());
-            self.undo(Undo::Pause { node, life })?;
-            self.apply_soon(node, life); // however slow it was
-            if writes {
-                // a stalled write returns now; what follows of it is known by its number
-                self.agenda.at(now + ms(1), Happening::LogDone { node, life, batch });
-            }
+            (process.dies_after, process.applying) = (None, false);
+            let (pid, batch) = (process.pid, process.log_thread.batches);
+            self.undo(Undo::Pause { node, pid });
+            self.apply_soon(node);
+            self.agenda.at(now + ms(1), Happening::LogDone { node, pid, batch });
+            // a stalled write returns
         }
-        Ok(())
     }
 }

@@ -1,152 +1,132 @@
-//! A host: its disk and clock, which outlive a process, and the process with its member, log thread and applier.
+//! A host: its disk and clock, and the process that runs on it with its member, log thread and state machine.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use tinysns_member::{Committed, Disk as DiskHealth, Event, Member, NodeId, Opening, Ticket, Unusable, View, Write};
+use tinysns_member::{
+    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Opening, Ticket, Unusable, View, Write,
+};
 
-use crate::agenda::Life;
-use crate::clock::Clock;
-use crate::disk::{Disk, Platter};
+use crate::agenda::Pid;
+use crate::disk::{Disk, Log};
 use crate::entry::Command;
 use crate::plan::Plan;
 use crate::rng::Rng;
 use crate::state::State;
 
-/// What stays when a process dies.
+/// What remains when a process dies.
 pub struct Host {
-    /// The member that lives here.
     pub node: NodeId,
-    /// Its log.
     pub disk: Disk,
-    /// Its clocks.
     pub clock: Clock,
-    /// The state as of the last checkpoint: what a power cut leaves.
+    /// The durable state: a power cut leaves this.
     pub checkpoint: State,
-    /// Where the copy stood that the state began from.
+    /// Where the state began that was copied from another member; 0 if none was.
     pub installed: u64,
-    /// Starts so far.
-    pub lives: Life,
-    /// The count of starts on its disk, which a copy that is put back takes back.
+    /// Processes so far.
+    pub pids: Pid,
+    /// Starts, as counted on the disk: restoring an older copy of the disk resets it.
     pub incarnation: u64,
-    /// Its disk has lost data: its peers must refuse it.
+    /// The disk has lost data that was durable. Peers must refuse this member.
     pub lost_data: bool,
-    /// What the next power cut leaves of the log, if that is less than what can be read (`Bug::PageCacheTrusted`).
-    pub not_cached: Option<Platter>,
-    /// Fsyncs take so long now, on average, unless it is as the plan says.
+    /// The log that the next power cut leaves, if a failed fsync left more in the page cache (`Bug::PageCacheTrusted`).
+    pub not_cached: Option<Log>,
+    /// The mean time of an fsync, if it is not that of the plan.
     pub slow_fsync: Option<Duration>,
-    /// The next write does not return for so long.
+    /// The next write takes this long.
     pub stall: Option<Duration>,
     /// The disk is nearly full.
     pub scarce: bool,
-    /// The applier takes so long to begin, unless it is as the plan says.
+    /// The mean delay of the applier, if it is not that of the plan.
     pub slow_apply: Option<Duration>,
-    /// None while it is dead.
     pub process: Option<Process>,
-    /// Chance of this host only.
     pub rng: Rng,
 }
 
-/// See `Host::copy`.
-pub struct Copied {
-    platter: Platter,
+/// All data of a host, as a snapshot of its virtual machine or file system has it.
+pub struct DiskCopy {
+    log: Log,
     checkpoint: State,
     installed: u64,
     incarnation: u64,
 }
 
-/// What the log thread is about.
 #[derive(Default)]
 pub struct LogThread {
-    /// Handed over, and not begun.
     pub queue: VecDeque<Write>,
-    /// In its system calls.
+    /// The writes in its system calls, and since when.
     pub batch: Vec<Write>,
-    /// Since when.
     pub since: Duration,
     /// Counts batches.
     pub batches: u64,
-    /// It was noticed that the batch does not return.
-    pub stalls: bool,
+    /// The batch has taken longer than `Timing::disk_stall`.
+    pub stalled: bool,
 }
 
-/// A read on its way.
+/// A read that was not answered yet.
 #[derive(Clone, Copy, Debug)]
 pub struct Read {
-    /// What had been revealed to any client when it was asked for.
+    /// The last position that any client had seen when this read began.
     pub floor: u64,
-    /// When that was.
-    pub asked: Duration,
+    pub began: Duration,
 }
 
-/// What waits for the applier, in order.
+/// Work of the applier, in order.
 #[derive(Clone, Debug)]
 pub enum Todo {
-    /// An entry, with the own proposals in it: client and command.
+    /// An entry, with the member's own proposals in it: client and command.
     Entry(Committed, Vec<(usize, Command)>),
-    /// Reads, which see what is before them here.
+    /// Reads to answer from the state at this point.
     Answer(Vec<Read>),
 }
 
-/// A running process.
 pub struct Process {
-    /// Which start of the host this is: the incarnation.
-    pub life: Life,
-    /// The member under test.
+    pub pid: Pid,
     pub member: Member,
-    /// What it has not heard yet.
     pub inbox: VecDeque<Event>,
-    /// When the event loop runs next.
+    /// When the event loop runs next, and when it ran last.
     pub turn_at: Option<Duration>,
-    /// When it ran last.
     pub last_turn: Duration,
-    /// Turns that followed each other without a pause and for nothing.
-    pub busy_turns: u32,
-    /// Since when it does not get the processor.
+    /// Consecutive turns without a pause, an event or an action.
+    pub idle_turns: u32,
+    /// The process does not get the processor.
     pub paused: bool,
-    /// It dies in its next turn, when so many actions have been executed.
-    pub die_after: Option<u64>,
-    /// It wanted to look dead (`Action::Isolate`).
+    /// It dies in its next turn, after this many actions.
+    pub dies_after: Option<u64>,
+    /// It accepts no links (`Action::Isolate`).
     pub isolated: bool,
-    /// The log thread.
-    pub log: LogThread,
-    /// The log once all writes that were handed out are on disk.
-    pub handed_out: Platter,
-    /// Order of the last write that was handed out.
+    pub log_thread: LogThread,
+    /// The log once all writes that were handed out are durable, and the order of the last one.
+    pub handed_out: Log,
     pub writes: u64,
-    /// Index of the next entry that is to be committed.
+    /// The index of the next entry to be committed.
     pub next_commit: u64,
-    /// What it said last.
     pub view: View,
-    /// The state as applied.
     pub state: State,
-    /// For the applier.
     pub todo: VecDeque<Todo>,
     /// The applier is about to run.
     pub applying: bool,
-    /// The index from which on it needs a state from another member.
+    /// It needs a copy of the state at this index or later.
     pub fetching: Option<u64>,
-    /// Tickets so far.
-    pub tickets: u64,
+    pub last_ticket: Ticket,
     /// Bytes proposed since the last turn.
     pub room_taken: usize,
-    /// Own proposals that have not come back.
+    /// Own proposals that are not committed yet: client and command.
     pub proposed: BTreeMap<Ticket, (usize, Command)>,
-    /// Own reads that have not come back.
     pub reads: BTreeMap<Ticket, Read>,
 }
 
 impl Host {
-    /// A host with a disk as it is at a founding, or when a member joins later (no voters).
+    /// Without voters: the host of a member that joins later.
     pub fn new(node: NodeId, voters: Vec<NodeId>, plan: &Plan, rng: &mut Rng) -> Host {
         let mut rng = rng.fork();
         Host {
             node,
-            disk: Disk::new(Platter::founded(voters)),
+            disk: Disk::new(Log::created(voters)),
             clock: Clock::new(plan.drift, &mut rng),
             checkpoint: State::default(),
             installed: 0,
-            lives: 0,
+            pids: 0,
             incarnation: 0,
             lost_data: false,
             not_cached: None,
@@ -159,41 +139,40 @@ impl Host {
         }
     }
 
-    /// Starts a process. Err: the member says that it must not vote.
+    /// Starts a process. Err: the member must not vote.
     pub fn start(&mut self, order: Vec<NodeId>, now: Duration, plan: &Plan) -> Result<(), Unusable> {
         assert!(self.process.is_none(), "one process at a time");
-        self.lives += 1;
+        self.pids += 1;
         self.incarnation += 1;
-        let platter = self.disk.platter().clone();
-        let member = Member::open(
-            Opening {
-                me: self.node,
-                incarnation: self.incarnation,
-                order,
-                records: platter.records(),
-                archive: Box::new(self.disk.clone()),
-                applied: self.checkpoint.position,
-                installed: self.installed,
-                timing: plan.timing,
-                limits: plan.limits,
-            },
-            self.clock.at(now),
-        )?;
+        let log = self.disk.log().clone();
+        let opening = Opening {
+            me: self.node,
+            incarnation: self.incarnation,
+            order,
+            records: log.records(),
+            archive: Box::new(self.disk.clone()),
+            applied: self.checkpoint.position,
+            installed: self.installed,
+            timing: plan.timing,
+            limits: plan.limits,
+        };
+        let member = Member::open(opening, self.clock.now(now, plan))?;
         let mut state = self.checkpoint.clone();
-        // a founded log begins at an index that stands for the empty state
-        state.position = state.position.max(if platter.base.index == 1 { 1 } else { 0 });
+        if log.base.index == 1 {
+            state.position = state.position.max(1); // the log of a new group begins at index 1: the empty state
+        }
         self.process = Some(Process {
-            life: self.lives,
+            pid: self.pids,
             member,
             inbox: VecDeque::new(),
             turn_at: None,
             last_turn: now,
-            busy_turns: 0,
+            idle_turns: 0,
             paused: false,
-            die_after: None,
+            dies_after: None,
             isolated: false,
-            log: LogThread::default(),
-            handed_out: platter,
+            log_thread: LogThread::default(),
+            handed_out: log,
             writes: 0,
             next_commit: state.position + 1,
             view: View::default(),
@@ -201,7 +180,7 @@ impl Host {
             todo: VecDeque::new(),
             applying: false,
             fetching: None,
-            tickets: self.incarnation << 32,
+            last_ticket: self.incarnation << 32,
             room_taken: 0,
             proposed: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -209,26 +188,20 @@ impl Host {
         Ok(())
     }
 
-    /// All that is on its disks now, as a snapshot of a virtual machine or a file system holds it.
-    pub fn copy(&self) -> Copied {
-        let (platter, checkpoint) = (self.disk.platter().clone(), self.checkpoint.clone());
-        Copied { platter, checkpoint, installed: self.installed, incarnation: self.incarnation }
+    pub fn copy_disk(&self) -> DiskCopy {
+        let (log, checkpoint) = (self.disk.log().clone(), self.checkpoint.clone());
+        DiskCopy { log, checkpoint, installed: self.installed, incarnation: self.incarnation }
     }
 
-    /// Puts a copy back, while no process runs.
-    pub fn put_back(&mut self, copy: Copied) {
-        assert!(self.process.is_none(), "a disk is exchanged under a dead process");
-        *self.disk.platter() = copy.platter;
+    /// Replaces the disk by an older copy of it.
+    pub fn restore_disk(&mut self, copy: DiskCopy) {
+        assert!(self.process.is_none(), "no process uses the disk");
+        *self.disk.log() = copy.log;
         (self.checkpoint, self.installed, self.incarnation) = (copy.checkpoint, copy.installed, copy.incarnation);
         self.lost_data = true;
     }
 
-    /// The process of this life, if it runs.
-    pub fn alive(&mut self, life: Life) -> Option<&mut Process> {
-        self.process.as_mut().filter(|process| process.life == life)
-    }
-
-    /// How long the next system calls of the log thread take.
+    /// How long the next batch of writes takes.
     pub fn fsync(&mut self, plan: &Plan) -> Duration {
         if let Some(stall) = self.stall.take() {
             return stall;
@@ -237,32 +210,69 @@ impl Host {
         mean / 2 + self.rng.about(mean / 2)
     }
 
-    /// What the disk is good for, as a driver sees it.
-    pub fn health(&self) -> DiskHealth {
+    pub fn disk_health(&self) -> DiskHealth {
         match &self.process {
-            Some(process) if process.log.stalls => DiskHealth::Stalled,
+            Some(process) if process.log_thread.stalled => DiskHealth::Stalled,
             _ if self.scarce => DiskHealth::Scarce,
             _ => DiskHealth::Good,
         }
     }
 
-    /// Ends the process. Of the writes in the log thread's hands any number of the first survive; what waited for it is
-    /// lost. `power`: the state machine loses what it had not made durable. Returns the dead process and what survived.
-    pub fn crash(&mut self, power: bool) -> Option<(Process, Vec<Write>)> {
-        let mut process = self.process.take()?;
-        let mut batch = std::mem::take(&mut process.log.batch);
+    /// Ends the process. Returns the writes that were under way and become durable all the same: any number of the
+    /// first ones. `power`: the state falls back to its checkpoint.
+    pub fn crash(&mut self, power: bool) -> Option<Vec<Write>> {
+        let process = self.process.take()?;
+        let mut batch = process.log_thread.batch;
         batch.truncate(self.rng.between(0, batch.len() as u64) as usize);
         if !power {
-            self.checkpoint = process.state.clone();
+            self.checkpoint = process.state;
         }
-        Some((process, batch))
+        Some(batch)
     }
 }
 
 impl Process {
-    /// A name for a proposal or a read, greater than all before.
     pub fn ticket(&mut self) -> Ticket {
-        self.tickets += 1;
-        self.tickets
+        self.last_ticket += 1;
+        self.last_ticket
+    }
+}
+
+/// The monotonic clock of a host, which runs at a rate of its own.
+#[derive(Clone, Debug)]
+pub struct Clock {
+    rate: f64,
+    start: Duration,
+}
+
+impl Clock {
+    /// `drift`: the largest error per second.
+    fn new(drift: f64, rng: &mut Rng) -> Clock {
+        let rate = 1.0 + drift * (2.0 * rng.unit() - 1.0);
+        Clock { rate, start: rng.span(Duration::from_secs(1), Duration::from_secs(1_000_000)) }
+    }
+
+    pub fn now(&self, world: Duration, plan: &Plan) -> Now {
+        Now { monotonic: self.start + world.mul_f64(self.rate), unix_ns: 0, owner_late: plan.owner_late }
+    }
+
+    /// When this clock will have reached `local`. Rounded up.
+    pub fn when(&self, local: Duration) -> Duration {
+        local.saturating_sub(self.start).div_f64(self.rate) + Duration::from_nanos(200)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deadline_has_passed_when_the_world_reaches_it() {
+        let (mut rng, plan) = (Rng::new(3), Plan::without_faults(3));
+        for _ in 0..1000 {
+            let clock = Clock::new(0.1, &mut rng);
+            let local = clock.now(rng.span(Duration::ZERO, Duration::from_secs(100)), &plan).monotonic;
+            assert!(clock.now(clock.when(local), &plan).monotonic >= local);
+        }
     }
 }

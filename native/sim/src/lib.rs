@@ -1,22 +1,23 @@
-//! A simulator for the consensus member (../member), in the manner of FoundationDB and TigerBeetle: several members in one
-//! process and one thread, in virtual time, with model disks, a model network, clocks that drift, and faults of every kind
-//! in seeded combinations. What must hold is checked at every step (check/), and that everything goes on once faults have
-//! ended, behind them (settle.rs). A seed replays a run exactly: everything derives from it, and nothing else is read.
+//! A deterministic simulator for the consensus member (../member), in the manner of FoundationDB and TigerBeetle. It
+//! runs several members in one thread and in virtual time, with model disks, a model network, drifting clocks and
+//! seeded combinations of faults. Invariants are checked at every step (check/). Once the faults end, the group must
+//! recover (settle.rs). A seed replays a run exactly: all chance derives from it.
+//!
+//! Tests of single rules move the same simulator step by step (script.rs, ../tests/rules).
 //!
 //! ```text
 //!   agenda.rs     what happens when (virtual time)            rng.rs     all chance
-//!   world.rs      hosts, their lives and deaths               plan.rs    what a seed stands for (swarm)
-//!     driver.rs   a member's turn, its log thread             faults.rs, operator.rs   what goes wrong, who mends it
-//!     links.rs    its links, over network.rs                  check/, settle.rs        what must hold
-//!     applier.rs  the state machine behind it                 planted.rs               mistakes that must be found
-//!     clients.rs  who writes and reads                        trace.rs                 what is told of a run
+//!   world.rs      hosts, starts and deaths of processes       plan.rs    the kind of run that a seed selects (swarm)
+//!     driver.rs   a member's turn, its log thread             faults.rs, operator.rs   faults, replaced members
+//!     links.rs    its links, over network.rs                  check/, settle.rs        invariants, recovery
+//!     applier.rs  its state machine (state.rs)                planted.rs               bugs that must be found
+//!     clients.rs  clients that write and read                 trace.rs                 the log of a replayed run
 //! ```
 
 pub mod agenda;
 pub mod applier;
 pub mod check;
 pub mod clients;
-pub mod clock;
 pub mod disk;
 pub mod driver;
 pub mod entry;
@@ -29,6 +30,7 @@ pub mod plan;
 pub mod planted;
 pub mod rng;
 pub mod run;
+pub mod script;
 pub mod settle;
 pub mod state;
 pub mod trace;

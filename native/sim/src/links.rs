@@ -1,86 +1,78 @@
-//! What a driver does about links: it tells its member of them, gives up what is silent, and dials what is missing.
+//! The links of the members: the driver notifies its member of them, ends silent ones and dials missing ones.
 
 use std::time::Duration;
 
 use tinysns_member::{Event, NodeId};
 
-use crate::agenda::{Happening, Life};
-use crate::check::Checked;
-use crate::host::Host;
+use crate::agenda::{Happening, Pid};
 use crate::network::{ConnId, End};
 use crate::world::World;
 
-/// Between two looks at the links.
+/// Time between two looks at the links.
 pub(crate) const LINK_WATCH: Duration = Duration::from_millis(50);
 
 impl World {
-    /// The next frame of a connection is there for this end.
-    pub(crate) fn arrive(&mut self, conn: ConnId, end: End) -> Checked {
-        let Some((here, frame)) = self.network.arrive(conn, end) else { return Ok(()) };
-        if self.process(here.me, here.life).is_some() {
-            self.tell(here.me, Event::Frame { from: here.peer, frame });
+    /// The next frame of a connection arrives at this end.
+    pub(crate) fn arrive(&mut self, conn: ConnId, end: End) {
+        let Some((here, frame)) = self.network.arrive(conn, end) else { return };
+        if self.alive(here.me, here.pid).is_some() {
+            self.notify(here.me, Event::Frame { from: here.peer, frame });
         }
-        Ok(())
     }
 
-    /// The handshake of a connection is complete at this end, unless its process is another one by now.
-    pub(crate) fn established(&mut self, conn: ConnId, end: End) -> Checked {
-        let takes = |world: &mut World| {
-            let life = world.network.life_at(conn, end);
-            life.and_then(|(node, life)| world.process(node, life)).is_some_and(|process| !process.isolated)
-        };
+    /// The handshake of a connection is complete at this end, unless its process has ended.
+    pub(crate) fn established(&mut self, conn: ConnId, end: End) {
         let now = self.now;
-        let up = if takes(self) { self.network.establish(conn, end, now) } else { None };
+        let process = self.network.process_at(conn, end).and_then(|(node, pid)| self.alive(node, pid));
+        let accepts = process.is_some_and(|process| !process.isolated);
+        let up = if accepts { self.network.establish(conn, end, now) } else { None };
         let Some((here, older)) = up else {
             self.network.end(conn, end);
-            self.network.tell_other_end(conn, end, Duration::from_micros(100), now, &mut self.agenda);
-            return Ok(());
+            self.network.notify_other_end(conn, end, Duration::from_micros(100), now, &mut self.agenda);
+            return;
         };
         if let Some((older, older_end)) = older {
-            self.network.tell_other_end(older, older_end, Duration::from_micros(300), now, &mut self.agenda);
-            // a driver may say that the older link ended, or just that there is a new one
+            self.network.notify_other_end(older, older_end, Duration::from_micros(300), now, &mut self.agenda);
+            // a driver may report the end of the older link, or only the new one
             if self.rng.chance(0.5) {
-                self.tell(here.me, Event::LinkLost { peer: here.peer });
+                self.notify(here.me, Event::LinkLost { peer: here.peer });
             }
         }
         self.trace.line(now, || format!("link n{} - n{} is up at n{}", here.me, here.peer, here.me));
-        // of a process that has ended meanwhile the hello is as good as that of an older release
-        let peer = &self.hosts.get(&here.peer);
+        // without the start of its disk, as from release 0.1.0, if the peer has ended since its hello
+        let peer = self.hosts.get(&here.peer);
         let start = peer.and_then(|host| Some(host.process.as_ref()?.member.start()));
         let incarnation = peer.map_or(0, |host| host.incarnation);
-        self.tell(here.me, Event::LinkUp { peer: here.peer, incarnation, start });
-        Ok(())
+        self.notify(here.me, Event::LinkUp { peer: here.peer, incarnation, start });
     }
 
-    /// One end of a connection is over; the other one learns of it if it can.
-    pub fn end_link(&mut self, conn: ConnId, end: End) -> Checked {
+    /// Closes one end of a connection. The network notifies the other end if it can.
+    pub fn end_link(&mut self, conn: ConnId, end: End) {
         let now = self.now;
         if let Some(here) = self.network.end(conn, end) {
-            self.trace.line(now, || format!("link n{} - n{} is over at n{}", here.me, here.peer, here.me));
-            if self.process(here.me, here.life).is_some() {
-                self.tell(here.me, Event::LinkLost { peer: here.peer });
+            self.trace.line(now, || format!("link n{} - n{} has ended at n{}", here.me, here.peer, here.me));
+            if self.alive(here.me, here.pid).is_some() {
+                self.notify(here.me, Event::LinkLost { peer: here.peer });
             }
         }
         let delay = self.rng.span(Duration::from_micros(50), Duration::from_millis(2));
-        self.network.tell_other_end(conn, end, delay, now, &mut self.agenda);
-        Ok(())
+        self.network.notify_other_end(conn, end, delay, now, &mut self.agenda);
     }
 
-    /// Silent links end, missing ones are dialled.
-    pub(crate) fn watch_links(&mut self) -> Checked {
-        let (now, hosts) = (self.now, &self.hosts);
-        let speaks = |node: NodeId, life: Life| {
-            let process = hosts.get(&node).and_then(|host| host.process.as_ref());
-            process.is_some_and(|process| process.life == life && !process.paused)
+    /// Ends silent links and dials missing ones.
+    pub(crate) fn watch_links(&mut self) {
+        let now = self.now;
+        let active = |node: NodeId, pid: Pid| {
+            let process = self.hosts.get(&node).and_then(|host| host.process.as_ref());
+            process.is_some_and(|process| process.pid == pid && !process.paused)
         };
-        for (conn, end) in self.network.silent(self.plan.timing.silence, now, speaks) {
-            self.end_link(conn, end)?;
+        for (conn, end) in self.network.silent(self.plan.timing.silence, now, active) {
+            self.end_link(conn, end);
         }
-        let ready = |host: &&Host| host.process.as_ref().is_some_and(|process| !process.isolated && !process.paused);
-        let lives = |host: &Host| (host.node, host.process.as_ref().expect("it runs").life);
-        let nodes: Vec<(NodeId, Life)> = self.hosts.values().filter(ready).map(lives).collect();
-        for (place, dialled) in nodes.iter().enumerate() {
-            for dialler in &nodes[place + 1..] {
+        let ready = self.processes().filter(|(_, process)| !process.isolated && !process.paused);
+        let ready: Vec<(NodeId, Pid)> = ready.map(|(node, process)| (node, process.pid)).collect();
+        for (place, dialled) in ready.iter().enumerate() {
+            for dialler in &ready[place + 1..] {
                 let open = self.network.open(dialler.0, dialled.0) && self.network.open(dialled.0, dialler.0);
                 if open && self.network.must_dial(dialler.0, dialled.0) && self.rng.chance(0.6) {
                     self.network.dial(*dialler, *dialled, now, &mut self.agenda);
@@ -88,6 +80,5 @@ impl World {
             }
         }
         self.agenda.at(now + LINK_WATCH, Happening::LinkWatch);
-        Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! What a run is like. Swarm testing (Groce and others, 2012): each seed leaves out most kinds of faults and turns the
-//! others up or down, so that rare combinations and long undisturbed stretches both occur.
+//! The parameters of a run. Swarm testing (Groce and others, 2012): each seed leaves out most kinds of faults and
+//! varies the rates of the others, so that rare combinations and long periods without faults both occur.
 
 use std::time::Duration;
 
@@ -16,22 +16,21 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// A process dies and is started again; what it had written survives, what it had applied too.
+    /// A process dies and is restarted. Its applied state remains.
     Kill,
-    /// It dies in the middle of a turn: only some of the turn's actions have been executed.
+    /// It dies within a turn, after some of its actions.
     KillWithinTurn,
-    /// The power of a host goes: the state machine falls back to its last checkpoint.
+    /// A host loses power: its state falls back to the last checkpoint.
     PowerCut,
-    /// The power of several hosts goes at once.
+    /// Several hosts lose power at once.
     Blackout,
     /// A process does not get the processor for a while.
     Pause,
     /// One direction between two members is cut.
     CutOneWay,
-    /// Both directions between two members are cut; both reach the others.
+    /// Both directions between two members are cut. Both reach the others.
     CutPair,
     /// One or two members are cut off from the others.
     Partition,
@@ -47,20 +46,17 @@ pub enum Fault {
     Stall,
     /// A disk is nearly full.
     Scarce,
-    /// Somebody asks for a transfer of leadership.
+    /// The leader is asked to hand over leadership.
     Transfer,
-    /// Leadership goes to and fro, quicker than some follower hears of it.
+    /// Leadership changes so often that some follower misses changes.
     Flap,
     /// An applier is slow.
     SlowApplier,
-    /// The wall clock of a host is set.
-    WallClock,
-    /// A member is removed and replaced by one with a fresh node id.
+    /// A member is replaced by one with a new node id.
     Replace,
 }
 
-/// All of them.
-pub const FAULTS: [Fault; 19] = [
+pub const FAULTS: [Fault; 18] = [
     Fault::Kill,
     Fault::KillWithinTurn,
     Fault::PowerCut,
@@ -78,69 +74,56 @@ pub const FAULTS: [Fault; 19] = [
     Fault::Transfer,
     Fault::Flap,
     Fault::SlowApplier,
-    Fault::WallClock,
     Fault::Replace,
 ];
 
-/// All that a run is determined by, beside the sequence of chance itself.
+/// Everything that determines a run, except the random numbers. Durations are means.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Members at the founding.
+    /// Members of the new group.
     pub members: usize,
-    /// Happenings before the faults end.
-    pub steps: u64,
-    /// Faults that occur.
     pub faults: Vec<Fault>,
-    /// Between two of them, on average.
     pub fault_every: Duration,
-    /// How long one lasts, on average.
     pub fault_lasts: Duration,
-    /// Of messages.
     pub latency: Latency,
-    /// Of an fsync, on average; at least half of it.
     pub fsync: Duration,
-    /// By how much clocks run wrong.
+    /// The largest error of a clock, per second.
     pub drift: f64,
-    /// Whether the death of a process is seen in a third of a millisecond, or in tens.
-    pub lifeline: bool,
-    /// Clients, each with a session.
+    /// Peers notice the death of a process within half a millisecond, not within 20.
+    pub liveness_connections: bool,
     pub clients: usize,
-    /// Writes of a client on their way at once.
+    /// Writes that a client has on their way at once, at most.
     pub window: u64,
-    /// Between two operations of a client, on average.
+    /// Time between two operations of a client.
     pub think: Duration,
-    /// Of operations, those that read.
+    /// The share of operations that read.
     pub reads: f64,
-    /// Bytes of a command, at most.
+    /// The largest padding of a command.
     pub command_bytes: u64,
-    /// How long a client waits for its oldest write before it goes to another member.
+    /// How long a client waits for its oldest write before it tries another member.
     pub patience: Duration,
-    /// How long the applier takes to begin.
+    /// The delay of the applier.
     pub apply: Duration,
-    /// How late a member's owner runs, as its driver measures it.
+    /// `Now::owner_late`.
     pub owner_late: Duration,
-    /// Whether the applier makes its state durable with this probability each time.
+    /// The probability that the applier makes its state durable when it runs.
     pub checkpoint: f64,
-    /// Between two compactions of a member, on average.
+    pub copy_state: Duration,
     pub compact_every: Duration,
-    /// Entries that a compaction leaves, at most.
+    /// Entries that a compaction keeps, at most.
     pub keep: u64,
-    /// Of the members.
     pub limits: Limits,
-    /// Of the members.
     pub timing: Timing,
 }
 
 impl Plan {
-    /// What a seed stands for.
-    pub fn swarm(members: Option<usize>, steps: u64, rng: &mut Rng) -> Plan {
+    /// The run that a seed selects.
+    pub fn swarm(rng: &mut Rng) -> Plan {
         let share = *rng.pick(&[0.1, 0.25, 0.5]);
         let faults = FAULTS.into_iter().filter(|fault| rng.chance(share * weight(*fault))).collect();
-        let usual = *rng.pick(&[3, 3, 3, 4, 4, 4, 4, 5]);
         let limits = limits(rng);
         Plan {
-            members: members.unwrap_or(usual),
-            steps,
+            members: *rng.pick(&[3, 3, 3, 4, 4, 4, 4, 5]),
             faults,
             fault_every: *rng.pick(&[ms(30), ms(100), ms(300), ms(1000)]),
             fault_lasts: *rng.pick(&[ms(30), ms(200), ms(600), ms(1500)]),
@@ -150,17 +133,18 @@ impl Plan {
             },
             fsync: *rng.pick(&[us(300), us(900), ms(3), ms(12)]),
             drift: *rng.pick(&[0.0, 0.001, 0.05]),
-            lifeline: rng.chance(0.7),
+            liveness_connections: rng.chance(0.7),
             clients: rng.between(1, 6) as usize,
             window: *rng.pick(&[1, 4, 16, 64]),
             think: *rng.pick(&[ms(5), ms(20), ms(60)]),
             reads: *rng.pick(&[0.0, 0.2, 0.6]),
-            // one that is larger than what a member may keep would never be taken
+            // a command larger than `pending_bytes` would never be accepted
             command_bytes: (*rng.pick(&[0, 0, 100, 1000])).min(limits.pending_bytes as u64 / 2),
             patience: *rng.pick(&[ms(300), ms(2000), ms(10_000)]),
             apply: *rng.pick(&[us(100), us(800), ms(20)]),
             owner_late: *rng.pick(&[us(0), us(200), ms(20)]),
             checkpoint: *rng.pick(&[0.05, 0.3, 1.0]),
+            copy_state: ms(40),
             compact_every: *rng.pick(&[ms(200), ms(1000), ms(5000)]),
             keep: *rng.pick(&[0, 5, 100]),
             limits,
@@ -168,27 +152,27 @@ impl Plan {
         }
     }
 
-    /// Without faults: for tests that bring their own.
-    pub fn calm(members: usize) -> Plan {
+    /// For tests that inject their own faults.
+    pub fn without_faults(members: usize) -> Plan {
         Plan {
             members,
-            steps: u64::MAX,
             faults: Vec::new(),
             fault_every: ms(1000),
             fault_lasts: ms(100),
             latency: Latency { least: us(60), jitter: us(60) },
             fsync: us(900),
             drift: 0.001,
-            lifeline: true,
+            liveness_connections: true,
             clients: 3,
             window: 16,
             think: ms(10),
             reads: 0.3,
             command_bytes: 0,
-            patience: ms(5000),
+            patience: ms(400),
             apply: us(500),
             owner_late: us(0),
             checkpoint: 0.3,
+            copy_state: ms(40),
             compact_every: ms(1000),
             keep: 100,
             limits: Limits::default(),
@@ -197,7 +181,7 @@ impl Plan {
     }
 }
 
-/// Faults that change much are rarer, so that something is left for the others to disturb.
+/// Faults that affect all members are rarer.
 fn weight(fault: Fault) -> f64 {
     match fault {
         Fault::SlowDisks | Fault::Blackout | Fault::Latency => 0.5,
@@ -206,7 +190,7 @@ fn weight(fault: Fault) -> f64 {
     }
 }
 
-/// Usually those of the product; sometimes so small that they are reached.
+/// The limits of the product, or limits so small that a run reaches them.
 fn limits(rng: &mut Rng) -> Limits {
     let usual = Limits::default();
     if rng.chance(0.6) {

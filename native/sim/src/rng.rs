@@ -1,6 +1,7 @@
 //! The one source of chance in a run: SplitMix64 (Steele, Lea, Flood 2014), seeded.
 //!
-//! Nothing here calls a transcendental function: their last bit differs between machines, and a seed must not.
+//! Nothing here calls a transcendental function. The last bit of its result can differ between machines, and a seed
+//! must replay on all of them.
 
 use std::time::Duration;
 
@@ -64,7 +65,7 @@ impl Rng {
         mean.mul_f64(3.0 * unit * unit)
     }
 
-    /// One of these, which are not none.
+    /// One of these items. There must be one.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.below(from.len() as u64) as usize]
     }

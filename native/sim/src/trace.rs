@@ -1,4 +1,4 @@
-//! What is told of a run. A trace costs much more than the run itself, so it is only made when a seed is replayed.
+//! The log of a replayed run. It costs much more than the run itself.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -6,37 +6,28 @@ use std::time::Duration;
 use raft::eraftpb::{Message, MessageType};
 use tinysns_member::{Action, Event, Frame, NodeId};
 
-/// Lines of a run, or nothing.
 #[derive(Debug, Default)]
 pub struct Trace {
     lines: Option<Vec<String>>,
 }
 
 impl Trace {
-    /// Keeps lines if `on`.
     pub fn new(on: bool) -> Trace {
         Trace { lines: on.then(Vec::new) }
     }
 
-    /// Whether anybody wants lines.
-    pub fn is_on(&self) -> bool {
-        self.lines.is_some()
-    }
-
-    /// Adds a line, which is made only if it is wanted.
+    /// Adds a line. Does not call `make` if the trace is off.
     pub fn line(&mut self, now: Duration, make: impl FnOnce() -> String) {
         if let Some(lines) = &mut self.lines {
             lines.push(format!("{:>13.6}  {}", now.as_secs_f64() * 1000.0, make()));
         }
     }
 
-    /// All lines.
     pub fn take(&mut self) -> Vec<String> {
         self.lines.take().unwrap_or_default()
     }
 }
 
-/// One line of what a member heard.
 pub fn event(node: NodeId, event: &Event) -> String {
     match event {
         Event::Frame { from, frame } => format!("n{node} <- n{from}  {}", self::frame(frame)),
@@ -45,7 +36,6 @@ pub fn event(node: NodeId, event: &Event) -> String {
     }
 }
 
-/// One line of what it wanted to have done.
 pub fn action(node: NodeId, action: &Action) -> String {
     match action {
         Action::Send { to, frame } => format!("n{node} -> n{to}  {}", self::frame(frame)),
@@ -93,7 +83,7 @@ fn raft_message(message: &Message) -> String {
     match message.get_msg_type() {
         MessageType::MsgAppend => {
             let (index, log_term, commit) = (message.index, message.log_term, message.commit);
-            let _ = write!(line, " behind {index}/{log_term} {} entries commit {commit}", message.entries.len());
+            let _ = write!(line, " after {index}/{log_term} {} entries commit {commit}", message.entries.len());
         }
         MessageType::MsgSnapshot => {
             let _ = write!(line, " at {}", message.get_snapshot().get_metadata().index);

@@ -1,13 +1,13 @@
-//! A run: hosts, network and clients in virtual time. What happens is done here or in the module of its part; every part
-//! checks what it sees (check/), and the first violation ends the run.
+//! All of a run: hosts, network and clients in virtual time. `happen` executes the next event; the other modules
+//! implement their part of `World`. A broken invariant panics, wherever it is noticed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tinysns_member::{Event, NodeId};
+use tinysns_member::{Event, NodeId, View};
 
-use crate::agenda::{Agenda, Happening, Life};
-use crate::check::{violated, Checked, Checker};
+use crate::agenda::{Agenda, Happening, Pid};
+use crate::check::Checker;
 use crate::clients::Client;
 use crate::host::{Host, Process};
 use crate::links::LINK_WATCH;
@@ -16,48 +16,38 @@ use crate::operator::Replacement;
 use crate::plan::Plan;
 use crate::planted::Bug;
 use crate::rng::Rng;
-use crate::trace::{self, Trace};
+use crate::trace::Trace;
 
-/// All of a run.
 pub struct World {
     /// Virtual time since the start.
     pub now: Duration,
-    /// What this run is like.
     pub plan: Plan,
-    /// All that exist now.
     pub hosts: BTreeMap<NodeId, Host>,
-    /// Members as configured now, in the order of succession.
+    /// The configured members, in the order of succession.
     pub order: Vec<NodeId>,
-    /// The next node id that was never used.
+    /// A node id that was never used.
     pub next_node: NodeId,
-    /// Links and what is cut.
     pub network: Network,
-    /// What will happen.
     pub agenda: Agenda,
-    /// What must hold.
     pub checker: Checker,
-    /// Who uses the service.
     pub clients: Vec<Client>,
-    /// Whether clients begin new operations.
-    pub open: bool,
-    /// Whether faults still occur.
-    pub faulty: bool,
-    /// A member is being replaced.
+    /// Clients begin new operations.
+    pub clients_active: bool,
+    /// New faults are injected.
+    pub faults_active: bool,
     pub replacement: Option<Replacement>,
-    /// What has happened, for people.
     pub trace: Trace,
-    /// A mistake that is made on purpose.
     pub bug: Option<Bug>,
-    /// Chance of everything that has none of its own.
+    /// For all that has no generator of its own.
     pub rng: Rng,
-    /// What has happened so far.
+    /// Events so far.
     pub happened: u64,
-    /// How long it took after the end of all faults until all knew a leader.
-    pub led_after: Option<Duration>,
+    /// How long it took after the end of all faults until all members knew a leader.
+    pub led_after: Duration,
 }
 
 impl World {
-    /// A group of members that has just been founded, each about to be started.
+    /// A new group, whose members are about to start.
     pub fn new(plan: Plan, mut rng: Rng, trace: Trace) -> World {
         let order: Vec<NodeId> = (1..=plan.members as NodeId).collect();
         let hosts = order.iter().map(|node| (*node, Host::new(*node, order.clone(), &plan, &mut rng)));
@@ -74,14 +64,14 @@ impl World {
             hosts,
             order,
             checker,
-            open: true,
-            faulty: true,
+            clients_active: true,
+            faults_active: true,
             replacement: None,
             trace,
             bug: None,
             rng,
             happened: 0,
-            led_after: None,
+            led_after: Duration::ZERO,
         };
         world.begin();
         world
@@ -102,143 +92,148 @@ impl World {
         }
     }
 
-    /// Lets the next thing happen.
-    pub fn happen(&mut self) -> Checked {
-        let (at, happening) = self.agenda.pop().expect("the links are always looked at again");
-        assert!(at >= self.now, "time goes on");
+    /// Executes the next event.
+    pub fn happen(&mut self) {
+        let (at, happening) = self.agenda.pop().expect("LinkWatch always follows");
+        assert!(at >= self.now, "time never goes back");
         self.now = at;
         self.happened += 1;
         match happening {
-            Happening::Turn { node, life } => self.turn(node, life),
+            Happening::Turn { node, pid } => self.turn(node, pid),
             Happening::Arrive { conn, end } => self.arrive(conn, end),
             Happening::Established { conn, end } => self.established(conn, end),
             Happening::Ended { conn, end } => self.end_link(conn, end),
             Happening::LinkWatch => self.watch_links(),
-            Happening::LogDone { node, life, batch } => self.log_done(node, life, batch),
-            Happening::LogStalls { node, life, batch } => self.log_stalls(node, life, batch),
-            Happening::Apply { node, life } => self.apply(node, life),
-            Happening::Compact { node, life } => self.compact(node, life),
-            Happening::Fetched { node, life } => self.fetched(node, life),
+            Happening::LogDone { node, pid, batch } => self.log_done(node, pid, batch),
+            Happening::LogStalls { node, pid, batch } => self.log_stalls(node, pid, batch),
+            Happening::Apply { node, pid } => self.apply(node, pid),
+            Happening::Compact { node, pid } => self.compact(node, pid),
+            Happening::Fetch { node, pid } => self.fetch(node, pid),
+            Happening::Fetched { node, pid, state } => self.fetched(node, pid, state),
             Happening::Client(client) => self.client(client),
             Happening::Fault => self.fault(),
-            Happening::Transfer => {
-                self.leader().into_iter().for_each(|leader| self.tell(leader, Event::Transfer));
-                Ok(())
-            }
+            Happening::Transfer => self.leader().into_iter().for_each(|leader| self.notify(leader, Event::Transfer)),
             Happening::Undo(undo) => self.undo(undo),
             Happening::Start { node } => self.start(node),
             Happening::Operator => self.operate(),
         }
     }
 
-    /// Lets everything happen that happens until then.
-    pub fn run_until(&mut self, moment: Duration) -> Checked {
+    /// Executes all events up to this moment.
+    pub fn run_until(&mut self, moment: Duration) {
         while self.agenda.next_at().is_some_and(|at| at <= moment) {
-            self.happen()?;
+            self.happen();
         }
         self.now = moment;
-        Ok(())
     }
 
-    /// The process of this life, if it runs.
-    pub fn process(&mut self, node: NodeId, life: Life) -> Option<&mut Process> {
-        self.hosts.get_mut(&node)?.alive(life)
+    /// The process of this host, which must run.
+    pub fn process(&mut self, node: NodeId) -> &mut Process {
+        let process = self.hosts.get_mut(&node).and_then(|host| host.process.as_mut());
+        process.unwrap_or_else(|| panic!("n{node} does not run"))
     }
 
-    /// Running processes, by node.
+    /// This process, unless it has ended.
+    pub fn alive(&mut self, node: NodeId, pid: Pid) -> Option<&mut Process> {
+        self.hosts.get_mut(&node)?.process.as_mut().filter(|process| process.pid == pid)
+    }
+
+    pub fn processes(&self) -> impl Iterator<Item = (NodeId, &Process)> {
+        self.hosts.iter().filter_map(|(node, host)| Some((*node, host.process.as_ref()?)))
+    }
+
     pub fn running(&self) -> Vec<NodeId> {
-        self.hosts.values().filter(|host| host.process.is_some()).map(|host| host.node).collect()
+        self.processes().map(|(node, _)| node).collect()
     }
 
-    /// Who leads in the highest term, as far as running members say themselves.
+    /// The role of a member, and the leader that it knows.
+    pub fn view(&self, node: NodeId) -> View {
+        self.hosts[&node].process.as_ref().map_or(View::default(), |process| process.view)
+    }
+
+    /// The running member that leads in the highest term.
     pub fn leader(&self) -> Option<NodeId> {
-        let processes = self.hosts.values().filter_map(|host| Some((host.node, host.process.as_ref()?)));
-        let leaders = processes.filter(|(_, process)| process.view.leads());
+        let leaders = self.processes().filter(|(_, process)| process.view.leads());
         leaders.max_by_key(|(_, process)| process.view.term).map(|(node, _)| node)
     }
 
-    /// Puts an event into the inbox of a running process, whose event loop then runs soon.
-    pub fn tell(&mut self, node: NodeId, event: Event) {
-        let now = self.now;
+    /// Puts an event into the inbox of a process, if one runs.
+    pub fn notify(&mut self, node: NodeId, event: Event) {
         let Some(host) = self.hosts.get_mut(&node) else { return };
-        let delay = Duration::from_micros(1 + host.rng.below(60));
+        let at = self.now + Duration::from_micros(1 + host.rng.below(60));
         let Some(process) = &mut host.process else { return };
         process.inbox.push_back(event);
-        let life = process.life;
-        self.wake(node, life, now + delay);
+        let pid = process.pid;
+        self.wake(node, pid, at);
     }
 
-    /// Lets the event loop of a process run at this moment, unless it runs sooner.
-    pub fn wake(&mut self, node: NodeId, life: Life, at: Duration) {
-        let Some(process) = self.process(node, life) else { return };
+    /// Runs the event loop of a process at this moment, unless it runs sooner.
+    pub fn wake(&mut self, node: NodeId, pid: Pid, at: Duration) {
+        let Some(process) = self.alive(node, pid) else { return };
         if !process.paused && process.turn_at.is_none_or(|turn_at| at < turn_at) {
             process.turn_at = Some(at);
-            self.agenda.at(at, Happening::Turn { node, life });
+            self.agenda.at(at, Happening::Turn { node, pid });
         }
     }
 
-    // -- life and death ------------------------------------------------------------------------------------------------
+    // -- start and death of processes --------------------------------------------------------------------------------
 
-    fn start(&mut self, node: NodeId) -> Checked {
+    fn start(&mut self, node: NodeId) {
         let (now, order) = (self.now, self.order.clone());
-        let Some(host) = self.hosts.get_mut(&node).filter(|host| host.process.is_none()) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&node).filter(|host| host.process.is_none()) else { return };
         Bug::before_start(self.bug, host);
         if let Err(why) = host.start(order, now, &self.plan) {
-            return violated("A member that lost nothing can be started.", format!("n{node}: {why}"));
+            panic!("A member that lost no data can be started.\n  n{node}: {why}");
         }
-        let (life, health) = (host.lives, host.health());
+        let (pid, health) = (host.pids, host.disk_health());
         let compact_in = host.rng.about(self.plan.compact_every);
-        let platter = host.disk.platter().records();
+        let records = host.disk.log().records();
         self.trace.line(now, || {
-            let (hard, last) = (&platter.hard, platter.last);
+            let (hard, last) = (&records.hard, records.last);
             format!(
-                "n{node} starts, life {life}: term {} vote {} commit {} last {last}",
+                "n{node} starts, pid {pid}: term {} vote {} commit {} last {last}",
                 hard.term, hard.vote, hard.commit
             )
         });
-        self.agenda.at(now + compact_in, Happening::Compact { node, life });
+        self.agenda.at(now + compact_in, Happening::Compact { node, pid });
         if health != Default::default() {
-            self.tell(node, Event::Disk(health));
+            self.notify(node, Event::Disk(health));
         }
-        self.wake(node, life, now + Duration::from_micros(100));
-        Ok(())
+        self.wake(node, pid, now + Duration::from_micros(100));
     }
 
-    /// A process dies. `power`: with its host, which cannot even close its connections.
-    pub fn kill(&mut self, node: NodeId, power: bool, restart_in: Option<Duration>) -> Checked {
+    /// Kills the process of a host, and perhaps starts the next one after this time.
+    pub fn kill(&mut self, node: NodeId, restart_in: Option<Duration>) {
+        self.stop(node, false, restart_in);
+    }
+
+    /// Cuts the power of a host. Its state falls back to its checkpoint, and its connections stay open at the other
+    /// ends.
+    pub fn cut_power(&mut self, node: NodeId, restart_in: Option<Duration>) {
+        self.stop(node, true, restart_in);
+    }
+
+    fn stop(&mut self, node: NodeId, power: bool, restart_in: Option<Duration>) {
         let now = self.now;
-        let Some(host) = self.hosts.get_mut(&node) else { return Ok(()) };
-        let Some((_, survived)) = host.crash(power) else { return Ok(()) };
-        let disk = host.disk.clone();
-        let before = disk.platter().clone();
-        let whole = survived.len();
+        let Some(host) = self.hosts.get_mut(&node) else { return };
+        let Some(survived) = host.crash(power) else { return };
         self.trace.line(now, || {
-            format!("n{node} dies{}; {whole} writes under way survive", if power { " (power)" } else { "" })
+            let how = if power { "loses power" } else { "is killed" };
+            format!("n{node} {how}; {} writes under way become durable", survived.len())
         });
-        for write in survived {
-            self.put_on_disk(node, &disk, &write)?;
-        }
-        Bug::after_crash(self.bug, self.hosts.get_mut(&node).expect("it has just died"), power, before);
+        let before = host.disk.log().clone();
+        survived.iter().for_each(|write| self.make_durable(node, write));
+        Bug::after_crash(self.bug, self.hosts.get_mut(&node).expect("it was there"), power, before);
         for (conn, end) in self.network.ends_of(node) {
             self.network.end(conn, end);
-            let (soon, late) = if self.plan.lifeline { (200, 500) } else { (9_000, 20_000) };
+            let (soon, late) = if self.plan.liveness_connections { (200, 500) } else { (9_000, 20_000) };
             let delay = Duration::from_micros(self.rng.between(soon, late));
             if !power {
-                self.network.tell_other_end(conn, end, delay, now, &mut self.agenda);
+                self.network.notify_other_end(conn, end, delay, now, &mut self.agenda);
             }
         }
         if let Some(restart_in) = restart_in {
             self.agenda.at(now + restart_in, Happening::Start { node });
-        }
-        Ok(())
-    }
-
-    /// Notes an event of a member in the trace.
-    pub(crate) fn trace_events(&mut self, node: NodeId, events: &[Event]) {
-        if self.trace.is_on() {
-            for event in events {
-                self.trace.line(self.now, || trace::event(node, event));
-            }
         }
     }
 }

@@ -1,8 +1,7 @@
-//! What consensus members write into the log (`log.proto`) and say to each other (`link.proto`).
+//! The messages that consensus members write to the log (`log.proto`) and send to each other (`link.proto`).
 //!
-//! `tinysns.v1.rs` is generated: `scripts/generate_wire` makes it and the Python of the same files. In one thing it is
-//! not what the schema says: `Entry::commands`, which 0.1.0 wrote and nobody writes now, are left as they are, unread.
-//! Bytes and messages look the same on the wire.
+//! `scripts/generate_wire` generates `tinysns.v1.rs` from the schema, with one difference: `Entry::commands`, which
+//! only release 0.1.0 wrote, has the encoded commands as bytes. The encoding is the same.
 
 #[rustfmt::skip]
 #[path = "tinysns.v1.rs"]
@@ -17,7 +16,7 @@ mod tests {
 
     use super::*;
 
-    /// session 7 (fixed64), number 1, login of "ada": an entry as 0.1.0 wrote it.
+    /// Session 7 (fixed64), number 1, login of "ada", as release 0.1.0 wrote it.
     const COMMAND: &[u8] = b"\x09\x07\0\0\0\0\0\0\0\x10\x01\x1a\x05\x0a\x03ada";
 
     #[test]

@@ -1,1 +1,2 @@
-base_packages: []  # to be installed from the hosts' package sources, e.g. [sqlite3]; without it nothing is downloaded
+# README.md describes this setting.
+base_packages: []

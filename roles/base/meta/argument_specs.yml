@@ -1,10 +1,10 @@
 argument_specs:
   main:
-    short_description: What every host of the service has, whatever runs on it
+    short_description: Create the system user, the folders and the client configuration, and install packages
     options:
       base_packages:
         type: list
         elements: str
         default: []
-        description: Packages to install from the hosts' own sources; without it nothing is downloaded
+        description: Packages to install with apt; if the list is empty, the hosts download nothing
         example: [sqlite3]

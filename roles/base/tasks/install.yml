@@ -10,5 +10,5 @@
 - name: Packages that were asked for are installed
   ansible.builtin.apt:
     name: "{{ cluster_seen.packages.split() }}"
-    update_cache: true  # the host may never have read its package sources
-  when: cluster_seen.packages != ''  # else not even the module for it is needed
+    update_cache: true  # a new host may have no package lists
+  when: cluster_seen.packages != ''  # those that are missing; without any, the host needs no apt

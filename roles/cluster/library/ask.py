@@ -1,14 +1,16 @@
 #!/usr/bin/python3
-"""`ask: {command: ..., input: ...}`: a host is asked something, with a command that changes no host, also in a dry run.
+"""Runs a shell command that changes no host, also with --check, and returns its output.
 
-The outcome is that of `ansible.builtin.shell`, which takes three times as long: see put_files.py. It fails if the
-command does, unless `failed_when` says otherwise.
+    ask: {command: ..., input: ...}
+
+The result has `rc`, `stdout` and `stderr`, like that of `ansible.builtin.shell`, which takes three times as long (see
+put_files.py). The task fails if the command fails, unless `failed_when` is set.
 """
 
 import json
 import subprocess
 
-# Ansible puts JSON in here, which has no three quotes in a row and no backslash that a raw string takes for its own.
+# Ansible puts the arguments here, as JSON. It never has three quotes in a row, so it cannot end this raw string.
 ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
 
 

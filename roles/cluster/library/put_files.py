@@ -1,16 +1,20 @@
 #!/usr/bin/python3
-"""`put_files: {files: [{path:, content:, owner:, group:, mode:}]}`: the folders and files of a role come in one step.
+"""Creates, changes and removes several files and folders in one task.
 
-With one task for each, Ansible's own work for tasks would be most of a deploy that has nothing to do. A file is written
-beside its place and moved there whole, with its owner and mode; folders above it are made where they are missing.
-Without `content` it is a folder; `owner` and `group` are root if not said; `mode` is text, as in "0644". With
-`{path:, gone: true}` nothing is there any more, neither a file nor a folder with all that is in it.
+    put_files:
+      files:
+        - {path: /etc/example/a.toml, content: "a = 1", owner: root, group: root, mode: "0644"}
 
-This uses nothing of Ansible's on the host, which every host would compile anew for every task: two thirds of all that a
-task costs.
+- Without `content`, the path is a folder. `owner` and `group` are root by default, and `mode` is text.
+- `{path: ..., gone: true}` removes a file, or a folder with everything in it.
+- Missing parent folders are created. A file appears under its name only when it is complete.
+
+One task for all files is faster than a task for each, because Ansible's own work dominates a deploy that changes
+nothing. This module needs none of Ansible's Python code on the host. Each task would compile that code again, which
+takes two thirds of its time.
 """
 
-from __future__ import annotations  # Ansible's Python on a host may be older than the service's
+from __future__ import annotations  # Ansible may use an older Python on the host than the service
 
 import json
 import os
@@ -19,21 +23,21 @@ import sys
 import tempfile
 from pathlib import Path
 
-# Ansible puts JSON in here, which has no three quotes in a row and no backslash that a raw string takes for its own.
+# Ansible puts the arguments here, as JSON. It never has three quotes in a row, so it cannot end this raw string.
 ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
 
 
 def main() -> None:
     arguments = json.loads(ARGUMENTS)
-    os.umask(0o022)  # whatever root's is
+    os.umask(0o022)  # not the one of root
     differences = []
     try:
         for file in arguments["files"]:
             differences += put(**file, dry=arguments["_ansible_check_mode"])
-    except (OSError, LookupError) as problem:  # LookupError: there is no such user
+    except (OSError, LookupError) as problem:  # LookupError: unknown user or group
         print(json.dumps({"failed": True, "msg": f"{file['path']} cannot be put there: {problem}"}))
         sys.exit(1)
-    # Nothing else is told: there may be keys in the files.
+    # Without --diff, no contents are returned, because files may contain keys.
     print(json.dumps({"changed": bool(differences), "diff": differences if arguments["_ansible_diff"] else []}))
 
 
@@ -41,7 +45,7 @@ def put(
     path: str, mode: str = "", content: str | None = None, owner: str = "root", group: str = "root",
     gone: bool = False, *, dry: bool,
 ) -> list[dict[str, str]]:  # fmt: skip
-    """The difference that it made, or would make, as Ansible shows it; none if all was as it should."""
+    """Applies one entry of `files`; with `dry`, only compares. Returns the differences in the format of Ansible."""
     before, after = look(Path(path)), "" if gone else describe(owner, group, mode, content)
     if before == after:
         return []
@@ -54,19 +58,19 @@ def put(
 
 
 def describe(owner: str, group: str, mode: str, content: str | None) -> str:
-    """All that matters of a file or folder, as text that people can compare."""
+    """Owner, mode and content as text, to compare and to show."""
     return f"{owner}:{group} {mode}\n{'' if content is None else content}"
 
 
 def look(path: Path) -> str:
-    """What is there; nothing if nothing is."""
+    """Describes the file or folder on the host; empty if there is none."""
     try:
         mode = path.stat().st_mode
         content = None if path.is_dir() else path.read_text(encoding="utf-8", errors="replace")
         return describe(path.owner(), path.group(), f"{mode & 0o7777:04o}", content)
     except FileNotFoundError:
         return ""
-    except KeyError:  # nobody has this id any more
+    except KeyError:  # the id of the owner or group has no name
         return "of an unknown owner\n"
 
 
@@ -77,7 +81,7 @@ def write(path: Path, content: str | None, owner: str, group: str, mode: int) ->
         shutil.chown(path, owner, group)
         path.chmod(mode)
         return
-    descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")  # only its owner can read it
+    descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")  # with mode 0600
     try:
         with open(descriptor, "w", encoding="utf-8") as file:
             file.write(content)

@@ -1,18 +1,22 @@
 #!/usr/bin/python3
-"""`run_units: {units: [...], state: restarted, enabled: true}`: starts, stops and restarts what systemd runs.
+"""Starts, stops and restarts systemd units.
 
-As `ansible.builtin.systemd_service` does, with half of its overhead (see put_files.py): masters are restarted one by
-one, so all waiting adds up. `state` is started, stopped or restarted; `enabled` may be left out. Unit files that have
-changed are read again first; without `units` that is all.
+    run_units: {units: [tinysns-slave], state: restarted, enabled: true}
+
+`state` is started, stopped or restarted, and `enabled` is optional. The module first reloads unit files. Without
+`units`, it does nothing else.
+
+It has half the overhead of `ansible.builtin.systemd_service` (see put_files.py). Masters restart one at a time, so the
+overhead adds up.
 """
 
-from __future__ import annotations  # Ansible's Python on a host may be older than the service's
+from __future__ import annotations  # Ansible may use an older Python on the host than the service
 
 import json
 import subprocess
 import sys
 
-# Ansible puts JSON in here, which has no three quotes in a row and no backslash that a raw string takes for its own.
+# Ansible puts the arguments here, as JSON. It never has three quotes in a row, so it cannot end this raw string.
 ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
 
 VERBS = {"started": "start", "stopped": "stop", "restarted": "restart"}
@@ -36,7 +40,7 @@ def main() -> None:
 
 
 def differ(units: list[str], state: str, enabled: bool | None) -> bool:
-    """Whether one of them is not yet as it should be."""
+    """Whether a unit is not yet in the requested state."""
     ended = [said in ("inactive", "failed") for said in systemctl("is-active", *units).stdout.split()]
     on = [said == "enabled" for said in systemctl("is-enabled", *units).stdout.split()]
     return (state == "started") in ended or (enabled is not None and (not enabled) in on)

@@ -1,124 +1,135 @@
-# In the specs of all roles a number says in its description between which limits it must lie, and `example` is what a
-# test sets. These here are checked once, by tasks/inventory.yml, and not again for each role that depends on this one.
+# For all roles: programs read the limits in a description, such as "(1024 to 65535)", and a test sets each `example`.
+# tasks/inventory.yml checks the settings of all roles once. This entry point is not called `main`, because Ansible
+# would then check it again for each role that depends on this one.
 argument_specs:
   settings:
-    short_description: What more than one role needs to know
+    short_description: Settings that several roles use. Set them for all hosts alike, except `service_ip`
     options:
       service_ip:
         type: str
-        description: Where the host's service listens, a literal address; by default `ansible_host`
+        description: IPv4 address at which clients and the other hosts reach this host; `ansible_host` by default
         example: 198.51.100.11
       router_port:
         type: int
         default: 3010
-        description: Where the router and the backup routers listen (1024 to 65535)
+        description: Port of the router and the backup routers for clients without TLS (1024 to 65535)
         example: 4010
       master_port:
         type: int
         default: 3011
-        description: Where masters listen for clients (1024 to 65535)
+        description: Port of the masters for clients without TLS (1024 to 65535)
         example: 4011
       slave_port:
         type: int
         default: 3012
-        description: Where slaves listen (1024 to 65535)
+        description: Port of the slaves for `sns status` and `sns logs` (1024 to 65535)
         example: 4012
       master_peer_port:
         type: int
         default: 3013
-        description: Where masters listen for each other (1024 to 65535)
+        description: Port of the masters for consensus (1024 to 65535)
         example: 4013
       router_inner_port:
         type: int
         default: 3014
-        description: Where routers and backup routers listen for masters, over TLS (1024 to 65535)
+        description: Port of the router and the backup routers for reports of masters, with TLS (1024 to 65535)
         example: 4014
       master_inner_port:
         type: int
         default: 3015
-        description: Where masters listen for operators and for members that fetch the state, over TLS (1024 to 65535)
+        description: Port of the masters for routers, operators and other masters, with TLS (1024 to 65535)
         example: 4015
       router_tls_port:
         type: int
         default: 3016
-        description: Where the router and the backup routers listen for clients over TLS (1024 to 65535)
+        description: Port of the router and the backup routers for clients with TLS (1024 to 65535)
         example: 4016
       master_tls_port:
         type: int
         default: 3017
-        description: Where masters listen for clients over TLS (1024 to 65535)
+        description: Port of the masters for clients with TLS (1024 to 65535)
         example: 4017
       tinysns_plaintext:
         type: bool
         default: true
-        description: Whether `router_port` and `master_port` are open; clients of the course need them
+        description: Open `router_port` and `master_port`, which have no TLS; course clients need them
         example: false
       tinysns_metrics_ip:
         type: str
         default: 127.0.0.1
-        description: >-
-          Where processes answer Prometheus: an address of the host, 0.0.0.0 for all of them, or empty for none
+        description: IPv4 address of the host for metrics; `0.0.0.0` for all addresses, empty for no metrics
         example: 0.0.0.0
       tinysns_metrics_port:
         type: int
         default: 3020
-        description: Where the router answers Prometheus; masters do one above, slaves two (1024 to 65533)
+        description: >-
+          Port of the router for metrics; the master uses the next one, and the slave the one after it (1024 to 65533)
         example: 4020
       tinysns_mutual_tls:
         type: bool
         default: true
         description: >-
-          Whether processes speak with each other over TLS, with certificates of both sides, and clients can do so, too
+          Use TLS with certificates on both sides between processes, and open the ports with TLS for clients. Stop all
+          masters before you change this
         example: false
       tinysns_user:
         type: str
         default: tinysns
-        description: The user that all processes run as
+        description: System user that runs all processes
         example: sns
       tinysns_python:
         type: path
         default: /usr/bin/python3
-        description: The Python that runs the service
+        description: Python that runs the service on the hosts, 3.11 or newer
         example: /bin/python3
       tinysns_config:
         type: path
         default: /etc/tinysns
-        description: Folder of the configuration files, of its own
+        description: Folder for configuration and certificates; it must contain nothing else
         example: /etc/sns
       tinysns_data:
         type: path
         default: /srv/data/tinysns
-        description: Folder of the master's log and state; the one above it must exist, best as a disk of its own
+        description: >-
+          Folder for the log and the data of the master; the folder above it must exist, and is best a disk of its own
         example: /home/sns/data
       tinysns_runtime:
         type: str
         default: tinysns
-        description: Folder of lock and socket, below /run
+        description: Name of the folder below `/run` for locks and sockets
         example: sns
       release_root:
         type: path
         default: /opt
-        description: Releases are unpacked below it, to tinysns/ID
+        description: Folder for releases, which are unpacked to `tinysns/ID` below it
         example: /srv/releases
       router_policy:
         type: str
         choices: [available, balanced]
         default: available
-        description: Which master clients get first
+        description: >-
+          Master that clients try first: the leader (`available`), or the least loaded one (`balanced`)
         example: balanced
       router_course_clients:
         type: str
         choices: [proxy, master]
         default: proxy
-        description: Whom GetAvailable names to clients of the course
+        description: >-
+          Address that course clients get: the router, which forwards their calls (`proxy`), or the leader (`master`)
         example: master
       router_hold_seconds:
         type: float
         default: 10
-        description: How long a call waits for a master at the proxy (0.1 to 600)
+        description: Seconds that a router waits for a master when it forwards a call without a deadline (0.1 to 600)
         example: 9
+      master_dialect:
+        type: str
+        choices: [spring2019, spring2020, fall2022, fall2023, hw2]
+        default: spring2019
+        description: Texts of the replies to course clients; docs/course.md lists them
+        example: fall2022
       master_single_login:
         type: bool
         default: false
-        description: Whether a user with an open timeline is refused a second login
+        description: Reject the login of a course client if its user has a timeline open
         example: true

@@ -1,4 +1,4 @@
-# Says what scripts/preflight finds, in sentences.
+# Runs scripts/preflight on the control machine, which prints one sentence for each problem.
 - name: It is checked
   ask:
     command: "cd {{ (role_path ~ '/../../scripts') | quote }} && {{ ansible_playbook_python | quote }} -m preflight"

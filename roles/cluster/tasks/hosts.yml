@@ -1,4 +1,4 @@
-# Asks every host once, with one command that needs no Python there, and changes nothing.
+# Checks the hosts, and changes nothing there. One shell command collects everything, and needs no Python on the host.
 - name: The hosts are looked at
   ansible.builtin.raw: "{{ lookup('ansible.builtin.template', 'look.sh.j2') }}"
   register: cluster_probe
@@ -6,7 +6,7 @@
   check_mode: false
   failed_when: false
   ignore_unreachable: true
-  any_errors_fatal: false  # the next task says it, in one sentence
+  any_errors_fatal: false  # the next task reports unreachable hosts
 
 - name: Every host answers
   ansible.builtin.assert:
@@ -42,7 +42,8 @@
     cluster_seen: "{{ dict(cluster_probe.stdout_lines | map('trim') | select('search', '=') | map('split', '=', 1)) }}"
   when: cluster_probe is not unreachable
 
-- name: Every master has its node id  # for life: its rank at first, and a greater one when its host was replaced
+# A node id is the master's place in the group at first. A replaced host gets a new, higher id.
+- name: Every master has its node id
   ansible.builtin.set_fact:
     cluster_nodes: "{{ cluster_nodes | default({}) | combine({item: cluster_id}) }}"
   vars:

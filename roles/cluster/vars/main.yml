@@ -1,26 +1,27 @@
-# What follows from the settings and the inventory; nothing here is to be set.
-release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # known once it is built
+# Computed from the settings and the inventory. Do not set these.
+release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # playbooks/build.yml sets release_built
 
-# The router first, then the backup routers: the slaves of all other hosts.
+# The router, then the backup routers. These run in the slaves of the other hosts.
 tinysns_routers: "{{ tinysns_router_lines.split() }}"
 tinysns_router_lines: |
   {% for host in (groups['router'] + groups['slaves']) | unique %}
   {{ hostvars[host]['service_ip'] | default(hostvars[host]['ansible_host'] | default(host)) }}:{{ router_port }}
   {% endfor %}
 
-# The same routers, for clients over TLS.
+# The routers' addresses for clients with TLS.
 tinysns_tls_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ router_tls_port) }}"
 
-# The same routers, where masters tell them how they are.
+# The routers' addresses for reports of masters.
 tinysns_inner_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ router_inner_port) }}"
 
-# Node ids as the hosts know them, "h1=1,h2=2": all that their settings list, and each one's own from its data.
+# The node ids that the hosts have stored, such as "h1=1,h2=2". Each host has the list of all members in its settings,
+# and its own id in its data.
 cluster_seen_by: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen', 'defined') }}"
 cluster_lists: >-
   {{ (cluster_seen_by | map(attribute='cluster_seen.members') + cluster_seen_by | map(attribute='cluster_seen.member'))
      | join(',') }}
 
-# The part of every configuration file that is the same everywhere.
+# Part of the configuration files of all routers, masters and slaves.
 tinysns_cluster_toml: |
   routers = {{ tinysns_routers | to_json }}
   {% if tinysns_mutual_tls | bool %}

@@ -1,4 +1,4 @@
-# Part of playbooks/replace.yml: a member whose data is lost leaves the group, if the others can do without it.
+# Part of playbooks/replace.yml: removes a member that has lost its data. All other masters must serve.
 - name: The members are known
   ask:
     command: /usr/local/bin/sns members --json

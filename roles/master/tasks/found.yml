@@ -1,6 +1,7 @@
-# Two phases, so that an interrupted first deploy can be resumed and a lost disk is never founded again: every host is
-# invited with one id before the first one is founded. Nothing is started before all are founded, and preflight has
-# refused hosts that do not belong together. With `raw`, as `command` alone takes as long as the founding.
+# Creates the cluster in two phases: every host stores the same cluster id, and then every host creates its data.
+# An interrupted first deploy can therefore continue, and a host that lost its disk is never taken for a new one. No
+# master starts before all hosts have their data. `raw` is used, because `command` would double the time.
+# preflight has checked that no two hosts have different cluster ids.
 - name: The cluster has an id
   ansible.builtin.set_fact:
     master_cluster_id: "{{ master_clusters | first | default(master_fresh_id, true) }}"

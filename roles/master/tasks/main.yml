@@ -3,4 +3,4 @@
 
 - name: Found the cluster, once
   ansible.builtin.include_tasks: found.yml
-  when: master_states != ['founded'] and not ansible_check_mode  # a dry run makes no user that could do it
+  when: master_states != ['founded'] and not ansible_check_mode  # with --check, the user may not exist

@@ -1,15 +1,15 @@
-# How the founding tasks run the master's own command, and what was seen of all masters. Not with become_user, which
-# needs sudo also where we are root already, and fails without the pipelining of ansible.cfg.
+# The command that creates the data of a member. It uses runuser, because become_user needs sudo even for root, and
+# fails without the pipelining in ansible.cfg.
 master_found: >-
   runuser -u {{ tinysns_user }} --
   env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ tinysns_python }} -P -m tinysns.master found
-master_seen: >-  # a host that is replaced has joined already
+master_seen: >-  # without a replaced host, which has its data already
   {{ ansible_play_hosts | reject('eq', replace_host | default('')) | map('extract', hostvars, 'cluster_seen') }}
 master_states: "{{ master_seen | map(attribute='founded') | unique }}"
 master_clusters: "{{ master_seen | map(attribute='cluster') | select | unique }}"
 master_fresh_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
 
-# Of a replacement (playbooks/replace.yml): what `sns members` says on a master that is not to be replaced.
+# For playbooks/replace.yml. `master_witness` is a host that stays, and `master_group` its output of `sns members`.
 master_witness: "{{ groups['masters'] | intersect(ansible_play_hosts) | difference([replace_host]) | first }}"
 master_group: "{{ master_members.stdout | from_json }}"
 master_others_down: "{{ master_group.down | difference([replace_host]) }}"

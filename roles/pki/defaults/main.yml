@@ -1,2 +1,2 @@
-# Where the cluster's authority is kept, on the control machine: whoever has it can make masters. Never on a host.
+# Keep this folder on the control machine only. Anyone who has it can add masters to the cluster.
 pki_folder: "{{ role_path | dirname | dirname }}/pki/{{ inventory_file | basename | splitext | first }}"

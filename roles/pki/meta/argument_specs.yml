@@ -1,8 +1,10 @@
 argument_specs:
   main:
-    short_description: The certificates by which processes of the cluster know each other
+    short_description: Create and install the certificates of the cluster
     options:
       pki_folder:
         type: path
-        description: Where the cluster's authority is kept on the control machine; by default in `pki/` of this project
+        description: >-
+          Folder of the certificate authority on the control machine; `pki/mine` in the checkout for
+          `inventory/mine.yml`
         example: /srv/authority

@@ -1,4 +1,4 @@
-# preflight.yml runs before anything is changed, remove.yml when a cluster is destroyed
+# playbooks/preflight.yml runs preflight.yml, and playbooks/destroy.yml runs remove.yml.
 - name: Make
   ansible.builtin.import_tasks: make.yml
   when: tinysns_mutual_tls | bool

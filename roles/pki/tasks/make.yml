@@ -3,7 +3,7 @@
     command: "{{ (pki_command + pki_stepwise + [pki_folder] + pki_names) | map('quote') | join(' ') }}"
   register: pki_make
   changed_when: (pki_make.stdout | from_json).made | length > 0
-  when: not ansible_check_mode  # `ask` would do it all the same
+  when: not ansible_check_mode  # `ask` also runs with --check
   run_once: true
   delegate_to: localhost
   become: false

@@ -1,4 +1,5 @@
-# Needs what the role cluster has seen. Members that speak differently, or with other authorities, do not speak at all.
+# Runs after hosts.yml of the role `cluster`. Masters cannot connect to each other if only some of them use TLS, or if
+# they trust different certificate authorities.
 - name: Members are not switched over one by one
   ansible.builtin.assert:
     that: cluster_seen.runs != 'active' or cluster_seen.tls in ['', tinysns_mutual_tls | bool | int | string]

@@ -1,10 +1,10 @@
-# What there is on each host with a master; the router or a backup router is on every host.
+# The certificates of each host with a master. Every host also has one for its router or backup router.
 pki_of_masters: [master, operator]
 pki_names: >-
   {{ groups['masters'] | product(pki_of_masters) | map('join', '.') | list
      + (groups['router'] + groups['masters']) | unique | product(['router']) | map('join', '.') | list }}
 
-pki_reading:  # a dry run makes none that are missing
+pki_reading:  # --check does not create missing certificates
   rstrip: false
   errors: "{{ 'ignore' if ansible_check_mode else 'strict' }}"
 pki_own: "{{ pki_folder }}/{{ inventory_hostname }}"

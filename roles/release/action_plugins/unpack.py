@@ -1,8 +1,10 @@
-"""`unpack: {archive: ..., into: ...}`: a tar archive of the control machine is unpacked into a folder of the host.
+"""Unpacks a tar archive of the control machine into a folder on the host.
 
-It goes into `tar` as it comes over the connection, which must be of a kind that takes input, as SSH does.
-`ansible.builtin.unarchive` copies it first, compares it with what is there and then unpacks it, which takes twice as
-long. An archive that was cut off leaves its first part.
+    unpack: {archive: ..., into: ...}
+
+The archive is streamed into `tar`. The connection must accept input, as SSH does. `ansible.builtin.unarchive` takes
+twice as long, because it first copies and compares the archive. If the connection breaks, the first part of the archive
+stays on the host.
 """
 
 import shlex

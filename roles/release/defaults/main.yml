@@ -1,1 +1,2 @@
-release_keep: 3  # with the one in use; the one that rollback.yml needs stays beside them
+# README.md describes this setting.
+release_keep: 3

@@ -1,9 +1,9 @@
 argument_specs:
   main:
-    short_description: One release, unpacked, and the command `sns`
+    short_description: Unpack the release, and install the command `sns`
     options:
       release_keep:
         type: int
         default: 3
-        description: How many releases stay on a host, beside the one that a rollback needs (1 to 100)
+        description: Number of releases to keep on each host; the one for a rollback stays as well (1 to 100)
         example: 2

@@ -1,4 +1,4 @@
-# On the control machine: one release for each Python and machine type among the hosts, and each host knows its own.
+# Builds one release for each Python version and machine type of the hosts, on the control machine.
 - name: The releases are built
   ask:
     command: >-
@@ -9,7 +9,7 @@
     label: Python {{ item[0] }} on {{ item[1] }}
   register: release_builds
   changed_when: release_builds.rc == 0 and (release_builds.stdout | from_json).built
-  failed_when: false  # the next task says it, for the hosts that it concerns
+  failed_when: false  # the next task fails on the hosts without a release
   run_once: true
   delegate_to: localhost
   become: false

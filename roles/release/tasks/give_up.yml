@@ -1,4 +1,4 @@
-# In the rescue of a step of an upgrade: no other step is done, and what was done is rolled back.
+# Runs after a failed step of an upgrade. playbooks/upgrade.yml then skips the other steps and rolls back.
 - name: It is kept why
   ansible.builtin.set_fact:
     release_problem: "{{ inventory_hostname }}: {{ ansible_failed_result.msg | default('it failed') }}"

@@ -4,10 +4,10 @@
     into: "{{ release_root }}"
   when:
     - release_built.id not in cluster_seen.releases.split()
-    - not ansible_check_mode  # a dry run may have no folder to unpack to
+    - not ansible_check_mode  # with --check, the folder may not exist
 
-# Byte code, without which processes start slowly: the same as scripts/build_release makes. The mark comes last, as it
-# does in an archive that has byte code.
+# Without byte code, processes start slowly. The options are those of scripts/build_release. `zz-complete` comes
+# last, because it marks a complete release.
 - name: The release is compiled, if the control machine has another Python
   ansible.builtin.raw: >-
     umask 022 && cd {{ release_path }} &&

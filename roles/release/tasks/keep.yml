@@ -1,4 +1,4 @@
-# What runs now, for a rollback. An upgrade that was interrupted has kept it already.
+# Saves the current files for a rollback. After an interrupted upgrade, the files that it saved stay.
 - name: The files of this release are kept
   ansible.builtin.shell:
     cmd: |

@@ -1,11 +1,11 @@
-# The end of an upgrade: the next one keeps what runs then.
-- name: The client that looked on may go  # also that of an upgrade that was interrupted
+# Ends an upgrade. The next upgrade then saves the files for its own rollback.
+- name: The client that looked on may go  # an interrupted upgrade leaves one as well
   run_units:
     units: [tinysns-probe]
     state: stopped
   when: inventory_hostname in groups['router']
   changed_when: false
-  failed_when: false  # there may be none
+  failed_when: false  # it may not exist
 
 - name: The upgrade is over
   put_files:

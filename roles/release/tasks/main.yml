@@ -1,3 +1,3 @@
-# build.yml runs on the control machine before, prune.yml at the very end of a deploy
+# build.yml runs earlier, on the control machine. prune.yml runs at the end of a deploy.
 - name: Install
   ansible.builtin.import_tasks: install.yml

@@ -1,4 +1,4 @@
-- name: Old releases are removed  # but for the one that rollback.yml would go back to
+- name: Old releases are removed  # except the one that rollback.yml needs
   ansible.builtin.shell:
     cmd: |
       set -o pipefail

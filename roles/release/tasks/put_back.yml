@@ -1,6 +1,5 @@
-# The files that keep.yml has kept, for refresh.yml to restart what is older than they are.
-# Nor is there a way back to settings with other members: a replaced one would not start under its old node id, and one
-# that has moved not at its old address.
+# Restores the files that keep.yml has saved. refresh.yml then restarts the processes that are older than their files.
+# The members must be unchanged: a master does not start with an old node id or at an old address.
 - name: It is known whether there is a release to go back to, and whether its masters speak with those that run
   ask:
     command: |
@@ -21,7 +20,8 @@
       was replaced or has moved since. To bring an older release, check it out and run playbooks/upgrade.yml there.
     quiet: true
 
-# With their old times: only what was restarted since they were kept has to be restarted again.
+# The files keep their old times. `touch` marks the units that have started since the files were saved, so that only
+# these restart.
 - name: The files are as they were
   ansible.builtin.shell:
     cmd: |

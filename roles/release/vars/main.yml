@@ -1,5 +1,5 @@
 release_archive: "{{ release_built.archive }}"
 
-# What scripts/build_release answered for this host's Python and machine type.
+# The output of scripts/build_release for this host's Python and machine type.
 release_build: >-
   {{ release_builds.results | selectattr('item', 'eq', [cluster_seen.python, cluster_seen.machine]) | first }}

@@ -1,4 +1,4 @@
 argument_specs:
   main:
-    short_description: The router, which tells clients which master to use; its settings are in `cluster`
+    short_description: Configure and start the router. The role `cluster` has its settings
     options: {}

@@ -1,4 +1,4 @@
-# refresh.yml runs when all hosts are installed
+# playbooks/refresh.yml runs refresh.yml after all hosts are installed.
 - name: Configure
   ansible.builtin.import_tasks: configure.yml
 

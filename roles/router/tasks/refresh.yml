@@ -1,4 +1,4 @@
-- name: The router is restarted  # clients that are connected do not notice; it is up when this returns
+- name: The router is restarted  # cuts off its course clients; returns when the router is ready
   run_units:
     units: [tinysns-router]
     state: restarted

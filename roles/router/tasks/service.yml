@@ -1,4 +1,4 @@
-# Asked of the host, and no handler: a handler is lost when a deploy is interrupted between a file and its restart.
+# Compares file times on the host. A handler would be lost if a deploy was interrupted between a file and its restart.
 - name: What is newer than the running process is found
   ask:
     command: |
@@ -19,4 +19,4 @@
     state: started
   when:
     - router_newer.stdout is search('disabled|stopped')
-    - not (ansible_check_mode and router_files.changed)  # a dry run has written no unit that could be started
+    - not (ansible_check_mode and router_files.changed)  # with --check, the unit may not exist

@@ -1,4 +1,4 @@
-# Asked of the host, and no handler: a handler is lost when a deploy is interrupted between a file and its restart.
+# Compares file times on the host. A handler would be lost if a deploy was interrupted between a file and its restart.
 - name: What is newer than the running processes is found
   ask:
     command: |
@@ -10,7 +10,7 @@
       find /etc/systemd/system/$unit.service -newermt "$started"
       cd {{ tinysns_config }}
       find . -newermt "$started" \( -name slave.toml -o -name '*.pem' \)
-      lock=/run/{{ tinysns_runtime }}/master.lock  # missing in a folder that is new: then the unit is newer
+      lock=/run/{{ tinysns_runtime }}/master.lock  # missing if tinysns_runtime has changed; the unit is newer then
       [ ! -e $lock ] || find . -newer $lock \( -name master.toml -o -name '*.pem' \)
   register: slave_newer
   failed_when: slave_newer.rc != 0 and not ansible_check_mode

@@ -1,4 +1,4 @@
-# refresh.yml runs one host at a time, when all hosts are installed
+# playbooks/refresh.yml runs refresh.yml on one host at a time, after all hosts are installed.
 - name: Configure
   ansible.builtin.import_tasks: configure.yml
 

@@ -15,7 +15,7 @@
         that: slave_others_down | length == 0
         quiet: true
   rescue:
-    - name: It is not restarted  # unless there is nothing to lose: without a leader the service stands still anyway
+    - name: It is not restarted  # without a leader it is: writes wait anyway
       ansible.builtin.fail:
         msg: >-
           {{ inventory_hostname }} was not restarted and runs on as before, because
@@ -24,7 +24,7 @@
           ~ slave_status.stderr | default('it has no answer') }}; mend that and run the same playbook again.
       when: not slave_leaderless
 
-- name: The slave and its master are restarted  # the master hands leadership over before it ends
+- name: The slave and its master are restarted  # a leader hands over leadership first
   run_units:
     units: [tinysns-slave]
     state: restarted

@@ -1,4 +1,5 @@
-# What does not serve has nothing to lose, and the others can only be restarted one by one when it serves again.
+# Restarts a master that does not serve, if it is older than its files. Clients lose nothing, and the other masters can
+# restart one by one only after it serves again.
 - name: What does not serve is found
   ask:
     command: /usr/local/bin/sns status --json

@@ -8,4 +8,4 @@
     state: started
   when:
     - slave_newer.stdout is search('disabled|stopped')
-    - not (ansible_check_mode and slave_files.changed)  # a dry run has written no unit that could be started
+    - not (ansible_check_mode and slave_files.changed)  # with --check, the unit may not exist

@@ -1,5 +1,6 @@
 """The commands of `sns`. Imports of the client stand inside them, so that --help and completion start fast."""
 
+import hashlib
 import json as json_
 import sys
 from dataclasses import asdict
@@ -9,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from tinysns import __version__
-from tinysns.cli import completing, running, settings
+from tinysns.cli import completing, play, running, settings
 from tinysns.runtime import output
 
 if TYPE_CHECKING:
@@ -23,7 +24,8 @@ Exit status:
   3  nobody answered, the outcome is not known, or (status) something is not well
   130  interrupted with ^C
 
-Routers: --router ADDRESS:PORT (may be repeated), else SNS_ROUTERS=ADDRESS:PORT,..., else /etc/tinysns/client.toml.
+Routers: --router ADDRESS:PORT (may be repeated), else SNS_ROUTERS=ADDRESS:PORT,..., else /etc/tinysns/client.toml,
+else the cluster that `sns play` has started.
 With SNS_CA=FILE, the certificate of the service's authority, they are spoken to over TLS.
 """
 
@@ -54,8 +56,25 @@ class _Commands(click.Group):
             running.fail(f"{e.filename or 'standard output'}: {e.strerror or e}", running.EXIT_UNKNOWN)
 
 
+def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> None:
+    """Two builds of one version differ in the hash of their code."""
+    if wanted:
+        package, digest = Path(__file__).parents[1], hashlib.sha256()
+        for path in sorted(package.rglob("*.py")):
+            digest.update(f"{path.relative_to(package)}\0".encode() + path.read_bytes())
+        click.echo(f"sns, version {__version__}, build {digest.hexdigest()[:12]}")
+        context.exit()
+
+
 @click.group(cls=_Commands, epilog=_EPILOG, context_settings={"help_option_names": ["-h", "--help"]})
-@click.version_option(__version__, prog_name="sns")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_version,
+    help="Show the version and the build, and exit.",
+)
 def main() -> None:
     """Tiny SNS: log in, follow, post and read timelines; see how the service is."""
 
@@ -231,6 +250,24 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
 
 
 @main.command()
+@click.option("--port", type=click.IntRange(1, 65535), help="Port of the page. By default, any that is free.")
+@_router
+def watch(port: int | None, routers: tuple[str, ...]) -> None:
+    """Serve a page that shows the hosts, the leader and the last failover. It cannot change the cluster.
+
+    Ctrl-C ends it. The failover is shown only if this machine is a host of the service, or runs the playground.
+    """
+    play.check_libraries("run this where you deploy, or see `sns status --watch`")
+    from tinysns.cli import watch as watch_
+    from tinysns.runtime.process import CannotStart
+
+    try:
+        running.run(watch_.serve(settings.entrance(routers), port or 0))
+    except CannotStart as e:
+        running.fail(str(e), play.EXIT_CANNOT_START)
+
+
+@main.command()
 @_json
 def why(as_json: bool) -> None:
     """On a host of the service: who leads and why, and what happened here. Needs no other host."""
@@ -305,15 +342,14 @@ def members(dismiss: int | None, admit: int | None, seconds: float, as_json: boo
     A master that lost its data is replaced by playbooks/replace.yml, which does this and the rest.
     """
     from tinysns.cli import members as table
-    from tinysns.cli import operating
     from tinysns.client import members as group
 
     async def work() -> None:
         known, ca = settings.entrance(routers)
         if dismiss is not None:
-            await group.dismiss(known, dismiss, seconds, operating.to_masters(), ca)
+            await group.dismiss(known, dismiss, seconds, table.to_masters(), ca)
         if admit is not None:
-            await group.admit(known, admit, seconds, operating.to_masters(), ca)
+            await group.admit(known, admit, seconds, table.to_masters(), ca)
         table.show(await group.look(known, seconds, ca), as_json)
 
     running.run(work())
@@ -331,7 +367,7 @@ def shell(user: str, routers: tuple[str, ...]) -> None:
     With input from a pipe or a file it prints what the course's client would print, ends with the input once every
     post is acknowledged, and with the worst status of its commands. Explanations go to standard error.
     """
-    from tinysns.cli.shell.opening import run_shell
+    from tinysns.cli.shell.commands import run_shell
 
     sys.exit(running.run(run_shell(settings.entrance(routers), user)))
 
@@ -352,6 +388,7 @@ def completion(shell: str) -> None:
     click.echo(written_for(main, {}, "sns", "_SNS_COMPLETE").source())
 
 
+main.add_command(play.play)
 for _one in main.commands.values():
     _one.epilog = _EPILOG  # who asks about one command gets to read it, too
 

@@ -1,4 +1,4 @@
-"""What `sns` does to the data of the host that it runs on: for playbooks/backup.yml and playbooks/restore.yml."""
+"""Backs up and restores the data of this host, for playbooks/backup.yml and playbooks/restore.yml."""
 
 import os
 import sqlite3

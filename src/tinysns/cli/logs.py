@@ -1,7 +1,7 @@
-"""`sns logs`: what the masters and slaves of all hosts said lately, in one order of time.
+"""`sns logs`: the recent logs of all hosts (runtime/recent_log.py), merged by time.
 
-From the diaries (runtime/diary.py), which reach back for some hundred lines of each process; the journals have the rest
-(playbooks/collect_logs.yml). This host's own is read from its file, whether a process lives here or not.
+They have some hundred lines of each master and slave; playbooks/collect_logs.yml gets the whole journals. This host's
+own recent log is read from its files, so no process has to live here.
 """
 
 import asyncio
@@ -14,10 +14,11 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import click
+from msgspec import to_builtins
 
 from tinysns.client.errors import Unreachable
 from tinysns.client.status import diary_of
-from tinysns.runtime import diary
+from tinysns.runtime import recent_log
 from tinysns.runtime.settings import SettingsError, SlaveSettings, load
 
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -27,7 +28,7 @@ _COLOURS = {"WARNING": "yellow", "ERROR": "red", "CRITICAL": "red"}
 @dataclass(frozen=True, slots=True)
 class Line:
     host: str
-    entry: diary.Entry
+    entry: recent_log.Entry
 
 
 def span_seconds(text: str) -> int:
@@ -55,7 +56,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
 
     async def ask(host: str) -> list[Line]:
         try:
-            entries = diary.read(here.runtime) if host == here.name else await diary_of(slaves[host])
+            entries = recent_log.read(here.runtime) if host == here.name else await diary_of(slaves[host])
         except Unreachable as e:
             missing.append(f"{host} is missing: {e}")
             return []
@@ -69,7 +70,8 @@ def shown(line: Line, as_json: bool) -> str:
     """For people, or as one JSON object."""
     entry = line.entry
     if as_json:
-        return json.dumps({"host": line.host} | asdict(entry))
+        fields = to_builtins(entry.event)  # null: the line reports no event
+        return json.dumps({"host": line.host, **asdict(entry), "text": entry.sentence, "fields": fields})
     clock = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(entry.at))
-    text = f"{clock}.{int(entry.at % 1 * 1000):03} {line.host} {entry.kind}: {entry.text}"
+    text = f"{clock}.{int(entry.at % 1 * 1000):03} {line.host} {entry.kind}: {entry.sentence}"
     return click.style(text, fg=_COLOURS.get(entry.level))

@@ -18,7 +18,7 @@ _NOBODY = Unfollow("tinysns-probe-of-nobody", "nobody")
 
 
 @dataclass(slots=True)
-class Seen:
+class Pauses:
     """So far. `longest_pause_ms`: between two answers; `paused_at`: when that began, by the wall clock."""
 
     answers: int = 0
@@ -29,7 +29,7 @@ class Seen:
 
 async def probe(client: Client, file: Path) -> None:
     """For ever; `file` is written anew twice a second, and always holds a whole answer."""
-    session, seen, told_at = client.session(), Seen(), 0.0
+    session, seen, told_at = client.session(), Pauses(), 0.0
     last = time.monotonic()
     while True:
         try:

@@ -1,4 +1,5 @@
-"""Where the `sns` command finds its routers: --router, else SNS_ROUTERS, else the file that deployment wrote.
+"""Where the `sns` command finds its routers: --router, else SNS_ROUTERS, else the file that deployment wrote, else the
+running playground (`sns play`).
 
 They are spoken to over TLS if SNS_CA names a file with the certificate of the service's authority, or if the file of
 deployment does so and names these routers.
@@ -13,8 +14,18 @@ from typing import NamedTuple
 import click
 
 from tinysns.domain.addresses import BadAddress, check_address
+from tinysns.play import registration
 
-CONFIG = Path(os.environ.get("SNS_CONFIG", "/etc/tinysns/client.toml"))  # deployment may have put it elsewhere
+_DEPLOYED = Path("/etc/tinysns/client.toml")
+
+
+def _config() -> Path:
+    if given := os.environ.get("SNS_CONFIG"):  # deployment may have put it elsewhere
+        return Path(given)
+    return _DEPLOYED if _DEPLOYED.exists() else registration.find() or _DEPLOYED
+
+
+CONFIG = _config()
 
 
 class SettingsMissing(click.ClickException):
@@ -42,7 +53,8 @@ def entrance(given: Sequence[str]) -> Entrance:
         routers = written.routers
     else:
         raise SettingsMissing(
-            "no router is known: give --router ADDRESS:PORT, or set SNS_ROUTERS, or run this on a host of the service"
+            "no router is known: give --router ADDRESS:PORT, or set SNS_ROUTERS, or run this on a host of the service;"
+            " `sns play` starts a cluster here"
         )
     if ca := os.environ.get("SNS_CA"):
         return Entrance(routers, _authority(Path(ca)))

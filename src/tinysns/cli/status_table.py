@@ -65,7 +65,7 @@ def _table(status: ClusterStatus) -> Table:
     hosts = {m.address.rpartition(":")[0]: m.name for m in status.masters}
     for router in status.routers:
         host = router.address.rpartition(":")[0]
-        table.add_row(*_router(router, hosts.get(host, host)))
+        table.add_row(*_router(router, router.name or hosts.get(host, host)))
     for master, slave in zip(status.masters, status.slaves, strict=True):
         table.add_row(*_master(master, slave, master is status.leader))
         table.add_row(*_slave(slave, status.backup_router_of(slave)))

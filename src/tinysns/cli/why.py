@@ -1,8 +1,7 @@
-"""`sns why`: how this host came to be as it is, from what it knows by itself.
+"""`sns why`: what happened on this host, and how it is.
 
-Nothing here needs another host: the diary in the runtime folder (runtime/diary.py) outlives the processes, and those of
-this host that live are asked by way of its own address. The router here, or the backup router, knows how far the other
-masters are.
+It needs no other host. It reads the recent log (runtime/recent_log.py), and asks the slave, the master and the router
+or backup router of this host. That router knows how far the other masters are.
 """
 
 import asyncio
@@ -16,7 +15,8 @@ import click
 
 from tinysns.cli.status_table import duration
 from tinysns.client.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
-from tinysns.runtime import diary
+from tinysns.domain.events import Elected, Ended
+from tinysns.runtime import recent_log
 from tinysns.runtime.settings import MasterSettings, SettingsError, SlaveSettings, load
 
 MATTERING = 3  # lines shown
@@ -25,13 +25,13 @@ _RECENT_SECONDS = 24 * 3600.0  # what is older has been seen, or does not matter
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """All that this host knows by itself."""
+    """What this host knows without the others."""
 
     host: str
     slave: SlaveState
     master: MasterState
     router: RouterState  # or the backup router
-    diary: Sequence[diary.Entry]
+    diary: Sequence[recent_log.Entry]
     disk: str  # what is free on that of the data folder
     at: float  # wall clock, for display
 
@@ -51,7 +51,7 @@ def look(config: Path) -> Known:
         return await asyncio.gather(slave_state(slave.listen), master_state(own, ca), router_state(router, ca))
 
     states = asyncio.run(ask())
-    return Known(slave.name, *states, diary.read(slave.runtime), disk(master.data), time.time())
+    return Known(slave.name, *states, recent_log.read(slave.runtime), disk(master.data), time.time())
 
 
 def disk(folder: Path) -> str:
@@ -82,22 +82,26 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
     recent = [entry for entry in known.diary if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
     bad = [entry for entry in recent if entry.text != known.slave.master_problem]  # that stands above
     if not bad:
-        yield "matters", "nothing that was said here within a day"
+        yield "matters", "no warnings in the last 24 hours"
     for entry in bad[-MATTERING:]:
-        yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.text}"
+        yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"
 
 
 def _leadership(known: Known) -> Iterator[tuple[str, str]]:
     last = next((entry for entry in reversed(known.diary) if entry.leader), None)
     if last is None:
-        yield "leads", "nobody that this host has heard of since it was started"
+        yield "leads", "unknown: no leader since this host was started"
         return
     sentence = f"{last.leader} since {_clock(last.at)} ({duration(known.at - last.at)}), term {last.term}"
     if not known.master.unreachable and not known.master.leader:
-        sentence = f"nobody, as far as this host knows; the last one was {sentence}"
+        sentence = f"unknown: this host has no contact with a leader; the last one was {sentence}"
     yield "leads", sentence
-    story = last.text.rpartition("; ")[0]
-    yield "because", story or "leadership was handed over in order, or it is the first leader since this master started"
+    if not isinstance(last.event, Elected):  # an earlier release logged it
+        yield "because", last.text
+    elif last.event.lost:
+        yield "because", last.event.reason
+    else:
+        yield "because", "planned handover, or the first leader since this master started"
 
 
 def _slave(known: Known) -> str:
@@ -120,15 +124,10 @@ def _master(known: Known) -> str:
 
 
 def _last_end(known: Known, kind: str) -> str:
-    """As its slave (domain/supervision.py) or systemd (slave/stopping.py) have noted it."""
-    ends = (
-        entry for entry in reversed(known.diary) if entry.text.startswith(f"the {kind} (pid ") and _ENDED in entry.text
-    )
-    last = next(ends, None)
-    return f"; the last one ended {_clock(last.at)}: {last.text.partition(_ENDED)[2]}" if last else ""
-
-
-_ENDED = " has ended: "
+    for entry in reversed(known.diary):
+        if isinstance(entry.event, Ended) and entry.event.kind == kind:
+            return f"; the last one ended {_clock(entry.at)}: {entry.event.how}"
+    return ""
 
 
 def _positions(known: Known) -> str:

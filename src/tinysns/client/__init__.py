@@ -1,4 +1,4 @@
-"""The reference client: warm channels, retries without doubles, timelines that resume, errors that say what is so."""
+"""The client library: writes that take effect once, timelines that resume, and errors that say what took effect."""
 
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.client import Client

@@ -1,4 +1,4 @@
-"""A blocking face of the client, for scripts: an event loop runs in a thread of its own.
+"""A client without asyncio, for scripts. Its event loop runs in a separate thread.
 
 with BlockingClient(["10.67.0.11:3016"], ca="ca.pem") as client:
     client.login("ada")
@@ -29,17 +29,19 @@ T = TypeVar("T")
 
 @functools.cache
 def _loop_of(_pid: int) -> asyncio.AbstractEventLoop:
-    """For all clients of this process, and as long as it lives: gRPC has something to say to a loop when all is closed
-    there, and complains in the next one if it is gone."""
+    """Return the event loop that all clients of this process share.
+
+    It is never stopped, because gRPC still uses it after all channels are closed, and otherwise logs errors.
+    """
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, name="tinysns clients", daemon=True).start()
     return loop
 
 
 class BlockingClient:
-    """One session. Its methods mean what those of Client and Session mean, and raise the same errors.
+    """A client with one session. Its methods do the same as those of Client and Session, and raise the same errors.
 
-    They may be called from any thread. `on_wait` is called on a thread that all clients share: it must not block.
+    You can call them from any thread. `on_wait` runs on a thread that all clients share, so it must not block.
     """
 
     def __init__(
@@ -56,7 +58,7 @@ class BlockingClient:
         self._pid = os.getpid()
 
     def __enter__(self) -> Self:
-        """Raises Unreachable."""
+        """Connect. Raise Unreachable if no router answers, or if none knows a master."""
         self._entered = self._run(self._enter())
         return self
 
@@ -64,7 +66,7 @@ class BlockingClient:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if os.getpid() != self._pid:
-            return  # the parent has it, and closes it
+            return  # after a fork: the parent process closes the client
         self._entered = None
         self._run(self._client.__aexit__(kind, error, traceback))
 
@@ -81,11 +83,14 @@ class BlockingClient:
         return self._wait(self._session.unfollow(user, target))
 
     def post(self, author: str, texts: Sequence[str]) -> int:
-        """All of `texts` or none; returns the position of the first."""
+        """Post all of `texts` or none. Return the position of the first."""
         return self._wait(self._session.post(author, texts))
 
     def post_all(self, author: str, texts: Iterable[str]) -> int:
-        """Any number of texts, in order, several batches in flight; returns how many. An error says it in `posted`."""
+        """Post any number of texts in order, and return how many.
+
+        If this raises SnsError, its `posted` is the number of posts that certainly took effect: the first ones.
+        """
         flow = Flow(self._session, author)
         for batch in packed(texts):
             self._wait(flow.add(batch))
@@ -94,18 +99,18 @@ class BlockingClient:
     def history(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> list[TimelinePost]:
-        """All posts of the timeline up to now; with `newest`, only from the last so many on."""
+        """Return all posts of the timeline up to now. With `newest`, start about that many posts before its end."""
         return self._wait(self._client.history(user, after_position, newest=newest, only=only))
 
     def timeline(self, user: str, after_position: int = 0, *, only: Sequence[str] = ()) -> Iterator[TimelinePost]:
-        """Waits for new posts for ever; leave the loop to end it."""
+        """Yield all posts, then wait for new ones. Leave the loop to end the timeline."""
         batches = self._client.timeline_batches(user, after_position, only=only)
         try:
             while True:
                 yield from self._wait(anext(batches))
         finally:
-            if self._entered is not None:  # else the client was left first, and nothing is read any more
-                # Nobody waits for it: the garbage collector may be who ends this, on the very thread that closes it.
+            if self._entered is not None:  # otherwise, closing the client has ended the timeline
+                # Do not wait for the result: the garbage collector may run this in the event loop's own thread.
                 asyncio.run_coroutine_threadsafe(batches.aclose(), _loop_of(self._pid))
 
     def list(self, user: str) -> Listing:
@@ -122,14 +127,14 @@ class BlockingClient:
         return self._entered
 
     def _check(self) -> None:
-        """Raises RuntimeError where this client cannot work."""
+        """Raise RuntimeError outside the client's context, or after a fork."""
         if os.getpid() != self._pid:
             raise RuntimeError("a BlockingClient does not survive os.fork: make one in each process, behind the fork")
         if self._entered is None:
             raise RuntimeError("a BlockingClient works within its context: with BlockingClient(...) as client")
 
     def _wait(self, work: Coroutine[Any, Any, T]) -> T:
-        """Does `work`, within the client's context."""
+        """Run `work` and return its result. Raise RuntimeError outside the client's context, or after a fork."""
         try:
             self._check()
         except RuntimeError:
@@ -138,7 +143,7 @@ class BlockingClient:
         return self._run(work)
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
-        """Runs `work` on the clients' loop. Ctrl-C ends it before it ends the waiting."""
+        """Run `work` on the shared event loop and return its result. Ctrl-C cancels `work`, and waits for its end."""
         loop = _loop_of(self._pid)
         tasks, ended = list[asyncio.Task[T]](), threading.Event()
 
@@ -150,7 +155,7 @@ class BlockingClient:
         loop.call_soon_threadsafe(start)
         try:
             ended.wait()
-        except BaseException:  # nobody will take the result any more, and nothing may go on unseen
+        except BaseException:  # such as KeyboardInterrupt: do not leave `work` running
             loop.call_soon_threadsafe(lambda: tasks[0].cancel())
             ended.wait()
             raise

@@ -1,4 +1,4 @@
-"""The calls that the client makes, each with its types; the generated stubs have none."""
+"""The client's gRPC calls with their types, which the generated stubs lack."""
 
 from __future__ import annotations
 
@@ -88,5 +88,5 @@ def slave_diary(channel: Channel) -> UnaryUnaryMultiCallable[DiaryRequest, Diary
 
 
 def health(channel: Channel) -> UnaryUnaryMultiCallable[bytes, bytes]:
-    """grpc.health.v1: the empty request asks for the whole server. In bytes, because only "it answered" counts here."""
+    """Ask for the health of the whole server. Replies are not parsed, because any reply shows that it is alive."""
     return channel.unary_unary("/grpc.health.v1.Health/Check")

@@ -1,4 +1,4 @@
-"""The client: what a program uses to log in, follow, post and read, while masters and routers come and go.
+"""The client: log in, follow, post and read, while masters and routers fail and return.
 
 async with Client(["10.67.0.11:3016"], ca="ca.pem") as client:
     session = client.session()
@@ -7,8 +7,8 @@ async with Client(["10.67.0.11:3016"], ca="ca.pem") as client:
     async for post in client.timeline("bob"):
         print(post.author, post.text)
 
-Calls either return, or raise SnsError within `Limits.deadline_seconds`: Definite if they had no effect and will have
-none, Indefinite if that is not known. Until then they are tried on one master after the other, and never done twice.
+A call tries one master after the other, and takes effect at most once. Within `Limits.deadline_seconds` it returns, or
+raises SnsError: Definite if it had no effect and will have none, Indefinite if that is unknown.
 """
 
 import asyncio
@@ -20,19 +20,16 @@ from types import TracebackType
 from typing import Self
 from weakref import WeakSet
 
-import grpc
-
 from tinysns.client import calls, codec
 from tinysns.client.codec import Listing, TimelinePost
 from tinysns.client.errors import Definite, Unreachable
 from tinysns.client.limits import Limits
-from tinysns.client.links import Link, answer_of
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
-from tinysns.client.retrying import ask_masters
+from tinysns.client.retrying import read
 from tinysns.client.routes import Route, Routes
 from tinysns.client.session import Session
-from tinysns.client.timeline import HEARTBEAT_MS, batches_of, final_error
+from tinysns.client.timeline import HEARTBEAT_MS, batches_of
 from tinysns.client.waits import Wait, Waiting, Waits
 from tinysns.domain.names import Refused, check_name
 from tinysns.domain.writes import SESSION_WINDOW
@@ -43,15 +40,14 @@ from tinysns.wire.v1 import sns_pb2
 
 
 class Client:
-    """Warm channels to all masters and an open ear for changes of the route. Belongs to one event loop.
+    """A client of the service, with a connection to each master. Use it on one event loop only.
 
-    `routers`: literal "address:port" of one or more routers; one that answers is enough, and tells of all others.
-    Raises BadAddress (a ValueError) if that is something else.
-    `ca`: a file with the certificate of the service's authority; with it all is said over TLS, and the addresses must
-    be those of ports for that. Raises OSError (ssl.SSLError too is one) if it cannot be used.
-    `token`: of a registered name (Session.register); needs `ca`.
-    `on_wait`: is called when a call or a timeline has waited for `Limits.notice_seconds`, and once more (`over`) when
-    nothing waits any more; one pair of calls for each outage. It runs on the event loop: it must not block or raise.
+    `routers`: literal "address:port" of one or more routers. One that answers is enough, because it names the others.
+    `ca`: file with the service's CA certificate. It turns TLS on, so `routers` must be TLS ports.
+    `token`: token of a registered name (`Session.register`); needs `ca`.
+    `on_wait`: called when a call or timeline has waited for `Limits.notice_seconds`, and again (`over`) when none
+    waits. Each outage causes one such pair of calls. They run on the event loop, and must not block or raise.
+    Raise BadAddress (a ValueError) for an invalid address, and OSError (such as ssl.SSLError) if `ca` cannot be used.
     """
 
     def __init__(
@@ -71,16 +67,16 @@ class Client:
         to_router = opener_for_clients(ca, ROUTER)
         self._routes = Routes(routers, self._tasks, self._masters.set_route, self._masters.heard_of, to_router)
         self._waits = Waits(on_wait, self._limits.notice_seconds)
-        self._sessions = WeakSet[Session]()  # whoever makes one for each request need not close it
+        self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._entered = False
 
     async def __aenter__(self) -> Self:
-        """Raises Unreachable if no router answers, or none knows a master; it says what each of them did."""
+        """Connect. Raise Unreachable, with the reply of each router, if none answers or knows a master."""
         try:
             with self._waits.waiting("the way to the service"):
                 await self._routes.find(self._limits.connect_seconds)
             await self._masters.connect(self._limits.try_seconds)
-        except BaseException:  # cancelled, perhaps: whatever it was, nothing may go on behind it
+        except BaseException:  # even after a cancellation, no task may keep running
             await self._tasks.stop()
             raise
         self._tasks.start("watch the route", self._routes.watch())
@@ -97,21 +93,23 @@ class Client:
 
     @property
     def route(self) -> Route:
-        """Where this client goes right now."""
         return self._masters.route
 
     @property
     def masters(self) -> tuple[str, ...]:
-        """The addresses of all masters it has heard of, in the order in which it tries them."""
+        """The addresses of all known masters, in the order in which the client tries them."""
         return self._masters.order
 
     @property
     def connected(self) -> tuple[str, ...]:
-        """Those of them whose channel is warm."""
+        """The addresses of the masters to which this client is connected."""
         return tuple(address for address in self._masters.order if self._masters.ready(address))
 
     def session(self, window: int = SESSION_WINDOW) -> Session:
-        """A new session. It ends with the client, or when nothing refers to it. `window`: the most writes in flight."""
+        """Return a new session. It ends with the client, or when nothing refers to it.
+
+        `window`: the maximum number of writes in flight.
+        """
         self._check_entered()
         session = Session(self._masters, self._tasks, self._limits, self._waits, Outbox(random_session), window)
         self._sessions.add(session)
@@ -120,11 +118,13 @@ class Client:
     async def timeline(
         self, user: str, after_position: int = 0, *, only: Sequence[str] = ()
     ) -> AsyncGenerator[TimelinePost]:
-        """Every post of those whom `user` follows, from behind the position on; waits for new ones for ever.
+        """Yield the posts of all authors that `user` follows, after this position. Then wait for new ones.
 
-        Once and in order, whatever dies meanwhile. A reader may take its time: the service waits then, and nothing
-        piles up. `only`: read from these masters ("address:port") and no others. Raises Definite for an unknown user,
-        CursorAhead for a position that this cluster has not reached: begin again from 0.
+        Each post arrives once and in order, even if masters fail. If you read slowly, the service waits for you.
+
+        `only`: read only from these masters ("address:port").
+        Raise Definite for an unknown user, and CursorAhead for a position that this cluster has not reached: start
+        again from 0.
         """
         async with aclosing(self.timeline_batches(user, after_position, only=only)) as batches:
             async for batch in batches:
@@ -134,16 +134,20 @@ class Client:
     def timeline_batches(
         self, user: str, after_position: int = 0, *, only: Sequence[str] = (), heartbeat_ms: int = HEARTBEAT_MS
     ) -> AsyncGenerator[list[TimelinePost]]:
-        """The same in batches as they arrive, which is faster. An empty batch: there is nothing more right now."""
+        """Yield the posts of `timeline` in batches as they arrive, which is faster.
+
+        An empty batch means that there are no more posts at the moment.
+        """
         return self._batches(user, after_position, only, heartbeat_ms)
 
     async def history(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> list[TimelinePost]:
-        """All posts of the timeline up to now; with `newest`, only from the last so many on.
+        """Return all posts of the timeline up to now.
 
-        Those are of whom the user follows now; posts between them of authors whom they have left come along. Raises
-        Unreachable, and what `timeline` raises.
+        `newest`: start this many posts before the end. This counts only authors that `user` follows now. Posts of
+        authors that it has unfollowed come in addition.
+        Raise Unreachable, and the errors of `timeline`.
         """
         batches = self.history_batches(user, after_position, newest=newest, only=only)
         return [post async for batch in batches for post in batch]
@@ -151,7 +155,7 @@ class Client:
     async def history_batches(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> AsyncGenerator[list[TimelinePost]]:
-        """The same in batches as they arrive, none of them empty."""
+        """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
         reading = self._batches(
             user, after_position, only, HEARTBEAT_MS, until_now=True, newest=newest, waiting=waiting
@@ -190,31 +194,21 @@ class Client:
                     yield batch
 
     async def list(self, user: str) -> Listing:
-        """Linearizable: it shows every write that was answered before the call. Raises Unreachable, Definite."""
+        """Return all users, and the followers and follows of `user`. Raise Unreachable or Definite.
+
+        The call is linearizable: the lists include every write that was acknowledged before it.
+        """
         self._check_entered()
         _check_name(user)
-        with self._waits.waiting("a list") as waiting:
-            return await self._list(user, waiting)
-
-    async def _list(self, user: str, waiting: Waiting) -> Listing:
         request = sns_pb2.ListRequest(user=user)
         limit_seconds = self._limits.deadline_seconds
-        call_seconds = None if limit_seconds == math.inf else limit_seconds  # to gRPC infinity is long ago
-
-        async def ask(link: Link, seconds: float) -> sns_pb2.ListReply:
-            call = calls.list_users(link.channel)(request, timeout=call_seconds)
+        with self._waits.waiting("a list") as waiting:
             try:
-                return await answer_of(call, link, seconds)
-            except grpc.aio.AioRpcError as e:
-                waiting.reason = f"{link.address}: {e.details() or e.code().name}"
-                raise
-
-        try:
-            async with asyncio.timeout(limit_seconds):
-                reply = await ask_masters(self._masters, self._limits.try_seconds, ask, final_error)
-                return codec.decode_listing(reply)
-        except TimeoutError:
-            raise self._unanswered(waiting) from None
+                async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
+                    reply = await read(self._masters, waiting, calls.list_users, request, self._limits.try_seconds)
+                    return codec.decode_listing(reply)
+            except TimeoutError:
+                raise self._unanswered(waiting) from None
 
     def _waiting_for(self, user: str) -> Waiting:
         return self._waits.waiting(f"the timeline of {user!r}")
@@ -224,11 +218,11 @@ class Client:
         return Unreachable(f"no master has answered in time ({why})")
 
     def _check_entered(self) -> None:
-        if not self._entered:  # nobody looks for masters then, and a timeline would wait for ever
+        if not self._entered:  # outside the context, no task looks for masters: a timeline would wait forever
             raise RuntimeError("a Client works within its context: async with Client(...) as client")
 
     def _crashed(self, error: BaseException) -> None:
-        """A bug in this library: nothing may wait for an answer that nobody will bring."""
+        """Fail all pending calls after a bug in a background task, because their answers would never arrive."""
         sentence = f"the client has crashed: {error!r}"
         for session in self._sessions:
             session.fail(sentence)

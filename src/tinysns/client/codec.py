@@ -1,4 +1,4 @@
-"""Between the domain's values and the messages of sns.proto, for the client's side of the wire."""
+"""Convert replies of the service to the client's types."""
 
 from dataclasses import dataclass
 
@@ -8,7 +8,7 @@ from tinysns.wire.v1 import sns_pb2
 
 @dataclass(frozen=True, slots=True)
 class TimelinePost:
-    """A post as a follower gets it. `position` is the cursor behind it; the time is for display, never for order."""
+    """A post in a timeline. To continue after it, use `position` as the cursor. The time is only for display."""
 
     position: int
     author: str
@@ -18,7 +18,7 @@ class TimelinePost:
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """All users, who follows the user (itself included), and whom it follows (itself not included)."""
+    """All users, the followers of one user (itself included), and the users that it follows (itself not included)."""
 
     users: tuple[str, ...]
     followers: tuple[str, ...]
@@ -26,7 +26,7 @@ class Listing:
 
 
 def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
-    """None for an outcome that this version does not know."""
+    """Return None for an outcome that this version does not know."""
     try:
         return Answer(Outcome(answer.outcome), answer.position, answer.expected)
     except ValueError:
@@ -34,7 +34,7 @@ def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
 
 
 def decode_posts(posts: sns_pb2.Posts, after_position: int) -> list[TimelinePost]:
-    """The posts behind a position. One message may straddle it: a batch that was sent again after a reconnect."""
+    """Return the posts after this position. A batch that is sent again after a reconnect can begin before it."""
     return [
         TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in posts.posts if p.position > after_position
     ]

@@ -1,7 +1,7 @@
-"""Errors of the client: each is definite (the call had no effect and will have none) or indefinite (it may have one).
+"""Errors of the client. A definite failure had no effect and will have none. An indefinite one may have an effect.
 
-When in doubt, indefinite (after jepsen-io/maelstrom): who repeats a definite failure does no harm, who takes an
-indefinite one for definite does things twice.
+In case of doubt, a failure is indefinite. Callers may repeat a definite one, and a write that took effect after all
+would then take effect twice. The two terms come from jepsen-io/maelstrom.
 """
 
 from typing import ClassVar
@@ -11,47 +11,51 @@ from tinysns.rpc.refusals import denied
 
 
 class SnsError(Exception):
-    """A call failed; str() is one sentence for people. `posted`: how far `post_all` came before, for certain."""
+    """A call failed. The text is one sentence for people.
+
+    `posted`: how many posts of `post_all` certainly took effect: the first ones.
+    """
 
     definite: ClassVar[bool]
     posted: int = 0
 
 
 class Definite(SnsError):
-    """The call had no effect."""
+    """The call had no effect, and will have none."""
 
     definite = True
 
 
 class Indefinite(SnsError):
-    """Whether the call had, or will have, an effect is not known."""
+    """The call may have taken effect, or may still do so."""
 
     definite = False
 
 
 class Forgotten(Indefinite):
-    """So many writes have passed since the last try of this one that the service does not know what became of it."""
+    """The service has dropped the session, and does not know whether this write took effect."""
 
 
 class UnknownOutcome(Indefinite):
-    """The service is of a newer release, and gave an answer that this client cannot read."""
+    """The service runs a newer release, and sent an outcome that this client does not know."""
 
 
 class Unreachable(Definite):
-    """Nobody answered in time, and nothing was sent that could take effect.
+    """No process answered in time, and nothing was sent that could take effect.
 
-    `nobody_there`: no more can be seen from here; the service may be down, or in another network.
+    `nobody_there`: each router is silent, refuses the connection or is unreachable. The service may be down, or in
+    another network.
     """
 
     nobody_there: bool = False
 
 
 class CursorAhead(Definite):
-    """The timeline's cursor is ahead of all posts there are: it comes from another cluster. Begin again from 0."""
+    """The cursor is ahead of all posts, so it comes from another cluster or from lost data. Start again from 0."""
 
 
 class Refusal(Definite):
-    """The service understood the write and said no; `outcome` says why."""
+    """The service rejected the write. `outcome` is the reason."""
 
     def __init__(self, outcome: Outcome, sentence: str) -> None:
         super().__init__(sentence)
@@ -59,7 +63,7 @@ class Refusal(Definite):
 
 
 def refusal(write: Write, outcome: Outcome) -> Refusal | None:
-    """The error that this outcome of a write is, or None if the write took effect."""
+    """Return the error for this outcome of a write, or None if the write took effect."""
     match write:
         case Login(user) | Post(user, _) | Register(user, _):
             target, users = user, repr(user)

@@ -1,8 +1,7 @@
-"""Flows: any number of posts of one author, in batches, several of them in flight, in order.
+"""Send any number of posts of one author in order, with several batches in flight.
 
-Flow control is the session's window: `add` waits while it is full, so a slow service slows its source down and nothing
-piles up. Batches take effect in order, so what is certain after a failure is always a beginning of what was to be
-posted.
+`add` waits while the session's window is full, so a slow service slows down the source. Batches take effect in order.
+After a failure, the posts that certainly took effect are therefore the first ones.
 """
 
 import asyncio
@@ -14,13 +13,13 @@ from typing import Protocol
 from tinysns.client.errors import Indefinite, SnsError, refusal
 from tinysns.domain.writes import Answer, Post, Write
 
-# More than that gains nothing, and what is in flight is sent again when a master dies: 4 MiB with a full window.
+# Larger batches are not faster. All batches in flight are sent again when a master dies: 4 MiB with a full window.
 _BATCH_POSTS = 64
 _BATCH_BYTES = 64 * 1024
 
 
 class Window(Protocol):
-    """What a flow needs of a session."""
+    """The part of a session that a flow uses."""
 
     async def room(self) -> None: ...
 
@@ -33,7 +32,7 @@ class _Batch:
     answer: asyncio.Future[Answer]
 
     def error(self) -> SnsError | None:
-        """Why it did not take effect, or None; it must be answered."""
+        """Return why this batch did not take effect, or None if it did. Call this only after its answer."""
         error = self.answer.exception()
         if error is None:
             return refusal(self.post, self.answer.result().outcome)
@@ -43,7 +42,7 @@ class _Batch:
 
 
 class Flow:
-    """One author's posts on their way through a session. After an error it is over."""
+    """The posts of one author on their way through a session. Do not use it after an error."""
 
     def __init__(self, window: Window, author: str) -> None:
         self._window = window
@@ -52,7 +51,7 @@ class Flow:
         self._posted = 0
 
     async def add(self, texts: Sequence[str]) -> None:
-        """Sends one batch as soon as the window has room. Raises SnsError, also for an earlier batch: see `finish`."""
+        """Send one batch when the window has room. Raise SnsError if it or an earlier one failed: see `finish`."""
         try:
             while self._flying and self._flying[0].answer.done():
                 self._settle()
@@ -65,10 +64,10 @@ class Flow:
             raise await self._account(e) from None
 
     async def finish(self) -> int:
-        """Returns how many posts were sent, once all are answered. Raises SnsError.
+        """Wait for all answers, and return the number of posts. Raise SnsError.
 
-        `posted` in the error says how many took effect for certain, the first ones. It is Indefinite unless it is
-        certain that none behind those did.
+        `posted` of the error is the number of posts that certainly took effect: the first ones. The error is Definite
+        only if all others certainly had no effect.
         """
         try:
             while self._flying:
@@ -80,7 +79,7 @@ class Flow:
 
     @property
     def posted(self) -> int:
-        """How many posts took effect for certain until now, the first ones."""
+        """How many posts certainly took effect until now: the first ones."""
         while self._flying and self._flying[0].answer.done() and self._flying[0].error() is None:
             self._settle()
         return self._posted
@@ -91,7 +90,7 @@ class Flow:
         self._posted += len(self._flying.popleft().post.texts)
 
     async def _account(self, error: SnsError) -> SnsError:
-        """The error to raise, once the fate of everything on its way is known: each has its deadline."""
+        """Wait until all batches are answered or have reached their deadlines. Return the error to raise."""
         if self._flying:
             await asyncio.wait([batch.answer for batch in self._flying])
         error.posted = self.posted
@@ -103,16 +102,16 @@ class Flow:
 
 
 def _looked_at(answer: asyncio.Future[Answer]) -> None:
-    """Whoever leaves a flow in the middle does not want to hear about the rest (asyncio would complain)."""
+    """Retrieve the error. Otherwise, asyncio logs it if the caller abandons the flow."""
     if not answer.cancelled():
         answer.exception()
 
 
 def packed(texts: Iterable[str]) -> Iterator[tuple[str, ...]]:
-    """Batches of a size that suits a window."""
+    """Group texts into batches of limited size."""
     batch, size_bytes = list[str](), 0
     for text in texts:
-        text_bytes = len(text.encode(errors="surrogatepass"))  # what is no UTF-8 is refused when it is sent
+        text_bytes = len(text.encode(errors="surrogatepass"))  # `add` rejects text that is not valid UTF-8
         if batch and (len(batch) == _BATCH_POSTS or size_bytes + text_bytes > _BATCH_BYTES):
             yield tuple(batch)
             batch, size_bytes = [], 0

@@ -1,14 +1,14 @@
-"""How patient a client is."""
+"""Time limits of a client."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Each in seconds; the defaults suit people and programs alike."""
+    """Limits for the calls of a client. The defaults suit people and programs alike."""
 
-    # Of a whole call; math.inf: none. A failover takes some 10 ms, an election by timeout under 1 s.
+    # For a whole call; math.inf: no limit. A failover takes some 10 ms, an election by timeout less than 1 s.
     deadline_seconds: float = 10.0
-    try_seconds: float = 0.2  # of one try on one master, without any answer from it
-    connect_seconds: float = 3.0  # until a router has answered: longer than a router needs to be restarted
-    notice_seconds: float = 1.0  # what waits for longer is told to on_wait; a failover is far shorter
+    try_seconds: float = 0.2  # silence of a master after which the next one is tried
+    connect_seconds: float = 3.0  # until a router answers; longer than the restart of a router
+    notice_seconds: float = 1.0  # wait after which `on_wait` is called; a failover is far shorter

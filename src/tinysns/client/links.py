@@ -1,7 +1,8 @@
-"""Links: one warm channel to each master, replaced as soon as it fails, so that a retry never has to connect first.
+"""Keep a channel to each master connected, so that a retry need not connect first.
 
-gRPC's own reconnect back-off is at least 100 ms, and a channel to a stopped process looks ready for seconds. So neither
-is left to gRPC: a failed channel is closed and a new one made, and a silent one has to answer a health check.
+gRPC alone is too slow for this. It waits at least 100 ms before it reconnects. If a process is stopped, gRPC shows its
+channel as ready for seconds. A link therefore replaces failed channels itself, and sends health checks when a master is
+silent.
 """
 
 import asyncio
@@ -20,35 +21,38 @@ from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
 T = TypeVar("T")
 
-# Whoever was lost is not back sooner, and those who take over need the processor in just these milliseconds.
+# Pause before a reconnect. A lost master is not back sooner, and the failover needs the processor during this time.
 _FIRST_PAUSE_SECONDS = 0.05
 _LONGEST_PAUSE_SECONDS = 2.0
-_ALIVE_SECONDS = 0.5  # of a health check, beside a long read
+_ALIVE_SECONDS = 0.5  # timeout of a health check during a long read
 
 
 def spread(seconds: float) -> float:
-    """A pause of about so long: clients that lost the same process must not all come back at the same moment."""
+    """Return `seconds` with random jitter, so that clients do not all reconnect at the same moment."""
     return seconds * random.uniform(0.5, 1.5)
 
 
 def cancelled_from_outside() -> bool:
-    """Whether a CancelledError is meant for this task; a call on a channel that was closed raises one as well."""
+    """Return whether this task was cancelled. A CancelledError can also come from a call whose channel was closed."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
 
 async def answers(channel: grpc.aio.Channel, seconds: float) -> bool:
-    """Whether a living process is at the other end: a stopped one keeps its connections, and says nothing."""
+    """Return whether the process at the other end is alive. A stopped one keeps its connections open, but is silent."""
     try:
         await calls.health(channel)(b"", timeout=seconds)
     except grpc.aio.AioRpcError as e:
-        return e.code() is not grpc.StatusCode.DEADLINE_EXCEEDED  # any other answer comes from a living process
+        # Any other error is a reply, or a connection error that the state of the channel shows as well.
+        return e.code() is not grpc.StatusCode.DEADLINE_EXCEEDED
     return True
 
 
 async def answer_of(call: Awaitable[T], link: "Link", seconds: float) -> T:
-    """What a long read answers. A master that takes its time for it, and tells each `seconds` that it lives, is waited
-    for: another one would only have the same work. Raises TimeoutError, and what the call raises."""
+    """Return the result of a long read. Wait as long as the master answers a health check every `seconds`.
+
+    Another master would need the same time. Raise TimeoutError if a health check fails, and the errors of the call.
+    """
     answer = asyncio.ensure_future(call)
     try:
         while not (await asyncio.wait({answer}, timeout=seconds))[0]:
@@ -60,17 +64,19 @@ async def answer_of(call: Awaitable[T], link: "Link", seconds: float) -> T:
 
 
 class TimelineCall(Protocol):
-    """What a reader uses of the call of a timeline, or of one that shares a call with others."""
+    """The part of a timeline's call that its reader uses. Timelines on a shared stream have it as well."""
 
     def __aiter__(self) -> AsyncIterator[Posts]: ...
     def cancel(self) -> bool: ...
 
 
 class Link:
-    """The channel to one master. `on_change` is called whenever `ready` changes.
+    """The channel to one master.
 
-    `shares`: all timelines are on one stream, for who has thousands. `give_up` says whether to end a link that could
-    not be connected for some seconds.
+    `on_change`: called when `ready` changes.
+    `answer_seconds`: timeout of a health check.
+    `shares`: carry all timelines on one stream, for processes that have thousands.
+    `give_up`: called when the link could not connect for some seconds. Returns whether to end it.
     """
 
     def __init__(
@@ -84,8 +90,8 @@ class Link:
     ) -> None:
         self.address = address
         self.ready = False
-        self.timelines = 0  # of this client, that are open on this link
-        self.calls = set[grpc.aio.Call | TimelineCall]()  # long ones, which `lost` cancels
+        self.timelines = 0  # number of open ones
+        self.calls = set[grpc.aio.Call | TimelineCall]()  # streams, which `lost` cancels
         self.channel = open_channel(address)
         self._open_channel = open_channel
         self._shares = shares
@@ -97,7 +103,6 @@ class Link:
         self._woken = asyncio.Event()
 
     def timeline(self, request: TimelineRequest) -> TimelineCall:
-        """Opens one."""
         if self._shares:
             if self._shared is None or self._shared.over or self._shared.channel is not self.channel:
                 self._shared = SharedTimelines(self.channel)
@@ -106,7 +111,7 @@ class Link:
         return calls.timeline(self.channel)(request)
 
     def lost(self) -> None:
-        """The master has died, says who must know, and its sockets follow in some ms: nobody should wait for them."""
+        """End all streams at once, because routers report this master as dead. Its sockets may close later."""
         self._lost = True
         self._probe_wanted.set()
         self._set_ready(False)
@@ -114,15 +119,15 @@ class Link:
             call.cancel()
 
     def probe(self) -> None:
-        """A call on this link got no answer in time: find out whether the master lives, replace the channel if not."""
+        """Check the health of the master, and replace the channel if there is no reply. Call this after a timeout."""
         self._probe_wanted.set()
 
     def wake(self) -> None:
-        """The master may be back: do not wait for the end of the pause."""
+        """Reconnect without further delay, because the master may be back."""
         self._woken.set()
 
     async def keep(self) -> None:
-        """Keeps the channel connected, until it is given up."""
+        """Keep the channel connected, until `give_up` ends the link."""
         pause_seconds = _FIRST_PAUSE_SECONDS
         try:
             while True:
@@ -143,7 +148,7 @@ class Link:
             await self.channel.close()
 
     async def _follow(self, channel: grpc.aio.Channel) -> bool:
-        """Follows the state of the channel until it is lost; returns whether it ever was ready."""
+        """Follow the state of the channel until it is lost. Return whether it was ever ready."""
         self._lost = False
         self._probe_wanted.clear()
         while True:
@@ -157,7 +162,7 @@ class Link:
                 return self.ready or self._lost
 
     async def _unchanged_and_alive(self, channel: grpc.aio.Channel, state: ChannelConnectivity) -> bool:
-        """Waits for the next state of the channel; returns False when the other side stopped answering meanwhile."""
+        """Wait for the next state of the channel. Return False if the master is lost or fails a health check."""
         change = asyncio.ensure_future(channel.wait_for_state_change(state))
         probe = asyncio.ensure_future(self._probe_wanted.wait())
         try:
@@ -176,7 +181,7 @@ class Link:
             probe.cancel()
 
     async def _pause(self, seconds: float) -> bool:
-        """Returns whether `wake` ended it."""
+        """Wait, and return whether `wake` ended the pause."""
         self._woken.clear()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):

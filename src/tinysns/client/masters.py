@@ -1,4 +1,4 @@
-"""Masters: the warm links to all of them, and which one a call goes to next."""
+"""Keep links to all masters, and choose the master for each call."""
 
 import asyncio
 import contextlib
@@ -11,15 +11,19 @@ from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
 
 _LOOK_AGAIN_SECONDS = 0.2
-_ADVANTAGE_SECONDS = 0.02  # how much sooner than those that are waited for another one may be connected
+_ADVANTAGE_SECONDS = 0.02  # how long `connect` still waits for the preferred masters when another one is ready
 
 
 class Masters:
-    """All masters that a route ever named. One that is not in the newest route may still live: it comes last, and is
-    forgotten when it cannot be reached.
+    """Links to all masters that a route has named.
 
-    `to_master`: how to connect to one. `primary`: gives where one more timeline belongs under `balanced`, for who knows
-    better than the route. `shares`: see Link.
+    A master that is missing from the newest route may still be alive. It is tried last, and dropped when it cannot be
+    reached.
+
+    `answer_seconds`: timeout of a health check.
+    `to_master`: opens a channel to a master.
+    `primary`: returns the master for a new timeline under the policy `balanced`. Without it, the client chooses one.
+    `shares`: carry all timelines to a master on one stream.
     """
 
     def __init__(
@@ -41,10 +45,10 @@ class Masters:
         self._left = ""
         self.route = Route()
         self.log_index = 0
-        """The log has come that far, as routers and answers tell; 0: nobody has."""
+        """Highest log index seen in routes and answers; 0 if none yet."""
 
     def set_route(self, route: Route) -> None:
-        """Goes by this route from now on."""
+        """Use this route. End the streams to masters that it reports as dead, and connect to all that it names."""
         died = set(route.dead) - set(self.route.dead)
         self.route = route
         self.heard_of(route.log_index)
@@ -60,16 +64,16 @@ class Masters:
         self._tell()
 
     def leave(self, sentence: str) -> None:
-        """No task looks after the links any more. Calls that wait for a master, and later ones, raise Definite."""
+        """Make pending and later calls of `pick` raise Definite with this sentence, because the links end."""
         self._left = sentence
         self._tell()
 
     def heard_of(self, log_index: int) -> None:
-        """The log has come that far."""
+        """Record that the log has reached this index."""
         self.log_index = max(self.log_index, log_index)
 
     def add_listener(self, listener: Callable[[], None]) -> None:
-        """`listener` is called on each change of the route or of a link."""
+        """Call `listener` on each change of the route or of a link."""
         self._listeners.add(listener)
 
     def remove_listener(self, listener: Callable[[], None]) -> None:
@@ -82,26 +86,26 @@ class Masters:
 
     @property
     def leader(self) -> Link | None:
-        """The link to the leader if clients should be there and it is ready."""
+        """The link to the leader, if the link is ready and the policy sends clients to the leader."""
         link = self._links.get(self.route.leader) if self.route.follows_leader else None
         return link if link and link.ready else None
 
     def ready(self, address: str) -> bool:
-        """Whether the link to this master is connected."""
+        """Return whether the link to this master is connected."""
         return address in self._links and self._links[address].ready
 
     @property
     def problem(self) -> str:
-        """Why nothing can be asked, empty if something can."""
+        """The reason why no master can be reached; empty if one can."""
         if any(link.ready for link in self._links.values()):
             return ""
         named = ", ".join(self.order)
         return f"cannot connect to any master that the routers name: {named}" if named else "no master is known"
 
     async def connect(self, seconds: float) -> None:
-        """Waits a moment for the first of the route, so that the first calls do not go to whoever connects faster.
+        """Wait up to `seconds` for the first master of the route. Otherwise, the first calls go to the fastest one.
 
-        Under `balanced` for all of them, so that the first timelines are spread.
+        Under the policy `balanced`, wait for all masters of the route, so that the first timelines are spread.
         """
         loop, others_ready = asyncio.get_running_loop(), False
         wanted = self.route.order if self.balanced else self.route.order[:1]
@@ -114,12 +118,17 @@ class Masters:
                     await self.changed(seconds)
 
     async def pick(self, leave: str = "", only: Sequence[str] = ()) -> Link:
-        """The next master behind `leave` whose channel is ready; waits while there is none. `only`: one of these."""
+        """Return the link to the next connected master after `leave`. Wait while there is none.
+
+        `only`: choose from these masters.
+        """
         return (await self._ready(leave, only))[0]
 
     async def pick_for_timeline(self, leave: str = "", only: Sequence[str] = ()) -> Link:
-        """The same for one more timeline. Under `balanced` the one of them that has the fewest of this client's: the
-        routers' word is about a client, and says nothing of a hundred timelines that it may have.
+        """Return the link for a new timeline. Wait while no master is connected.
+
+        Under the policy `balanced`, choose the master with the fewest timelines of this client. Routers balance
+        clients, and do not know how many timelines each client has.
         """
         ready = await self._ready(leave, only)
         if not self.balanced or only:
@@ -131,26 +140,28 @@ class Masters:
         return min(elsewhere, key=lambda link: link.timelines)
 
     def probe_timelines(self) -> None:
-        """Has all masters that carry timelines answer a health check: who waits for posts does not hear a silence."""
+        """Check the health of all masters that carry timelines. Silence can also mean that there are no new posts."""
         for link in self._links.values():
             if link.timelines:
                 link.probe()
 
     @property
     def balanced(self) -> bool:
-        """Whether timelines should be spread over all masters."""
+        """Whether to spread timelines over all masters."""
         return self.route.policy == "balanced"
 
     def _forget(self, link: Link) -> bool:
-        """Whether to end this link: when its master is back, the routers name it again. While no other master can be
-        reached either, all are tried."""
+        """Drop the link to a master that is missing from the route. Return whether it was dropped.
+
+        Routers name the master again when it is back. If no other master can be reached, keep trying all of them.
+        """
         if self.problem or link.address in self.route.order:
             return False
         del self._links[link.address]
         return True
 
     async def _ready(self, leave: str, only: Sequence[str]) -> list[Link]:
-        """All that can be used, in the order in which to try them; at least one."""
+        """Return all connected links, in the order in which to try them. Wait while there is none."""
         while True:
             if self._left:
                 raise Definite(self._left)
@@ -163,8 +174,8 @@ class Masters:
             await self.changed(_LOOK_AGAIN_SECONDS)
 
     async def changed(self, seconds: float) -> None:
-        """Returns on the next change of the route or of a link, after `seconds` at the latest."""
-        # Not wait_for: in Python 3.11 it loses a cancellation that meets the change in the same turn of the loop.
+        """Wait for the next change of the route or of a link, but not longer than `seconds`."""
+        # Not wait_for: in Python 3.11, it loses a cancellation that arrives in the same turn of the loop as the change.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
@@ -177,7 +188,7 @@ class Masters:
 
 
 class Backoff:
-    """How fast to go round: at once while there are masters left to try, then ever more slowly until one answers."""
+    """The delays between tries: none in the first round over all masters, then longer ones until one answers."""
 
     _FIRST_SECONDS = 0.005
     _LONGEST_SECONDS = 0.2
@@ -188,13 +199,13 @@ class Backoff:
         self.answers = 0
 
     def answered(self) -> None:
-        """A master did what it was asked."""
+        """Reset the delays, because a master has answered."""
         self._in_vain = 0
         self.answers += 1
 
     @property
     def patience(self) -> int:
-        """How many times its usual limit a try gets: 1 in the first round, later up to 16: slowness makes no storm."""
+        """Timeout factor of a try. Doubles with each failed round over all masters, up to 16, to avoid retry storms."""
         return 1 << min(self._rounds, 4)
 
     @property
@@ -202,7 +213,7 @@ class Backoff:
         return self._in_vain // max(1, len(self._masters.order))
 
     async def before_next(self) -> None:
-        """To be awaited behind each try that ended without an answer."""
+        """Wait before the next try. Call this after each try without an answer."""
         self._in_vain += 1
         if self._rounds:
             over = self._in_vain - len(self._masters.order)

@@ -1,7 +1,7 @@
-"""Dismisses members of the consensus group and admits new ones, for operators.
+"""Remove members from the consensus group, and add new ones.
 
-The leader judges whether a change is safe (domain/membership.py). Here the steps are put in order: none begins before
-all masters know of the one before, because each counts its quorum by the members that it knows.
+The leader checks whether a change is safe (domain/membership.py). Each master counts the quorum by the members that it
+knows. The next change therefore starts only when all masters have applied the previous one.
 """
 
 import asyncio
@@ -30,9 +30,12 @@ async def dismiss(
     to_master: Opener = open_channel,
     ca: str | Path | None = None,
 ) -> ClusterStatus:
-    """Returns once this node is no member any more, and all masters know. Raises Definite if that would not be safe, or
-    is not for us to do, Indefinite if it takes longer. `to_master`: with an operator's certificate, if need be. `ca`:
-    as `Client` has it."""
+    """Remove this node, and return when all masters have applied the change.
+
+    `to_master`: opens a channel to a master, with an operator's certificate if the cluster has certificates.
+    `ca`: as in `Client`.
+    Raise Definite if the change is unsafe or not permitted, and Indefinite at the deadline.
+    """
     return await _Group(routers, ca, to_master).within(deadline_seconds, [(node, Part.NONE)])
 
 
@@ -43,18 +46,20 @@ async def admit(
     to_master: Opener = open_channel,
     ca: str | Path | None = None,
 ) -> ClusterStatus:
-    """Returns once this node has all data and a vote, and all masters know; what it has already is not done again. The
-    master must run. Raises as `dismiss` does."""
+    """Add this node, and return when it has all data and a vote, and all masters have applied the change.
+
+    Its master must be running. Steps that are done already are skipped. For parameters and errors, see `dismiss`.
+    """
     return await _Group(routers, ca, to_master).within(deadline_seconds, [(node, Part.LEARNER), (node, Part.VOTER)])
 
 
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
-    """Who is a member, as soon as somebody leads. Raises Indefinite."""
+    """Return the status as soon as there is a leader. Raise Indefinite at the deadline."""
     return await _Group(routers, ca).within(deadline_seconds, [])
 
 
 class _Group:
-    """`_obstacle`: why the last step is not done yet, in words for people."""
+    """The consensus group, as its leader reports it. `_obstacle`: why the current step is not done, for people."""
 
     def __init__(self, routers: Sequence[str], ca: str | Path | None, to_master: Opener = open_channel) -> None:
         self._routers, self._ca, self._to_master = routers, ca, to_master
@@ -71,7 +76,7 @@ class _Group:
             raise Indefinite(f"not done within {seconds:g} s: {self._obstacle}; try again") from None
 
     async def _step(self, node: int, part: Part) -> ClusterStatus:
-        """Lets whoever leads do it, until all voters know, and a learner has caught up."""
+        """Ask the leader for the change until all voters have applied it, and a new learner has caught up."""
         index = None
         while True:
             found, leader = await self._look()
@@ -86,7 +91,7 @@ class _Group:
                     return found
 
     async def _look(self) -> tuple[ClusterStatus, MasterState]:
-        """After a moment, once somebody leads: whoever is busy, or has just lost its leader, has an answer later."""
+        """Query the status until there is a leader. An election or a busy master can delay this."""
         while True:
             await asyncio.sleep(LOOK_SECONDS)
             try:
@@ -99,7 +104,7 @@ class _Group:
             self._obstacle = "no master leads"
 
     async def _ask(self, leader: str, node: int, part: Part) -> None:
-        """Raises Definite for an answer that is final."""
+        """Ask the leader for the change. Raise Definite if it is unsafe or not permitted."""
         request = master_pb2.ChangeMemberRequest(node=node, part=master_pb2.Part.Name(part))
         try:
             async with self._to_master(leader) as channel:

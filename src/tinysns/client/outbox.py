@@ -1,12 +1,12 @@
-"""The outbox of a session: which writes wait, which are on the way, what each answer means. No IO, clock or chance.
+"""The outbox of a session: numbers writes, and decides what each answer means. No IO, clock or randomness.
 
-A write gets its number when it is sent for the first time, and keeps it until it is answered: it is on its way, and
-every new stream begins with all of those again, in order. Nothing may drop out of the middle: its successors would be
-GAPs for ever. A write whose caller gave up therefore stays on its way, only nobody listens for its answer any more.
+A write gets its number when it is first sent, and keeps it until it is answered. Each new stream starts with all
+unanswered writes, in order. If one were missing, the service would answer GAP to all later ones. So a write stays in
+flight even if its caller has given up.
 
-    waiting --send--> on the way --answer--> done
+    waiting --send--> in flight --answer--> done
        ^                  |
-       +---- renew -------+   SESSION_EXPIRED or behind INVALID: under a new session, if certainly not executed
+       +---- renew -------+   in a new session, after SESSION_EXPIRED or INVALID, if certainly not executed
 """
 
 import asyncio
@@ -21,57 +21,60 @@ from tinysns.domain.writes import Answer, Outcome, Write
 
 
 class Next(Enum):
-    """What the stream has to do after an answer."""
+    """The next step of the stream after an answer."""
 
     GO_ON = auto()
-    NEW_STREAM = auto()  # send everything on the way again, to the same master
+    NEW_STREAM = auto()  # send all writes in flight again, to the same master
 
 
 @dataclass(slots=True, eq=False)
 class Item:
-    """A write with the future of its answer. `since`: as in Command."""
+    """A write and the future of its answer. `since`: as in `Command`."""
 
     write: Write
     future: asyncio.Future[Answer]
     since: int = 0
-    number: int = 0  # 0: waiting
+    number: int = 0  # 0: not sent
     tries: int = 0
 
 
 class Outbox:
-    """`new_session` gives a random session id that is not 0.
+    """The writes of a session that are not answered.
 
-    `insists`: when the service has forgotten writes that it answered (it was founded again, or restored), those behind
-    them are written all the same, in a new session. For who has nobody to ask what to do then.
+    `new_session`: returns a random session id that is not 0.
+    `insists`: whether to go on if the service lost acknowledged writes, for example after a restore. Later writes are
+    then sent in a new session instead of failing. For the course gateway, whose clients cannot react to errors.
     """
 
     def __init__(self, new_session: Callable[[], int], *, insists: bool = False) -> None:
         self._new_session = new_session
         self._insists = insists
         self.session = new_session()
-        self._number = 0  # the last one given
+        self._number = 0  # the last one assigned
         self._waiting: deque[Item] = deque()
         self._on_the_way: dict[int, Item] = {}
-        self._refused_number = 0  # 0: none; else its successors are neither sent nor believed
+        # The number of the first refused write, or 0. Later writes are not sent, and GAPs for them are ignored.
+        self._refused_number = 0
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._on_the_way)
 
     @property
     def on_the_way(self) -> int:
-        """How many writes were sent and not answered."""
+        """How many writes are in flight: sent, but not answered."""
         return len(self._on_the_way)
 
     @property
     def awaited(self) -> bool:
-        """Whether somebody still waits for an answer."""
+        """Whether a caller still waits for an answer."""
         return any(not item.future.done() for items in (self._on_the_way.values(), self._waiting) for item in items)
 
     def add(self, item: Item) -> None:
         self._waiting.append(item)
 
     def again(self) -> Iterator[Item]:
-        """What a new stream begins with, each marked as tried once more."""
+        """Yield the writes with which a new stream starts: all in flight, but none after a refused one. Count the
+        tries."""
         for item in self._on_the_way.values():
             if self._refused_number and item.number > self._refused_number:
                 return
@@ -79,7 +82,7 @@ class Outbox:
             yield item
 
     def first_time(self) -> Iterator[Item]:
-        """What can be sent behind that: each waiting write, which thereby gets its number."""
+        """Yield the waiting writes, and assign their numbers."""
         while self._waiting and not self._refused_number:
             item = self._waiting.popleft()
             if not item.future.done():
@@ -89,7 +92,7 @@ class Outbox:
                 yield item
 
     def expire(self, item: Item, sentence: str) -> None:
-        """Its deadline has passed: what was never sent can be taken back, anything else may still take effect."""
+        """Fail a write at its deadline: Definite if it was never sent, otherwise Indefinite."""
         if item.future.done():
             return
         if item.number == 0:
@@ -99,10 +102,10 @@ class Outbox:
             item.future.set_exception(Indefinite(f"{sentence}; it may still take effect"))
 
     def answered(self, number: int, answer: Answer | None, detail: str = "") -> Next:
-        """Settles what this answer decides. None: its outcome is unknown here."""
+        """Process an answer, and return the next step. `answer`: None if its outcome is unknown to this version."""
         item = self._on_the_way.get(number)
         if item is None:
-            return Next.GO_ON  # of an earlier try, settled already
+            return Next.GO_ON  # a second answer to a write that is done
         if answer is not None and answer.outcome is Outcome.GAP:
             return self._gap(number, answer.expected)
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
@@ -121,7 +124,7 @@ class Outbox:
         return Next.GO_ON
 
     def close(self, sentence: str) -> None:
-        """Fails whatever is not answered."""
+        """Fail all unanswered writes."""
         for item in self._waiting:
             _fail(item, Definite(f"{sentence}; it was not sent"))
         for item in self._on_the_way.values():
@@ -131,16 +134,19 @@ class Outbox:
 
     def _gap(self, number: int, expected: int) -> Next:
         if self._refused_number and number > self._refused_number:
-            return Next.GO_ON  # of course: its predecessor was refused
+            return Next.GO_ON  # expected: an earlier write was refused
         if expected < next(iter(self._on_the_way)):
-            # The service has forgotten a write that it answered. Going on would hide that.
+            # The service has lost writes that it acknowledged. Report that to the callers, unless the outbox insists.
             keep = list(self._on_the_way.values()) if self._insists else []
             self._start_session(keep, Indefinite(f"the service has forgotten that it answered write {expected}"))
         return Next.NEW_STREAM
 
     def _renew(self, answer: Answer) -> None:
-        """The session was forgotten. In a new one goes on what certainly did not take effect: all, if the service says
-        so, else what was tried only once."""
+        """Start a new session, because the service has dropped this one.
+
+        Send again what certainly did not take effect. If the service cannot tell, these are the writes that were sent
+        only once.
+        """
         keep = [item for item in self._on_the_way.values() if answer.expected or item.tries == 1]
         for item in keep:
             item.since = entry_of(answer.position)
@@ -148,7 +154,7 @@ class Outbox:
         self._start_session(keep, Forgotten(sentence))
 
     def _renew_behind_refused(self) -> Next:
-        """A refused number is not used up, so none of its successors was executed: all go under a new session."""
+        """Send all later writes in a new session. They were not executed, because a refused number is not used up."""
         self._refused_number = 0
         self._start_session(list(self._on_the_way.values()), None)
         return Next.NEW_STREAM

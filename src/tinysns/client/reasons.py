@@ -1,4 +1,4 @@
-"""Reasons: why a process did not answer, in words for people who need not know gRPC."""
+"""Explain failed calls to people who do not know gRPC."""
 
 from collections.abc import Mapping
 
@@ -12,14 +12,14 @@ _NO_WAY = "this machine has no way to that address"
 
 
 def no_router_answers(replies: Mapping[str, str]) -> Unreachable:
-    """The error when all routers have failed. `replies`: by address, the reason of each."""
+    """Return the error for the case that all routers have failed. `replies`: the reason for each address."""
     error = Unreachable(f"no router answers (tried {'; '.join(map(': '.join, replies.items()))})")
     error.nobody_there = {NO_ANSWER, _NOT_LISTENING, _NO_WAY}.issuperset(replies.values())
     return error
 
 
 def reason(error: grpc.aio.AioRpcError) -> str:
-    """To be put behind the address that was asked."""
+    """Return why the call failed, as a phrase to print after the address of the process."""
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED or "timed out" in details:
         return NO_ANSWER

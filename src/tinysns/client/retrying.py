@@ -1,44 +1,45 @@
-"""One question to whichever master answers it: round all of them until one does, each try with its own limit.
+"""Send a read to one master after the other, until one answers."""
 
-For calls that may be made more than once: reads, and writes that keep their id.
-"""
+from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import TypeVar
 
 import grpc
 
-from tinysns.client.links import Link, cancelled_from_outside
+from tinysns.client.links import answer_of, cancelled_from_outside
 from tinysns.client.masters import Backoff, Masters
+from tinysns.client.timeline import final_error
+from tinysns.client.waits import Waiting
 
-T = TypeVar("T")
+Q = TypeVar("Q")
+A = TypeVar("A")
 
 
-async def ask_masters(
+async def read(
     masters: Masters,
+    waiting: Waiting,
+    method: Callable[[grpc.aio.Channel], grpc.aio.UnaryUnaryMultiCallable[Q, A]],
+    request: Q,
     try_seconds: float,
-    ask: Callable[[Link, float], Awaitable[T]],
-    final: Callable[[grpc.aio.AioRpcError], Exception | None],
-    first: str = "",
-) -> T:
-    """What `ask` returned for the first master that answered. Never gives up: put a deadline around it.
+) -> A:
+    """Return the first answer. This never gives up, so the caller must set a deadline.
 
-    `ask(link, seconds)` makes one try, which ends within `seconds`: TimeoutError or DEADLINE_EXCEEDED if there was no
-    answer till then. `final(error)`: what to raise if asking another master is useless, else None. `first`: the address
-    to begin with if its link is ready; else the first of the route.
+    `try_seconds`: silence after which a master must answer a health check, or the next one is tried.
+    Raise Definite if all masters would return the same error; its cause is the error of the master.
     """
     backoff = Backoff(masters)
-    link = await masters.pick("", (first,) if masters.ready(first) else ())
+    link = await masters.pick()
     while True:
         try:
-            return await ask(link, try_seconds * backoff.patience)
+            return await answer_of(method(link.channel)(request), link, try_seconds * backoff.patience)
         except grpc.aio.AioRpcError as e:
-            if error := final(e):
-                raise error from None
-            if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-                link.probe()
+            if error := final_error(e):
+                raise error from e
+            waiting.reason = f"{link.address}: {e.details() or e.code().name}"
         except TimeoutError:
+            waiting.reason = f"{link.address} does not answer"
             link.probe()
         except asyncio.CancelledError:
             if cancelled_from_outside():

@@ -1,12 +1,11 @@
-"""Routes: asks the routers which masters there are and in which order to try them, and keeps listening for changes.
+"""Ask the routers which masters exist and in which order to try them, and follow changes.
 
-Routers are needed to get in, not to stay in: when all of them are gone, the last route goes on being used.
+A client needs routers only to connect. If all of them are lost, it continues with the last route.
 
-    to get in      one router is asked; one that fails, or is not back at once, is joined by the next one
-    to stay        one router is watched; an idle Watch says nothing, and neither does a stopped router, so now and then
-                   it is asked something
-    newer terms    win: a router that tells a lower one lags behind, and another one is watched. But if nobody has told
-    win            anything else for some seconds, it is so: the cluster was founded again
+    connect        ask one router; if it fails or does not answer at once, ask the next one as well
+    follow         watch one router; without changes it is silent, so ask it every 3 s to see whether it is alive
+    lower terms    the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
+                   them: it is a new cluster
 """
 
 import asyncio
@@ -26,43 +25,49 @@ from tinysns.rpc.errors import info
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2
 
-_ANSWER_SECONDS = 1.0  # at first
-# A router on the same network answers in 5 ms. Asking more than one costs: each counts the client as one of its own.
+_ANSWER_SECONDS = 1.0  # initially; doubled after each timeout
+# Delay before one more router is asked. On the same network, a router answers in 5 ms. Each router that is asked counts
+# this client in its load balancing, so ask few.
 _HEDGE_SECONDS = 0.01
 _FIRST_PAUSE_SECONDS = 0.02
 _LONGEST_PAUSE_SECONDS = 0.5
-_LOOK_SECONDS = 3.0  # between questions; meanwhile only a change of the route can be missed
-_BELIEVE_LOWER_SECONDS = 3.0  # longer than masters and routers need to find each other again
+_LOOK_SECONDS = 3.0  # between checks of the watched router; until then, a hang only delays changes of the route
+_BELIEVE_LOWER_SECONDS = 3.0  # longer than masters and routers need to reconnect
 
 _KNOWS_NO_MASTER = "it knows no master"
 
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Where a client goes. Addresses are "address:port"."""
+    """The masters for a client, and the routers. Addresses are "address:port"."""
 
     order: tuple[str, ...] = ()  # the primary, then its backups
-    leader: str = ""  # the Available master; empty while there is none
+    leader: str = ""  # empty while there is none
     term: int = 0
     routers: tuple[str, ...] = ()
     policy: str = "available"  # or "balanced"
     dead: tuple[str, ...] = ()  # masters that most others have lost, and that are not back
-    log_index: int = field(default=0, compare=False)  # the log had come that far
+    log_index: int = field(default=0, compare=False)  # the log has reached it
 
     @property
     def primary(self) -> str:
-        """The master to begin with; empty: none."""
+        """The master to try first; empty if there is none."""
         return self.order[0] if self.order else ""
 
     @property
     def follows_leader(self) -> bool:
-        """Whether clients should be on the leader, not anywhere."""
+        """Whether clients should use the leader, and not any master."""
         return bool(self.leader) and self.primary == self.leader and self.policy == "available"
 
 
 class Routes:
-    """The route as the routers tell it. `on_change` is called with each new one, `heard_of` with how far the log has
-    come; `to_router`: how to connect to one. Raises BadAddress."""
+    """The current route, as the routers report it.
+
+    `on_change`: called with each new route.
+    `heard_of`: called with the log index that a router reports.
+    `to_router`: opens a channel to a router.
+    Raise BadAddress if one of `routers` is not a literal "address:port".
+    """
 
     def __init__(
         self,
@@ -81,11 +86,11 @@ class Routes:
         self._heard_of = heard_of
         self._to_router = to_router
         self._answered = ""  # the router that answered last
-        self._term = 0  # the newest one in which a leader was heard of
-        self._lower_since: float | None = None  # since when nothing but lower terms has been heard of
+        self._term = 0  # of the last route with a leader that was accepted
+        self._lower_since: float | None = None  # when the first lower term arrived after it
 
     async def find(self, deadline_seconds: float) -> None:
-        """Asks the routers, again and again, until one knows a master. Raises Unreachable."""
+        """Ask the routers until one knows a master. Raise Unreachable at the deadline."""
         replies, heard = dict.fromkeys(self._given, NO_ANSWER), asyncio.Queue[Route | None]()
         left, asking = self._in_turn(), list[asyncio.Task[None]]()
         try:
@@ -110,12 +115,12 @@ class Routes:
             await asyncio.gather(*asking, return_exceptions=True)
 
     async def watch(self) -> None:
-        """Follows the route, on one router after the other, until cancelled."""
+        """Follow changes of the route, on one router after the other, until cancelled."""
         pause_seconds, tried = _FIRST_PAUSE_SECONDS, set[str]()
         while True:
             router = next((router for router in self._in_turn() if router not in tried), "")
             if not router:
-                await asyncio.sleep(spread(pause_seconds))  # a back-off while no router is up
+                await asyncio.sleep(spread(pause_seconds))  # back-off while no router answers
                 pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
                 tried.clear()
                 continue
@@ -125,7 +130,7 @@ class Routes:
             tried.add(router)
 
     async def _ask(self, router: str, replies: dict[str, str], heard: "asyncio.Queue[Route | None]") -> None:
-        """Again and again, until it tells a route; `heard` is told of each try."""
+        """Ask a router until it returns a route, and put that into `heard`. For each failed try, put None."""
         pause_seconds, answer_seconds = _FIRST_PAUSE_SECONDS, _ANSWER_SECONDS
         while True:
             async with self._to_router(router) as channel:
@@ -139,19 +144,19 @@ class Routes:
                 except grpc.aio.AioRpcError as e:
                     replies[router] = _KNOWS_NO_MASTER if info(e)[0] == "NO_MASTER" else reason(e)
                     if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-                        answer_seconds *= 2  # it may be far away, or busy
+                        answer_seconds *= 2  # the router may be far away, or busy
             heard.put_nowait(None)
-            await asyncio.sleep(spread(pause_seconds))  # a back-off: nothing on this side could announce a router
+            await asyncio.sleep(spread(pause_seconds))  # back-off: no event shows that a router is back
             pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
 
     def _in_turn(self) -> list[str]:
-        """All routers, the one that answered last first."""
+        """Return all routers, starting with the one that answered last."""
         known = list(dict.fromkeys((*self._given, *self.current.routers)))
         at = known.index(self._answered) if self._answered in known else 0
         return known[at:] + known[:at]
 
     async def _watch_one(self, router: str) -> bool:
-        """Returns, once it is over, whether it ever told a route to go by."""
+        """Watch a router until the stream ends. Return whether it sent a usable route."""
         told = False
         async with self._to_router(router) as channel:
             call = calls.watch_route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
@@ -162,7 +167,7 @@ class Routes:
                         break
                     told, self._answered = True, router
             except grpc.aio.AioRpcError:
-                pass  # the end of this router, nothing else; the caller goes on to the next one
+                pass  # the router is lost; the caller tries the next one
             except asyncio.CancelledError:
                 if cancelled_from_outside():
                     raise
@@ -171,21 +176,25 @@ class Routes:
         return told
 
     async def _look_after(self, channel: grpc.aio.Channel, watch: grpc.aio.Call) -> None:
-        """Ends a Watch whose router hangs. Who writes seldom hears only here how far the log is: Command.since."""
+        """Cancel the Watch of a router that hangs.
+
+        The replies also contain the log index. A client that rarely writes gets it only here, and needs it for
+        `Command.since`.
+        """
         while True:
             await asyncio.sleep(_LOOK_SECONDS)
             request = router_pb2.RouteRequest(stay=self.current.primary)
             try:
                 self._heard_of((await calls.route(channel)(request, timeout=_ANSWER_SECONDS)).log_index)
             except grpc.aio.AioRpcError as e:
-                if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:  # any other answer comes from a living process
+                if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:  # other errors are replies, or end the Watch as well
                     watch.cancel()
                     return
 
     def _take(self, route: Route) -> bool:
-        """Goes by this route from now on, or returns False: it is out of date."""
+        """Use this route. Return False if it is outdated."""
         if not route.order:
-            return True  # it says nothing
+            return True  # it names no master: keep the last route
         if route.leader:
             if route.term < self._term and not self._nothing_else_was_heard():
                 return False
@@ -203,7 +212,6 @@ class Routes:
 
 
 def decode(route: router_pb2.Route) -> Route:
-    """From the wire."""
     order = (route.primary, *route.backups) if route.primary else tuple(route.backups)
     policy = route.policy or "available"
     return Route(order, route.leader, route.term, tuple(route.routers), policy, tuple(route.dead), route.log_index)

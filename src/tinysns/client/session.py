@@ -1,11 +1,14 @@
-"""Sessions: writes that take effect exactly once, in order, on whichever master lives; one stream, several in flight.
+"""Send writes so that each takes effect exactly once and in order, whichever masters fail.
 
-    stream ends, or the master refuses    at once to the next master: everything unanswered, in order, same numbers
-    silence for try_seconds               the same, and the link is probed (links.py)
-    answer GAP                            a new stream to the same master
-    another leader, and it is ready       let the answers come in, then go there: a standby would have to forward
+A session uses one stream at a time, with several writes in flight:
 
-A master holds requests through an election, so a second submit there is no harm and no storm: see masters.Backoff.
+    stream ends, or master refuses    send all unanswered writes to the next master, in order and with the same numbers
+    silence for try_seconds           do the same, and check the health of the silent master (links.py)
+    answer GAP                        open a new stream to the same master
+    another leader is ready           wait for the answers, then move there: a standby would have to forward the writes
+
+During an election, masters hold writes. Two masters may hold the same one, because it takes effect only once. `Backoff`
+prevents retry storms.
 """
 
 import asyncio
@@ -31,23 +34,24 @@ from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, R
 from tinysns.rpc.errors import retry_seconds
 from tinysns.runtime.tasks import Tasks
 
-# A stream costs its master and this client some 30 KiB. To open one again costs less than a millisecond.
+# Idle time until a stream is closed. An open one takes some 30 KiB on each side. A new one opens in less than 1 ms.
 _REST_SECONDS = 10.0
 
 
 class _End(Enum):
-    """Why a stream ended, and so which master is next."""
+    """The master for the next stream, which depends on why the last one ended."""
 
-    LOST = auto()  # another one
+    LOST = auto()  # the next one
     AGAIN = auto()  # the same one
-    MOVE = auto()  # the first of the route
+    MOVE = auto()  # the first one of the route
 
 
 class Session:
-    """Made by Client.session(). Writes take effect in the order of the calls. Belongs to one event loop.
+    """Writes that take effect in the order of the calls. `Client.session` creates it, for one event loop.
 
-    When there is nothing to write for 10 s, its stream ends until there is something again. `rests`: already after
-    `Limits.try_seconds`, for who has thousands of sessions that are hardly used.
+    The methods that write raise SnsError. After 10 s without writes, the session closes its stream until the next one.
+
+    `rests`: close the stream after `Limits.try_seconds` instead, for processes with thousands of idle sessions.
     """
 
     def __init__(
@@ -68,45 +72,50 @@ class Session:
         self._waiting = waits.waiting("a write")
         self._runner: asyncio.Task[None] | None = None
         self._rest_seconds = limits.try_seconds if rests else _REST_SECONDS
-        self._pause_seconds = 0.0  # that a master which is too busy has asked for
-        self._leave = ""  # the master that the next stream had better not go to
+        self._pause_seconds = 0.0  # requested by an overloaded master
+        self._leave = ""  # the last master, which the next stream should avoid, unless _End.AGAIN
         self._closed = False
         self._room = asyncio.Event()
-        self._queue = asyncio.Lock()  # of those who wait for room
+        self._queue = asyncio.Lock()  # serves the callers of `room` in order
         self._stream: WriteStream | None = None
 
     @property
     def master(self) -> str:
-        """The address of the master that writes go to right now, empty while there is none."""
+        """The address of the master that receives the writes; empty if there is none."""
         return self._stream.link.address if self._stream else ""
 
     async def login(self, user: str) -> Answer:
-        """Outcome DONE at the first time, later WELCOME_BACK. Raises SnsError, as all of these do."""
+        """Log in. The outcome is DONE the first time, and WELCOME_BACK later."""
         return await self._call(Login(user))
 
     async def register(self, user: str, token: str) -> Answer:
-        """Makes the name yours: from now on only clients with this token (Client, `token`) can use it; with an empty
-        one anybody can again. The token must be random: secrets.token_urlsafe(32). Raises Refusal with DENIED."""
+        """Register a name. From then on, only clients with this token (`Client`, `token`) can use it.
+
+        Use a random token: secrets.token_urlsafe(32). An empty token makes the name free for everyone. Raise Refusal
+        with DENIED if the name has another token.
+        """
         return await self._call(Register(user, sha256(token.encode()).digest() if token else b""))
 
     async def follow(self, user: str, target: str) -> Answer:
-        """Raises Refusal with UNKNOWN_USER or ALREADY_FOLLOWING."""
+        """Raise Refusal with UNKNOWN_USER or ALREADY_FOLLOWING."""
         return await self._call(Follow(user, target))
 
     async def unfollow(self, user: str, target: str) -> Answer:
-        """Raises Refusal with UNKNOWN_USER, NOT_FOLLOWING or INVALID_TARGET."""
+        """Raise Refusal with UNKNOWN_USER, NOT_FOLLOWING or INVALID_TARGET."""
         return await self._call(Unfollow(user, target))
 
     async def post(self, author: str, texts: Sequence[str]) -> int:
-        """Posts all of `texts` or none; returns the position of the first. Raises Refusal with UNKNOWN_USER."""
+        """Post all of `texts` or none. Return the position of the first. Raise Refusal with UNKNOWN_USER."""
         return (await self._call(Post(author, tuple(texts)))).position
 
     async def post_all(self, author: str, texts: Iterable[str]) -> int:
-        """Posts any number of texts, in order, in batches of which several are in flight; returns how many.
+        """Post any number of texts in order, with several batches in flight. Return how many.
 
-        Takes from `texts` only while the window has room. Raises SnsError: `posted` in it says how many took effect for
-        certain, the first ones; it is Indefinite unless it is certain that none behind those did. Posts that come one
-        by one, over time, are better sent with `room` and `submit`.
+        This reads from `texts` only while the window has room. For posts that arrive over time, use `room` and
+        `submit`.
+
+        Raise SnsError. Its `posted` is the number of posts that certainly took effect: the first ones. The error is
+        Definite only if all others certainly had no effect.
         """
         flow = Flow(self, author)
         for batch in packed(texts):
@@ -124,9 +133,9 @@ class Session:
         return answer
 
     async def room(self, deadline_seconds: float | None = None) -> None:
-        """Returns once a `submit` is allowed, in the order of the calls. Raises Unreachable at the deadline."""
+        """Wait until `submit` is allowed, in the order of the calls. Raise Unreachable at the deadline."""
         try:
-            # The lock is fair: who comes while others wait goes behind them, even if there is room just now.
+            # The lock is fair: a new caller waits for its turn, even if there is room at the moment.
             async with asyncio.timeout(deadline_seconds or self._limits.deadline_seconds), self._queue:
                 while len(self._outbox) >= self._window:
                     self._room.clear()
@@ -135,13 +144,15 @@ class Session:
             raise Unreachable(f"the service has not answered earlier writes in time{self._because()}") from None
 
     def submit(self, write: Write, deadline_seconds: float | None = None) -> "asyncio.Future[Answer]":
-        """Sends without waiting for the answers before it. Call it directly behind `await room()`:
+        """Send a write without waiting for earlier answers. Call this directly after `await room()`:
 
-            await session.room()  # the window bounds what is in flight, and so slows its source down
+            await session.room()  # limits the writes in flight, so a slow service slows down the source
             answers.append(session.submit(Post("ada", texts)))
 
-        The future ends with an Answer of any outcome that is final (UNKNOWN_USER too), or with SnsError: Indefinite if
-        the deadline passed (10 s if none is given) with the write on its way. Raises Definite for malformed input.
+        The future returns an Answer, whose outcome may be an error such as UNKNOWN_USER, or raises SnsError. At the
+        deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent.
+
+        Raise Definite for invalid input or a closed session, and RuntimeError if the window has no room.
         """
         if self._closed:
             raise Definite("this session is closed")
@@ -169,19 +180,19 @@ class Session:
         return item.future
 
     async def drain(self) -> None:
-        """Returns once everything submitted is answered or has failed by its deadline (which is why this ends)."""
+        """Wait until all submitted writes are answered or have failed, at the latest at their deadlines."""
         while self._outbox.awaited:
             self._room.clear()
             await self._room.wait()
 
     async def close(self) -> None:
-        """Ends the stream; what is not answered fails as indefinite. Await `drain` first to prevent that."""
+        """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
         self.fail("the session was closed before the answer")
         if self._runner:
             await asyncio.gather(self._runner, return_exceptions=True)
 
     def fail(self, sentence: str) -> None:
-        """Nobody will bring the answers any more."""
+        """Close the session without waiting for its task. Unanswered writes fail with this sentence."""
         self._closed = True
         if self._runner:
             self._runner.cancel()
@@ -192,7 +203,7 @@ class Session:
         self._outbox.expire(item, f"the service did not answer a write before its deadline{self._because()}")
 
     def _settled(self) -> None:
-        """Some write was answered, has failed, or is not awaited any more."""
+        """Wake the callers that wait, after a write was answered or has failed."""
         self._room.set()
         if not self._outbox.awaited:
             self._waiting.end()
@@ -202,7 +213,7 @@ class Session:
         return f" ({reason})" if reason else ""
 
     async def _run(self) -> None:
-        """For as long as there is something to write; the next `submit` begins it again."""
+        """Open one stream after the other while there are writes. The next `submit` starts this again."""
         end = _End.MOVE
         while len(self._outbox):
             same = (self._leave,) if end is _End.AGAIN and self._masters.ready(self._leave) else ()
@@ -250,7 +261,7 @@ class Session:
 
 
 def _check(write: Write) -> None:
-    """Refuses here what the service would refuse, so that no number is ever given to it. Raises Definite."""
+    """Raise Definite if the service would reject this write as invalid, before it gets a number."""
     try:
         check_write(write)
     except Refused as e:

@@ -1,4 +1,4 @@
-"""Many timelines on one stream to a master: for who has thousands (proto/tinysns/wire/v1/sns.proto, Timelines)."""
+"""Carry many timelines on one stream to a master, for processes that have thousands (`Timelines` in sns.proto)."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -10,36 +10,35 @@ from grpc.aio import AioRpcError, Metadata
 from tinysns.client import calls
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineNews, TimelineOrder, TimelineRequest
 
-# Of one timeline, that came and nobody has read. When more comes behind it, that is closed, and its reader goes on from
-# its cursor later. A single message may be longer.
+# Limit for the unread messages of one timeline. Beyond it, the timeline is closed, and its reader continues later from
+# its cursor. A single message may be longer.
 MAX_UNREAD_BYTES = 256 * 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
 class SharedTimelines:
-    """Those of one channel. They end with it, each with an error."""
+    """The timelines of one channel. If their stream ends, each of them ends with an error."""
 
     def __init__(self, channel: grpc.aio.Channel) -> None:
         self.channel = channel
         self.over = False
-        """The stream has ended, though its channel may live: the next timeline needs another one."""
+        """Whether the stream has ended. The next timeline then needs a new one, even if the channel is connected."""
         self.unknown = False
-        """The master is of a release that does not know this kind of stream."""
+        """Whether the master runs a release without this kind of stream."""
         self._open: dict[int, SharedTimeline] = {}
         self._last = 0
         self._orders = asyncio.Queue[TimelineOrder | None]()
         self._reading = asyncio.get_running_loop().create_task(self._read(), name="shared timelines")
 
     def open(self, request: TimelineRequest) -> "SharedTimeline":
-        """One more."""
         self._last += 1
         timeline = self._open[self._last] = SharedTimeline(self, self._last)
         self._orders.put_nowait(TimelineOrder(timeline=self._last, open=request.SerializeToString()))
         return timeline
 
     def close(self, number: int) -> None:
-        """Of a timeline that is not wanted any more; nothing if it has ended."""
+        """Close a timeline. Do nothing if it has ended."""
         if self._open.pop(number, None) is not None:
             self._orders.put_nowait(TimelineOrder(timeline=number))
 
@@ -58,7 +57,7 @@ class SharedTimelines:
             pass
         finally:
             self.over = not self.unknown
-            self._orders.put_nowait(None)  # else gRPC would wait for the next one for ever
+            self._orders.put_nowait(None)  # otherwise, gRPC waits for the next order forever
             for timeline in self._open.values():
                 timeline.end(_error(grpc.StatusCode.UNAVAILABLE, why))
             self._open.clear()
@@ -69,14 +68,14 @@ class SharedTimelines:
 
 
 class SharedTimeline:
-    """To be read like the call of a timeline that has one of its own, by one reader."""
+    """One timeline on a shared stream. A single reader uses it like the call of a timeline with its own stream."""
 
     def __init__(self, stream: SharedTimelines, number: int) -> None:
         self._stream = stream
         self._number = number
         self._unread: list[bytes] = []
         self._unread_bytes = 0
-        self._end: BaseException | None = None  # behind what is not read yet
+        self._end: BaseException | None = None  # raised after the unread messages
         self._reader: asyncio.Future[None] | None = None
 
     def __aiter__(self) -> Self:
@@ -93,7 +92,7 @@ class SharedTimeline:
         return Posts.FromString(posts)
 
     def take(self, news: TimelineNews) -> None:
-        """What has come for it."""
+        """Process a message for this timeline."""
         if news.HasField("end"):
             code = _CODES.get(news.end.code, grpc.StatusCode.UNKNOWN)
             end = _error(code, news.end.sentence, news.end.status)
@@ -107,12 +106,12 @@ class SharedTimeline:
         self._wake()
 
     def end(self, error: BaseException) -> None:
-        """Nothing more comes."""
+        """End the timeline: after the unread messages, its reader gets this error."""
         self._end = self._end or error
         self._wake()
 
     def cancel(self) -> bool:
-        """It is not wanted any more. Who reads it gets a CancelledError, as from a call."""
+        """Close the timeline. Its reader gets a CancelledError, as from a gRPC call."""
         self._stream.close(self._number)
         self._unread.clear()
         self._end = asyncio.CancelledError()

@@ -1,25 +1,26 @@
-"""The state of every process, asked from each of them, and what is not well about it: for people and for chaos runs."""
+"""Query the status of all processes, and define when a cluster is healthy."""
 
 import asyncio
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, MutableSequence, Sequence
+from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import grpc
+from google.protobuf.message import Message
 
 from tinysns.client import calls
 from tinysns.client.errors import Indefinite, Unreachable
 from tinysns.client.reasons import no_router_answers, reason
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
-from tinysns.runtime.diary import Entry
+from tinysns.runtime.recent_log import Entry
 from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
 
 SLAVE_PORT = 3012
-_ANSWER_SECONDS = 3.0  # a process on a busy machine is late, and not gone
+_ANSWER_SECONDS = 3.0  # a process on a busy machine answers late
 _DIARY_SECONDS = 5.0
-_DIGEST_SECONDS = 120.0  # it reads the whole state, which can be large, on a host that can be busy
+_DIGEST_SECONDS = 120.0  # a digest reads the whole state
 _TRANSFER_LEADERSHIP_SECONDS = 10.0
 _ROLES = {number: name.lower() for name, number in master_pb2.Role.items()}
 
@@ -27,33 +28,38 @@ Request = TypeVar("Request")
 Reply = TypeVar("Reply")
 Call = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Request, Reply]"]
 
+# These classes list the fields of `sns status --json`, in its order. The proto files describe them. `unreachable` is
+# the reason why a process did not answer. In that case, only `address` and `name` are known.
+
 
 @dataclass(frozen=True, slots=True)
 class KnownMaster:
-    """What a router knows of a master."""
+    """A master as a router sees it."""
 
     address: str
     name: str
     connected: bool
-    slave: str = ""  # where the slave of its host listens
-    applied_index: int = 0  # when it last spoke to this router
+    slave: str = ""
+    applied_index: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class RouterState:
-    """The router, or a backup router, which is a part of the slave of its host."""
+    """A router, or a backup router, which runs in the slave of its host."""
 
     address: str
-    unreachable: str = ""  # why it did not answer; then the other fields mean nothing
-    name: str = ""  # of its host
+    unreachable: str = ""
+    name: str = ""
     pid: int = 0
     started_unix_ns: int = 0
     masters: tuple[KnownMaster, ...] = ()
-    routers: tuple[str, ...] = ()  # all that it knows of: the router first, then the backup routers
+    routers: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class MasterState:
+    """`MasterStatus` of master.proto, without the figures that are only for Prometheus."""
+
     address: str
     unreachable: str = ""
     name: str = ""
@@ -82,9 +88,9 @@ class MasterState:
     resident_bytes: int = 0
     release: str = ""
     started_unix_ns: int = 0
-    voters: tuple[int, ...] = ()  # node ids of the consensus group, as this master knows it
+    voters: tuple[int, ...] = ()
     learners: tuple[int, ...] = ()
-    router_problems: tuple[str, ...] = ()  # why it cannot report to some routers, one sentence each
+    router_problems: tuple[str, ...] = ()
 
     @property
     def leads(self) -> bool:
@@ -93,6 +99,8 @@ class MasterState:
 
 @dataclass(frozen=True, slots=True)
 class SlaveState:
+    """`SlaveStatus` of slave.proto."""
+
     address: str
     unreachable: str = ""
     name: str = ""
@@ -106,114 +114,150 @@ class SlaveState:
     next_start_in_seconds: float = 0.0
     started_unix_ns: int = 0
     release: str = ""
-    master_problem: str = ""  # why its master does not serve, as that told it
+    master_problem: str = ""
+
+
+State = TypeVar("State", KnownMaster, MasterState, SlaveState)
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterStatus:
-    """All processes at about one moment. `masters` and `slaves` are in the same order: by host."""
+    """All processes at about the same moment. `masters` and `slaves` have the same order: by host."""
 
     routers: tuple[RouterState, ...]
     masters: tuple[MasterState, ...]
     slaves: tuple[SlaveState, ...]
-    backup_routers: tuple[RouterState, ...] = ()  # in the order in which clients know them
+    backup_routers: tuple[RouterState, ...] = ()  # in the order in which clients get them
 
     @property
     def leader(self) -> MasterState | None:
-        """The leader with the newest term: one that lost its office may not have noticed yet."""
+        """The leader with the highest term. A master that was replaced may still report that it leads."""
         return max((m for m in self.masters if m.leads), key=lambda m: m.term, default=None)
 
     def problems(self) -> tuple[str, ...]:
-        """One sentence for everything that is not well."""
-        found = [sentence for r in self.routers for sentence in self._problems_of("the router", r)]
-        found += [sentence for d in self.backup_routers for sentence in self._problems_of("the backup router", d)]
-        for m in self.masters:
-            if m.unreachable:
-                found.append(f"the master {m.name or m.address} does not answer: {m.unreachable}")
-            elif not m.serving:
-                found.append(f"the master {m.name} does not serve: {m.problem or 'it does not say why'}")
-            found += [f"the master {m.name} cannot report to a router: {sentence}" for sentence in m.router_problems]
-        for s in self.slaves:
-            if s.unreachable:
-                found.append(f"the slave {s.name or s.address} does not answer: {s.unreachable}")
-            elif s.state != "serving":
-                why = f": {s.master_problem}" if s.master_problem else ""
-                found.append(f"the slave {s.name} says that its master is {s.state}{why}")
-        if not self.masters:
-            found.append("no router knows any master")
-        elif self.leader is None:
-            found.append("no master leads: writes wait")
-        elif 0 < len(self.leader.voters) < len(self.masters):
-            found.append("not all masters are members: finish with ansible-playbook playbooks/replace.yml")
-        elif len(self.leader.voters) > len(self.masters):
-            found.append(
-                f"only {len(self.masters)} of {len(self.leader.voters)} masters were heard of since the routers began:"
-                " see `journalctl -u tinysns-slave` on the hosts that are not listed"
-            )
-        return tuple(found)
+        """Return one sentence for each reason why the cluster is not healthy. If it is healthy, the result is empty.
+
+        `sns status`, playbooks, chaos runs and benchmarks all use this definition.
+        """
+        return tuple(self._problems())
 
     def backup_router_of(self, slave: SlaveState) -> RouterState | None:
-        """The backup router in this slave, if there should be one."""
+        """Return the backup router in this slave, or None if it has none."""
         host = slave.address.rpartition(":")[0]
         mine = (
             d for d in self.backup_routers if (d.name == slave.name if d.name else d.address.startswith(f"{host}:"))
         )
         return next(mine, None)
 
-    def _problems_of(self, what: str, router: RouterState) -> list[str]:
-        if router.unreachable:
-            return [f"{what} {router.address} does not answer: {router.unreachable}"]
-        seen = {m.address for m in router.masters if m.connected}
-        unseen = [m.name for m in self.masters if m.serving and m.address not in seen]
-        return [f"{what} {router.address} has no connection to the master {name}" for name in unseen]
+    def _problems(self) -> Iterator[str]:
+        for what, routers in (("the router", self.routers), ("the backup router", self.backup_routers)):
+            for r in routers:
+                connected = {m.address for m in r.masters if m.connected}
+                if r.unreachable:
+                    yield f"{what} {r.address} does not answer: {r.unreachable}"
+                    continue
+                for m in self.masters:
+                    if m.serving and m.address not in connected:
+                        yield f"{what} {r.address} has no connection to the master {m.name}"
+        for m in self.masters:
+            if m.unreachable:
+                yield f"the master {m.name or m.address} does not answer: {m.unreachable}"
+            elif not m.serving:
+                yield f"the master {m.name} does not serve: {m.problem or 'it does not say why'}"
+            for sentence in m.router_problems:
+                yield f"the master {m.name} cannot report to a router: {sentence}"
+        for s, m in zip(self.slaves, self.masters, strict=True):
+            if s.unreachable:
+                yield f"the slave {s.name or s.address} does not answer: {s.unreachable}"
+            elif s.state != "serving":
+                why = f": {s.master_problem}" if s.master_problem else ""
+                yield f"the slave {s.name} says that its master is {s.state}{why}"
+            elif not m.unreachable and s.master_pid != m.pid:
+                yield f"the slave {s.name} watches pid {s.master_pid}, but its master has pid {m.pid}"
+        if not self.masters:
+            yield "no router knows any master"
+        elif self.leader is None:
+            yield "no master leads: writes wait"
+        elif 0 < len(self.leader.voters) < len(self.masters):
+            yield "not all masters are members: finish with ansible-playbook playbooks/replace.yml"
+        elif len(self.leader.voters) > len(self.masters):
+            yield (
+                f"only {len(self.masters)} of {len(self.leader.voters)} masters were heard of since the routers began:"
+                " see `journalctl -u tinysns-slave` on the hosts that are not listed"
+            )
+        elif len({(m.leader, m.term) for m in self.masters if m.serving}) > 1:
+            yield "the masters do not agree on the leader"
 
 
 @dataclass(frozen=True, slots=True)
 class Digest:
-    """Equal digests at equal positions: equal state."""
+    """Hash of the state of a master. At the same `applied_index`, masters with the same state have the same hash."""
 
     applied_index: int
     sha256: str
 
 
 async def cluster_status(routers: Sequence[str], ca: str | Path | None = None) -> ClusterStatus:
-    """Asks the routers for the masters, and every process for its state. Raises Unreachable if no router answers.
+    """Query the routers for the masters, and every process for its status.
 
-    `routers`: one is enough, it knows the others. Whoever does not answer within 3 s is listed with the reason.
-    `ca`: as `Client` has it, here and below. Slaves have no port for TLS.
+    A process that does not answer within 3 s is listed with the reason.
+
+    `routers`: one is enough, because it names the others.
+    `ca`: as in `Client`. Slaves are always queried without TLS.
+    Raise Unreachable if no router answers.
     """
-    known, backup_routers = await _routers(routers, opener_for_clients(ca, ROUTER))
+    known, backup_routers = await _routers(routers, ca)
     masters_known = [master for router in (*known, *backup_routers) for master in router.masters]
     names = {master.address: master.name for master in masters_known}
     slaves_known = {master.address: master.slave for master in masters_known if master.slave}
     addresses = sorted(names, key=lambda address: (names[address], address))
-    to_master = opener_for_clients(ca, MASTER)
     masters, slaves = await asyncio.gather(
-        asyncio.gather(*(_master(address, names[address], to_master) for address in addresses)),
+        asyncio.gather(*(master_state(address, ca, names[address]) for address in addresses)),
         asyncio.gather(
-            *(_slave(slaves_known.get(address) or _usual_slave(address), names[address]) for address in addresses)
+            *(slave_state(slaves_known.get(address) or _usual_slave(address), names[address]) for address in addresses)
         ),
     )
     return ClusterStatus(known, tuple(masters), tuple(slaves), backup_routers)
 
 
-async def master_state(master: str, ca: str | Path | None = None) -> MasterState:
-    """Of one master, by its address; `unreachable` says why there is none."""
-    return await _master(master, "", opener_for_clients(ca, MASTER))
+async def master_state(master: str, ca: str | Path | None = None, name: str = "") -> MasterState:
+    """Query the master at this address. `name`: name of its host, returned if the master does not answer."""
+    to_master = opener_for_clients(ca, MASTER)
+    try:
+        reply = await _ask(master, calls.master_status, master_pb2.StatusRequest(), _ANSWER_SECONDS, to_master)
+    except grpc.aio.AioRpcError as e:
+        return MasterState(master, reason(e), name)
+    return _state(MasterState, reply, address=master, role=_ROLES.get(reply.role, f"role {reply.role}"))
 
 
-async def slave_state(slave: str) -> SlaveState:
-    """Of one slave, by its address; `unreachable` says why there is none."""
-    return await _slave(slave, "")
+async def slave_state(slave: str, name: str = "") -> SlaveState:
+    """Query the slave at this address. `name`: name of its host, returned if the slave does not answer."""
+    try:
+        reply = await _ask(slave, calls.slave_status, slave_pb2.SlaveStatusRequest(), _ANSWER_SECONDS)
+    except grpc.aio.AioRpcError as e:
+        return SlaveState(slave, reason(e), name)
+    return _state(SlaveState, reply, address=slave)
 
 
-async def router_state(router: str, ca: str | Path | None = None) -> RouterState:
-    """Of one router or backup router, by its address; `unreachable` says why there is none."""
-    return await _router(router, opener_for_clients(ca, ROUTER))
+async def router_state(router: str, ca: str | Path | None = None, name: str = "") -> RouterState:
+    """Query the router or backup router at this address. `name`: name of its host, returned if it does not answer."""
+    to_router = opener_for_clients(ca, ROUTER)
+    try:
+        reply = await _ask(router, calls.known_masters, router_pb2.MastersRequest(), _ANSWER_SECONDS, to_router)
+    except grpc.aio.AioRpcError as e:
+        return RouterState(router, reason(e), name)
+    return RouterState(
+        address=router,
+        name=reply.router_name or name,
+        pid=reply.router_pid,
+        started_unix_ns=reply.router_started_unix_ns,
+        masters=tuple(_state(KnownMaster, m.state, address=m.address, connected=m.connected) for m in reply.masters),
+        routers=tuple(reply.routers),
+    )
 
 
 async def diary_of(slave: str) -> tuple[Entry, ...]:
-    """What the master and the slave of its host said lately, oldest first. Raises Unreachable."""
+    """Return the recent logs of a slave and its master, oldest entries first. Raise Unreachable."""
     try:
         reply = await _ask(slave, calls.slave_diary, slave_pb2.DiaryRequest(), _DIARY_SECONDS)
     except grpc.aio.AioRpcError as e:
@@ -222,7 +266,7 @@ async def diary_of(slave: str) -> tuple[Entry, ...]:
 
 
 async def digest(master: str) -> Digest:
-    """Of all that clients can see on this master. Raises Unreachable."""
+    """Return the digest of all data that clients can see on this master. Raise Unreachable."""
     try:
         reply = await _ask(master, calls.master_digest, master_pb2.DigestRequest(), _DIGEST_SECONDS)
     except grpc.aio.AioRpcError as e:
@@ -231,8 +275,11 @@ async def digest(master: str) -> Digest:
 
 
 async def transfer_leadership(master: str, to_master: Opener = open_channel) -> tuple[int, int]:
-    """Lets this master give leadership away; returns (node id of the new leader, its term). `to_master`: with an
-    operator's certificate, if need be. Raises Indefinite."""
+    """Let this master hand over leadership. Return the node id of the new leader, and its term.
+
+    `to_master`: opens a channel to a master, with an operator's certificate if the cluster has certificates.
+    Raise Indefinite if the call fails, because the master may have handed over.
+    """
     request = master_pb2.TransferLeadershipRequest()
     try:
         async with to_master(master) as channel:
@@ -242,99 +289,22 @@ async def transfer_leadership(master: str, to_master: Opener = open_channel) -> 
     return reply.leader, reply.term
 
 
-async def _routers(given: Sequence[str], to_router: Opener) -> tuple[tuple[RouterState, ...], tuple[RouterState, ...]]:
-    """Routers and backup routers. Which is which, those that answer know; if they do not, all are routers."""
-    states = {address: state for address, state in zip(given, await _ask_routers(given, to_router), strict=True)}
+async def _routers(
+    given: Sequence[str], ca: str | Path | None
+) -> tuple[tuple[RouterState, ...], tuple[RouterState, ...]]:
+    """Return the routers and the backup routers. If no router reports which is which, all count as routers."""
+    states = dict(zip(given, await _ask_routers(given, ca), strict=True))
     if all(router.unreachable for router in states.values()):
         raise no_router_answers({address: router.unreachable for address, router in states.items()})
     named = list(dict.fromkeys(address for state in states.values() for address in state.routers))
     more = [address for address in named if address not in states]
-    states |= zip(more, await _ask_routers(more, to_router), strict=True)
+    states |= zip(more, await _ask_routers(more, ca), strict=True)
     backup_routers = tuple(states[address] for address in named[1:])
     return tuple(state for state in states.values() if state not in backup_routers), backup_routers
 
 
-async def _ask_routers(addresses: Sequence[str], to_router: Opener) -> list[RouterState]:
-    return await asyncio.gather(*(_router(address, to_router) for address in addresses))
-
-
-async def _router(address: str, to_router: Opener) -> RouterState:
-    try:
-        reply = await _ask(address, calls.known_masters, router_pb2.MastersRequest(), _ANSWER_SECONDS, to_router)
-    except grpc.aio.AioRpcError as e:
-        return RouterState(address, unreachable=reason(e))
-    masters = tuple(
-        KnownMaster(m.address, m.state.name, m.connected, m.state.slave, m.state.applied_index) for m in reply.masters
-    )
-    return RouterState(
-        address=address,
-        name=reply.router_name,
-        pid=reply.router_pid,
-        started_unix_ns=reply.router_started_unix_ns,
-        masters=masters,
-        routers=tuple(reply.routers),
-    )
-
-
-async def _master(address: str, name: str, to_master: Opener) -> MasterState:
-    try:
-        s = await _ask(address, calls.master_status, master_pb2.StatusRequest(), _ANSWER_SECONDS, to_master)
-    except grpc.aio.AioRpcError as e:
-        return MasterState(address, unreachable=reason(e), name=name)
-    return MasterState(
-        address=address,
-        name=s.name,
-        node=s.node,
-        cluster_id=s.cluster_id,
-        pid=s.pid,
-        incarnation=s.incarnation,
-        serving=s.serving,
-        problem=s.problem,
-        role=_ROLES.get(s.role, f"role {s.role}"),
-        leader=s.leader,
-        leader_address=s.leader_address,
-        term=s.term,
-        first_index=s.first_index,
-        last_index=s.last_index,
-        commit_index=s.commit_index,
-        applied_index=s.applied_index,
-        users=s.users,
-        posts_delivered=s.posts_delivered,
-        open_streams=s.open_streams,
-        local_reads=s.local_reads,
-        forwarded_writes=s.forwarded_writes,
-        local_writes=s.local_writes,
-        snapshots_installed=s.snapshots_installed,
-        free_bytes=s.free_bytes,
-        resident_bytes=s.resident_bytes,
-        release=s.release,
-        started_unix_ns=s.started_unix_ns,
-        voters=tuple(s.voters),
-        learners=tuple(s.learners),
-        router_problems=tuple(s.router_problems),
-    )
-
-
-async def _slave(address: str, name: str) -> SlaveState:
-    try:
-        s = await _ask(address, calls.slave_status, slave_pb2.SlaveStatusRequest(), _ANSWER_SECONDS)
-    except grpc.aio.AioRpcError as e:
-        return SlaveState(address, unreachable=reason(e), name=name)
-    return SlaveState(
-        address=address,
-        name=s.name,
-        pid=s.pid,
-        state=s.state,
-        master_pid=s.master_pid,
-        master_incarnation=s.master_incarnation,
-        adopted=s.adopted,
-        restarts=s.restarts,
-        last_exit=s.last_exit,
-        next_start_in_seconds=s.next_start_in_seconds,
-        started_unix_ns=s.started_unix_ns,
-        release=s.release,
-        master_problem=s.master_problem,
-    )
+async def _ask_routers(addresses: Sequence[str], ca: str | Path | None) -> list[RouterState]:
+    return await asyncio.gather(*(router_state(address, ca) for address in addresses))
 
 
 async def _ask(
@@ -344,6 +314,13 @@ async def _ask(
         return await call(channel)(request, timeout=answer_seconds)
 
 
+def _state(kind: type[State], reply: Message, **others: Any) -> State:
+    """Create a `kind`, with its fields from `others` or else from `reply`."""
+    values = {f.name: getattr(reply, f.name) for f in fields(kind) if f.name in reply.DESCRIPTOR.fields_by_name}
+    frozen: dict[str, Any] = {name: tuple(v) if isinstance(v, MutableSequence) else v for name, v in values.items()}
+    return kind(**frozen | others)
+
+
 def _usual_slave(master: str) -> str:
-    """Of a master that does not say where its slave is: it is of an older release."""
+    """Return the address of the slave on the same host, if it has the default port."""
     return f"{master.rpartition(':')[0]}:{SLAVE_PORT}"

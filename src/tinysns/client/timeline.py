@@ -1,4 +1,4 @@
-"""Timelines: every post once and in order, whatever dies meanwhile. The cursor is all the state there is."""
+"""Read timelines: each post once and in order, whichever masters fail. The cursor is the only state."""
 
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
@@ -16,9 +16,9 @@ from tinysns.wire.v1 import sns_pb2
 
 HEARTBEAT_MS = 200
 _SILENT_HEARTBEATS = 3
-_HELD_SECONDS = 1.0  # a stream that was open for so long was no try in vain, also if nothing came
+_HELD_SECONDS = 1.0  # a stream that was open for so long counts as a success, even without messages
 
-# Another master would say the same.
+# Errors that all masters would return.
 _FINAL = (
     grpc.StatusCode.NOT_FOUND,
     grpc.StatusCode.INVALID_ARGUMENT,
@@ -31,9 +31,9 @@ _FINAL = (
 
 
 def final_error(error: grpc.aio.AioRpcError) -> Definite | None:
-    """The error to raise if asking another master is useless, else None."""
+    """Return the error to raise if all masters would return it, or None if another master may help."""
     reason, _ = info(error)
-    if error.code() not in _FINAL and reason != "TOO_LONG":  # of the same code as "full", which another one may not be
+    if error.code() not in _FINAL and reason != "TOO_LONG":  # "overloaded" has the same code, but is not final
         return None
     kind = CursorAhead if reason == "CURSOR_AHEAD" else Definite
     return kind(error.details() or error.code().name)
@@ -42,13 +42,15 @@ def final_error(error: grpc.aio.AioRpcError) -> Definite | None:
 async def batches_of(
     masters: Masters, waiting: Waiting, request: sns_pb2.TimelineRequest, only: Sequence[str]
 ) -> AsyncGenerator[list[TimelinePost]]:
-    """The posts as they come, in batches; an empty one says that nothing more is there right now.
+    """Yield posts in batches as they arrive. An empty batch means that there are no more at the moment.
 
-    Ends with what there was, if the request says so. The first batch is the backlog, if the request asks for one.
-    Without heartbeats, who calls must see to it that a silent link is probed: Masters.probe_timelines.
+    If the request asks for a backlog, it is the first batch. With `until_now`, the timeline ends after the existing
+    posts. Without heartbeats, the caller must check the health of silent masters: see `Masters.probe_timelines`.
 
-    A reader that is slow to take a batch stops the stream (gRPC's flow control), so that nothing piles up anywhere.
-    Raises Definite for an unknown user, CursorAhead; the cause is what the master said.
+    If the reader is slow, gRPC's flow control stops the master, so posts do not pile up.
+
+    Raise Definite for an unknown user, and CursorAhead for a cursor that the cluster has not reached. The cause is the
+    master's error.
     """
     leave, backoff = "", Backoff(masters)
     while True:
@@ -60,11 +62,11 @@ async def batches_of(
                 heard = True
                 backoff.answered()
                 posts = codec.decode_posts(message, request.after_position)
-                if posts or message.cursor:  # what comes before that is not wanted, or was had
+                if posts or message.cursor:  # the next stream continues after this message
                     request.after_position = message.cursor or posts[-1].position
                     request.newest, request.backlog = 0, False
                 if posts or not message.posts:
-                    stream.pause()  # the silence is the reader's now
+                    stream.pause()  # from here, the reader causes the silence
                     waiting.end()
                     yield posts
                 stream.resume()
@@ -87,34 +89,34 @@ async def batches_of(
 
 
 class _Stream:
-    """One try: a Timeline stream from one master, given up after a silence."""
+    """A Timeline stream from one master. It is cancelled if the master is silent for too long."""
 
     def __init__(self, link: Link, request: sns_pb2.TimelineRequest, patience: int) -> None:
         self._link = link
         self._loop = asyncio.get_running_loop()
         self._heartbeats = bool(request.heartbeat_ms)
         self._silence_seconds = _SILENT_HEARTBEATS * (request.heartbeat_ms or HEARTBEAT_MS) / 1000
-        self._patience = patience  # how many times that until the first word: it may have to catch up first
+        self._patience = patience  # timeout factor until the first message: the master may have to catch up
         self._began_at = self._heard_at = self._loop.time()
         self._paused = False
         self.call = link.timeline(request)
         link.calls.add(self.call)
         link.timelines += 1
         self._watchdog: asyncio.TimerHandle | None = None
-        if self._heartbeats or request.backlog:  # else the first word may be long in coming
+        if self._heartbeats or request.backlog:  # otherwise, the first message may take any time
             self._watchdog = self._loop.call_later(self._silence_seconds * patience, self._watch)
 
     @property
     def was_held(self) -> bool:
-        """Whether it has been open for a while."""
+        """Whether the stream was open for long enough to count as a success."""
         return self._loop.time() - self._began_at > _HELD_SECONDS
 
     def pause(self) -> None:
-        """Nobody listens: silence means nothing."""
+        """Ignore silence while the reader processes a batch."""
         self._paused = True
 
     def resume(self) -> None:
-        """Something was heard, and somebody listens for more."""
+        """Watch for silence again, from now."""
         self._paused = False
         self._patience = 1
         self._heard_at = self._loop.time()

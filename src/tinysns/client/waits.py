@@ -1,7 +1,6 @@
-"""Waits: tells whoever shows something to people that the service has kept them waiting, once, and when it goes on.
+"""Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
-A failover takes milliseconds and is nobody's business. Only what has waited for longer than a moment is told, and an
-outage is told once, however many calls and timelines wait for its end.
+A failover takes milliseconds, and causes no notice. A longer outage causes one, however many calls and timelines wait.
 """
 
 import asyncio
@@ -13,30 +12,30 @@ from typing import Self
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Something waits for the service (`over` is false), or nothing does any more (`over` is true)."""
+    """A notice: a call or timeline waits for the service or, if `over` is true, none does."""
 
-    what: str  # for people, and behind "waits:" or so: "a write", "the timeline of 'bob'"
-    seconds: float  # for how long so far
-    reason: str  # what the last try on a master came to; empty if there was none
+    what: str  # for people: "a write", "the timeline of 'bob'"
+    seconds: float  # length of the wait until now
+    reason: str  # the error of the last try; empty if there was none
     over: bool
 
 
 class Waits:
-    """All that waits in one client. `tell` is called on the event loop, must not block and must not raise."""
+    """The waits of one client. `tell` gets the notices on the event loop, and must not block or raise."""
 
     def __init__(self, tell: Callable[[Wait], None] | None, after_seconds: float) -> None:
         self._tell = tell
         self._after_seconds = after_seconds
-        self._long: dict[Waiting, float] = {}  # since when each waits that does so for long
+        self._long: dict[Waiting, float] = {}  # start of each long wait
         self._told: Wait | None = None
         self._began = 0.0
 
     def waiting(self, what: str) -> "Waiting":
-        """For something that may have to wait; it does not do so yet."""
+        """Return a `Waiting` for a call or timeline. It does not wait yet."""
         return Waiting(self, what, self._after_seconds)
 
     def add(self, waiting: "Waiting", since: float, now: float) -> None:
-        """It has waited for long."""
+        """Add a long wait. The first one causes a notice."""
         self._long[waiting] = since
         if self._told is None:
             self._began = since
@@ -44,7 +43,7 @@ class Waits:
             self._say(self._told)
 
     def remove(self, waiting: "Waiting", now: float) -> None:
-        """It got what it waited for, or gave up."""
+        """Remove a wait that is over. The end of the last long one causes a notice."""
         if self._long.pop(waiting, None) is not None and not self._long and self._told is not None:
             told, self._told = self._told, None
             self._say(Wait(told.what, now - self._began, told.reason, over=True))
@@ -55,7 +54,7 @@ class Waits:
 
 
 class Waiting:
-    """One call or timeline. As a context it waits from the beginning to the end of the block."""
+    """The wait of one call or timeline. As a context manager, it waits until the end of the block."""
 
     def __init__(self, waits: Waits, what: str, after_seconds: float) -> None:
         self.what = what
@@ -67,16 +66,15 @@ class Waiting:
         self._timer: asyncio.TimerHandle | None = None
 
     def begin(self) -> None:
-        """It waits from now on. Also to be called when something came, and it waits for more."""
+        """Start to wait, or start again after a message has arrived."""
         self._since = self._loop.time()
         self._waits.remove(self, self._since)
         self.reason = ""
-        # The timer looks at _since when it is due: messages come much faster than timers are worth being made.
+        # Messages can arrive fast, so do not create a timer for each. An existing one checks `_since` when it is due.
         if self._timer is None:
             self._timer = self._loop.call_later(self._after_seconds, self._look)
 
     def end(self) -> None:
-        """It does not wait any more."""
         self._since = None
         self._waits.remove(self, self._loop.time())
 

@@ -1,4 +1,4 @@
-"""One try of a session: a Write stream to one master, its watchdog, and whether it should be left."""
+"""Send the writes of a session to one master, and decide when to leave it."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -12,19 +12,22 @@ from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command
 from tinysns.wire.v1 import sns_pb2
 
-_BLOCKED_SECONDS = 0.01  # a write that does not have to wait takes microseconds
+_BLOCKED_SECONDS = 0.01  # a send that takes longer was delayed by flow control
 
 
 class WriteStream:
-    """One try. `try_seconds`: the longest silence while something is on the way. `rest_seconds`: the longest time with
-    nothing to write; then it leaves."""
+    """A Write stream to one master.
+
+    `try_seconds`: longest silence while writes are in flight.
+    `rest_seconds`: longest idle time before the stream ends.
+    """
 
     def __init__(self, link: Link, outbox: Outbox, masters: Masters, try_seconds: float, rest_seconds: float) -> None:
         self.link = link
         self._rest_seconds = rest_seconds
         self._outbox, self._masters, self._try_seconds = outbox, masters, try_seconds
         self._loop = asyncio.get_running_loop()
-        # One queue for each stream: the orphaned reader of an old one would swallow a command of the new one.
+        # Each stream has its own queue: the reader of an old stream could still take a command from a shared one.
         self._outgoing: asyncio.Queue[sns_pb2.Command | None] = asyncio.Queue()
         self._leaving = False
         self._waiting_since = self._loop.time()
@@ -37,16 +40,16 @@ class WriteStream:
 
     @property
     def moved(self) -> bool:
-        """Everything is answered, and the leader is elsewhere, or there has been nothing to do for a while."""
+        """Whether all writes are answered, and the stream should end: another master leads, or the session is idle."""
         return self._leaving and not self._outbox.on_the_way
 
     def pump(self) -> None:
-        """Sends what waits."""
+        """Send the waiting writes."""
         if self._leaving:
             return
         if not self._outbox.on_the_way:
             self._waiting_since = self._loop.time()
-            if self._watch_at > self._waiting_since + self._try_seconds:  # it was set for the rest
+            if self._watch_at > self._waiting_since + self._try_seconds:  # it was set for the idle time
                 self._watchdog.cancel()
                 self._watch_in(self._try_seconds)
         for item in self._outbox.first_time():
@@ -69,13 +72,13 @@ class WriteStream:
         while (command := await self._outgoing.get()) is not None:
             began = self._loop.time()
             yield command
-            # A write that had to wait for flow control, and then went on: the other side lives and reads. Many long
-            # posts take a while to get there, and to begin again elsewhere would not make it shorter.
+            # Flow control has delayed this command, so the master is alive and reads. Long posts take time, and another
+            # master would not be faster.
             if self._loop.time() - began > _BLOCKED_SECONDS:
                 self.heard()
 
     def _watch_in(self, seconds: float) -> None:
-        # For less than half a millisecond uvloop returns a handle that has no `when()`.
+        # uvloop's handles have no `when()` for delays below 0.5 ms, so keep the time here.
         self._watch_at = self._loop.time() + seconds
         self._watchdog = self._loop.call_later(seconds, self._watch)
 

@@ -1,1 +1,1 @@
-"""The interfaces of the course, as far as they are the same for whoever serves them: a master, or the proxy on 3010."""
+"""The course interfaces, for masters and for the proxy of routers on port 3010."""

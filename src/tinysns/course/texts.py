@@ -1,19 +1,19 @@
-"""The exact texts that clients of the course compare replies with, by dialect: docs/course.md shows this table."""
+"""The reply texts for course clients, by dialect. Clients compare them exactly. docs/course.md lists them."""
 
 from dataclasses import dataclass, replace
 
-from tinysns.domain.writes import Outcome
+from tinysns.domain.writes import Follow, Login, Outcome, Write, user_of
 
 
 @dataclass(frozen=True, slots=True)
 class Dialect:
-    """One family of texts. In each of them {user} is replaced."""
+    """One set of reply texts. {user} stands for the name of the user."""
 
     name: str
     logged_in: str
     welcome_back: str
     login_refused: str
-    """nobody can have such a name, or somebody has registered it: these clients have no tokens"""
+    """the name is invalid, or it is registered: course clients have no tokens"""
     already_in: str
     """single login: the user has an open timeline"""
     followed: str
@@ -23,32 +23,32 @@ class Dialect:
     unfollow_unknown: str
     unfollow_not_followed: str
 
-    def login(self, outcome: Outcome, user: str) -> str | None:
-        """None: this outcome is no answer to a course client."""
-        return {
-            Outcome.DONE: self.logged_in,
-            Outcome.WELCOME_BACK: self.welcome_back.format(user=user),
-            Outcome.DENIED: self.login_refused,
-        }.get(outcome)
-
-    def follow(self, outcome: Outcome) -> str | None:
-        """None: this outcome is no answer to a course client."""
-        return {
-            Outcome.DONE: self.followed,
-            Outcome.UNKNOWN_USER: self.follow_unknown,
-            Outcome.DENIED: self.follow_unknown,
-            Outcome.ALREADY_FOLLOWING: self.follow_again,
-        }.get(outcome)
-
-    def unfollow(self, outcome: Outcome) -> str | None:
-        """None: this outcome is no answer to a course client."""
-        return {
-            Outcome.DONE: self.unfollowed,
-            Outcome.UNKNOWN_USER: self.unfollow_unknown,
-            Outcome.DENIED: self.unfollow_unknown,
-            Outcome.INVALID_TARGET: self.unfollow_unknown,
-            Outcome.NOT_FOLLOWING: self.unfollow_not_followed,
-        }.get(outcome)
+    def reply(self, write: Write, outcome: Outcome) -> str | None:
+        """Return the reply to a write, or None if course clients have no text for this outcome."""
+        match write:
+            case Login():
+                texts = {
+                    Outcome.DONE: self.logged_in,
+                    Outcome.WELCOME_BACK: self.welcome_back,
+                    Outcome.DENIED: self.login_refused,
+                }
+            case Follow():
+                texts = {
+                    Outcome.DONE: self.followed,
+                    Outcome.UNKNOWN_USER: self.follow_unknown,
+                    Outcome.DENIED: self.follow_unknown,
+                    Outcome.ALREADY_FOLLOWING: self.follow_again,
+                }
+            case _:
+                texts = {
+                    Outcome.DONE: self.unfollowed,
+                    Outcome.UNKNOWN_USER: self.unfollow_unknown,
+                    Outcome.DENIED: self.unfollow_unknown,
+                    Outcome.INVALID_TARGET: self.unfollow_unknown,
+                    Outcome.NOT_FOLLOWING: self.unfollow_not_followed,
+                }
+        text = texts.get(outcome)
+        return text and text.format(user=user_of(write))
 
 
 SPRING2019 = Dialect(
@@ -72,7 +72,7 @@ FALL2022 = Dialect(
     login_refused="you have already joined",
     already_in="you have already joined",
     followed="Follow Successful",
-    follow_unknown="unkown user name",  # sic: so clients know it
+    follow_unknown="unkown user name",  # sic: clients expect this spelling
     follow_again="you have already joined",
     unfollowed="UnFollow Successful",
     unfollow_unknown="unknown follower username",
@@ -89,7 +89,7 @@ SPRING2020 = replace(
 FALL2023 = Dialect(
     name="fall2023",
     logged_in="SUCCESS",
-    welcome_back="SUCCESS",  # clients take all else for a refusal
+    welcome_back="SUCCESS",  # clients treat any other text as a refusal
     login_refused="FAILURE_INVALID_USERNAME",
     already_in="FAILURE_ALREADY_EXISTS",
     followed="SUCCESS",
@@ -110,10 +110,10 @@ MESSENGER = replace(
     unfollow_unknown="Leave Failed -- Invalid Username",
     unfollow_not_followed="Leave Failed -- Not Following User",
 )
-"""The only one of hw2.MessengerServer and hw4.MessengerServer; some spoke so over csce438.SNSService, too."""
+"""The texts of hw2.MessengerServer and hw4.MessengerServer. Some clients of csce438.SNSService also expect them."""
 
 DIALECTS = {dialect.name: dialect for dialect in (SPRING2019, SPRING2020, FALL2022, FALL2023, MESSENGER)}
-"""Of csce438.SNSService; one of them is chosen for a cluster."""
+"""The dialects of csce438.SNSService. The settings of a cluster select one."""
 
 UNFOLLOW = replace(
     SPRING2019,
@@ -122,4 +122,4 @@ UNFOLLOW = replace(
     unfollow_unknown="Unfollow Failed -- Invalid Username",
     unfollow_not_followed="Unfollow Failed -- Not Following User",
 )
-"""Of those who call csce438.SNSService/Unfollow, whatever dialect is chosen: of unfollowing only."""
+"""The texts of csce438.SNSService/Unfollow in every dialect. Only the unfollow texts are used."""

@@ -1,1 +1,1 @@
-"""Rules and values: no IO, no clock, no chance, no gRPC, no logging."""
+"""Rules and values, without IO, clocks, randomness, gRPC or logging."""

@@ -1,14 +1,14 @@
-"""Addresses as all processes give them to each other: "address:port", literal, so that nothing is ever looked up."""
+"""Addresses that processes send to each other: "address:port" with a literal IP address, so that nobody needs DNS."""
 
 import ipaddress
 
 
 class BadAddress(ValueError):
-    """str() is one sentence for people."""
+    """The text is not an address. str() is a sentence for users."""
 
 
 def check_address(text: str) -> None:
-    """Raises BadAddress unless `text` is a literal IP address (IPv6 in brackets) and a port."""
+    """Raise BadAddress unless `text` is a literal IP address (IPv6 in brackets) and a port."""
     host, _, port = text.rpartition(":")
     bracketed = host.startswith("[") and host.endswith("]")
     try:

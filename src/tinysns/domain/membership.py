@@ -1,19 +1,21 @@
-"""Who has a part in the consensus group, and which change of it is safe now: rules only.
+"""The rules for safe changes of the members of the consensus group.
 
-A member that lost its data is dismissed, and its host comes back under a node id that was never used: first as a
-learner, which gets the log and has no vote, then as a voter. Each change is of one member, and is refused unless all
-other voters are there: so it never costs the quorum, and all of them learn of it before the next one.
+If a member loses its data, remove it, and add its host again under a new node id. The host first becomes a learner,
+which receives the log and has no vote. Then it becomes a voter.
+
+Each change affects one member, and needs contact with all other voters. So no change costs the quorum, and all voters
+receive it before the next one.
 """
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from enum import IntEnum
 
-FEWEST_VOTERS = 2  # a change never leaves one member alone with the data
+FEWEST_VOTERS = 2  # a change never leaves the data on one member alone
 
 
 class Part(IntEnum):
-    """What a node has to do with the group. Numbers as in master.proto."""
+    """The role of a node in the group. The numbers are those of master.proto."""
 
     NONE = 0
     LEARNER = 1
@@ -22,7 +24,7 @@ class Part(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The members in force at one master, by node id."""
+    """The node ids of the members in force at one master."""
 
     voters: frozenset[int]
     learners: frozenset[int] = frozenset()
@@ -34,8 +36,10 @@ class Group:
 
 
 def missing(group: Group, node: int, part: Part, present: Collection[int]) -> frozenset[int]:
-    """Members that must be there before this node gets this part. `present`: those that the leader has contact to, and
-    itself."""
+    """Return the members that must be connected before this node can get this part.
+
+    `present` holds the leader, and the members that it is connected to.
+    """
     if group.part(node) is part:
         return frozenset()
     needed = group.voters - {node} | ({node} if part is Part.VOTER else frozenset())
@@ -43,8 +47,10 @@ def missing(group: Group, node: int, part: Part, present: Collection[int]) -> fr
 
 
 def objection(group: Group, node: int, part: Part, name: Callable[[int], str] = str) -> str:
-    """Why this node must not get this part, however long one waits, in one sentence; empty if it may, or has it.
-    `name`: of a node, for people."""
+    """Return why this node cannot get this part in this group, as a sentence; empty if it can, or has it.
+
+    Unlike the result of `missing`, the answer does not depend on connections. `name` returns the name of a node.
+    """
     match group.part(node), part:
         case Part.VOTER, Part.NONE if len(group.voters) <= FEWEST_VOTERS:
             return f"without {name(node)} one master alone would hold the data"

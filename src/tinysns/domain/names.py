@@ -1,23 +1,23 @@
-"""What a user name and a post may be. Refused at the door, so that nothing behind it has to ask again."""
+"""Validate user names and posts. This happens before a write enters the log, and is not repeated later."""
 
 import re
 
 MAX_NAME_CHARACTERS = 64
 MAX_TEXT_BYTES = 64 * 1024
-# A batch must fit into one log entry together with others (positions have 16 bits for the number within the entry).
+# A log entry holds several batches, and has numbers for 65,536 posts (positions.py).
 MAX_BATCH_POSTS = 4096
-# Of text. With its names and the lengths of its posts it must fit into a command of the native member, of 1 MiB.
+# The limit for the text of a batch. With names and lengths, it must fit into a command of the native member, of 1 MiB.
 MAX_BATCH_BYTES = 1000 * 1024
 
 _NAME = re.compile(rf"[A-Za-z0-9_.-]{{1,{MAX_NAME_CHARACTERS}}}")
 
 
 class Refused(ValueError):
-    """The input breaks a rule; str() is the one sentence that the user gets to read."""
+    """The input is not valid. str() is the sentence that the user reads."""
 
 
 def check_name(name: str) -> None:
-    """Raises Refused unless `name` may be a user's name."""
+    """Raise Refused unless `name` is a valid user name."""
     if not _NAME.fullmatch(name):
         raise Refused(
             f"a user name has 1 to {MAX_NAME_CHARACTERS} of the characters A-Z a-z 0-9 _ - . and nothing else,"
@@ -26,7 +26,7 @@ def check_name(name: str) -> None:
 
 
 def check_texts(texts: list[str] | tuple[str, ...]) -> None:
-    """Raises Refused unless these texts may be posted together. The end of a line is not counted against its limit."""
+    """Raise Refused unless these texts can be posted together. A post may exceed its limit by a final newline."""
     if not 1 <= len(texts) <= MAX_BATCH_POSTS:
         raise Refused(f"a batch has 1 to {MAX_BATCH_POSTS} posts, not {len(texts)}")
     total = 0

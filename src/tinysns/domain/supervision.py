@@ -1,15 +1,14 @@
-"""When a slave starts, kills and gives up on its master: rules only, times come in.
+"""The rules by which a slave starts, kills and restarts its master. They have no clock: events carry the time.
 
-A watch is fed with what happened (events) and answers with what to do (actions). It must hold, whatever happens in
-whatever order:
+`step` takes the watch and an event, and returns the new watch and the actions to take. In any order of events:
 
-- At most one master at a time: `Start` is asked for only while no process is known to live. One that does not go away
-  after SIGKILL (disk wait) is not replaced until it has gone.
-- A master that had served, or at least lived, for SETTLED_SECONDS is started again at once when it ends, by whatever
-  hand; only the configured restart delay holds it back. One that ends sooner is in a crash loop and backs off.
-- Silence kills, but never because it was the slave itself that slept. A master that is only busy is not silent: its
-  heartbeats come from a thread of their own, and say for how long its event loop has not run.
-- After `StopRequested` nothing is started, and the watch ends: `Finish` comes once the master has gone, or is stuck.
+- At most one master runs. `Start` is requested only while no master is known to run. If a master survives SIGKILL
+  because it waits for its disk, no other one starts until it has ended.
+- If a master ends after it served for SETTLED_SECONDS, it is restarted after the configured delay only. If it never
+  served, the time since its start counts. If it ends sooner, it may be in a crash loop, and the slave backs off.
+- A master without heartbeats is killed, except if the slave itself was suspended. A busy master still sends heartbeats,
+  from a separate thread. They report how long its event loop has not run.
+- After `StopRequested`, no master is started. `Finish` follows when the master has ended, or survives SIGKILL.
 
              Start              Spawned, Adopted         Heartbeat(serving)
     WAITING --------> SPAWNING ------------------> NEW --------------------> SERVING <---> UNWELL
@@ -23,18 +22,22 @@ whatever order:
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
+from msgspec import structs
+
+from tinysns.domain.events import USAGE_STATUS, Ended
+
 SETTLED_SECONDS = 10.0
-# Before the first, second, ... start after one crash, two crashes, ... in a row.
+# The delays before a restart after one crash, two crashes, ... in a row.
 BACK_OFF_SECONDS = (0.0, 0.1, 0.5, 1.0, 2.0, 5.0)
-USAGE_STATUS = 2  # the exit status of a process that cannot start before a person changes something
-# Before the next try of such a one. The first comes soon: a port may still be in the hands of who was just killed.
+# The delays after exit status 2, which needs an operator. The first retry is quick: the process that was just killed
+# may still hold the port.
 FOR_A_PERSON_SECONDS = (0.1, 1.0, 5.0, 10.0, 30.0)
-KILL_SECONDS = 1.0  # what the kernel may need to end a process; longer: it waits for a disk
+KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless the process waits for a disk
 
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """What a person may configure; see SlaveSettings."""
+    """The configured limits; see SlaveSettings."""
 
     restart_delay_seconds: float = 0.0
     silence_seconds: float = 3.0
@@ -44,21 +47,8 @@ class Rules:
 
     @property
     def look_seconds(self) -> float:
-        """The longest pause between two ticks while a master lives; a much longer one means that the slave slept."""
+        """The longest time between two ticks while a master runs. After a much longer one, the slave was suspended."""
         return self.silence_seconds / 4
-
-
-@dataclass(frozen=True, slots=True)
-class Ending:
-    """How a process ended; neither known: it was no child of this slave."""
-
-    status: int | None = None
-    signal: str = ""  # "SIGKILL"
-
-    def __str__(self) -> str:
-        if self.signal:
-            return f"killed by {self.signal}"
-        return "unknown (adopted)" if self.status is None else f"exit status {self.status}"
 
 
 # -- events: `at` is monotonic, in seconds -----------------------------------------------------------------------------
@@ -66,7 +56,7 @@ class Ending:
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """It is `wake_at`, or later."""
+    """The time `Watch.wake_at` has come."""
 
     at: float
 
@@ -79,7 +69,7 @@ class Spawned:
 
 @dataclass(frozen=True, slots=True)
 class Adopted:
-    """A master of an earlier slave lives, and has done so for `age_seconds`."""
+    """The slave has found a running master of an earlier slave. It was started `age_seconds` ago."""
 
     at: float
     pid: int
@@ -96,16 +86,15 @@ class StartFailed:
 class Heartbeat:
     at: float
     pid: int
-    incarnation: int  # 0: it does not know yet
+    incarnation: int  # 0: not known yet
     serving: bool
-    stuck_seconds: float = 0.0  # for how long its event loop has not run
+    stuck_seconds: float = 0.0  # how long its event loop has not run
 
 
 @dataclass(frozen=True, slots=True)
 class Exited:
     at: float
-    pid: int
-    ending: Ending
+    ended: Ended
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,34 +109,34 @@ Event = Tick | Spawned | Adopted | StartFailed | Heartbeat | Exited | StopReques
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Adopt the master that runs, or else spawn one; then say so with Adopted, Spawned or StartFailed."""
+    """Adopt the running master, or spawn one. Then feed Adopted, Spawned or StartFailed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Terminate:
-    """SIGTERM: it hands leadership over and ends."""
+    """Send SIGTERM: the master hands over leadership and ends."""
 
     pid: int
 
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """SIGKILL."""
+    """Send SIGKILL."""
 
     pid: int
 
 
 @dataclass(frozen=True, slots=True)
 class Say:
-    """One sentence for people; `bad`: somebody should look at it."""
+    """Log `what`, as a warning if it is `bad`."""
 
-    sentence: str
+    what: str | Ended
     bad: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Finish:
-    """There is nothing left to watch; the slave may end."""
+    """End the watch. The slave may end."""
 
 
 Action = Start | Terminate | Kill | Say | Finish
@@ -156,11 +145,11 @@ Action = Start | Terminate | Kill | Say | Finish
 
 
 class Phase(Enum):
-    WAITING = auto()  # for next_start_at
+    WAITING = auto()  # until next_start_at
     SPAWNING = auto()
-    NEW = auto()  # a process that has not served yet
+    NEW = auto()  # the process has not served yet
     SERVING = auto()
-    UNWELL = auto()  # it says that it does not serve
+    UNWELL = auto()  # it served before, and reports that it does not serve
     KILLED = auto()
     STUCK = auto()
     FINISHED = auto()
@@ -182,28 +171,28 @@ _SHOWN = {
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """What is known of the master. The first start is due at once: a restart delay is for restarts."""
+    """What the slave knows of its master. The first start is due at once, without the restart delay."""
 
     phase: Phase = Phase.WAITING
-    pid: int = 0  # 0: none lives
+    pid: int = 0  # 0: none runs
     incarnation: int = 0
     adopted: bool = False
     started_at: float = 0.0
     served_since: float | None = None
-    stuck: bool = False  # its event loop has not run for a while, as it says
-    heard: bool = False  # it has said something
-    heartbeat_by: float = 0.0  # it is silent if none came until then
+    stuck: bool = False  # its heartbeats report that its event loop does not run
+    heard: bool = False  # a heartbeat was received
+    heartbeat_by: float = 0.0  # it is killed if no heartbeat arrives until then
     killed_at: float = 0.0
     next_start_at: float = 0.0
-    stop_by: float | None = None  # set: stopping, SIGKILL at that time
-    crashes: int = 0  # ends in a row before it had settled
+    stop_by: float | None = None  # set during an orderly end: SIGKILL at that time
+    crashes: int = 0  # ends in a row before SETTLED_SECONDS
     starts: int = 0
     last_ending: str = ""
-    stepped_at: float | None = None  # when the slave was last awake
+    stepped_at: float | None = None  # when the last event was handled
 
     @property
     def state(self) -> str:
-        """As SlaveStatus.state says it."""
+        """The value of SlaveStatus.state."""
         return "stopping" if self.stop_by is not None and self.phase is not Phase.STUCK else _SHOWN[self.phase]
 
     @property
@@ -211,7 +200,7 @@ class Watch:
         return max(0, self.starts - 1)
 
     def wake_at(self, rules: Rules) -> float | None:
-        """When to feed the next Tick, if nothing else happens before; None: only another event can change anything."""
+        """Return when to feed the next Tick, unless another event comes first. None: no Tick is needed."""
         if self.phase is Phase.WAITING:
             return self.next_start_at
         due = self._due_at()
@@ -229,7 +218,7 @@ Outcome = tuple[Watch, tuple[Action, ...]]
 
 
 def step(rules: Rules, watch: Watch, event: Event) -> Outcome:
-    """What is known after `event`, and what to do. Events of a process that is not watched change nothing."""
+    """Return the watch after `event`, and the actions to take. Events of other processes change nothing."""
     if watch.phase is Phase.FINISHED:
         return watch, ()
     after, actions = _dispatch(rules, watch, event)
@@ -256,7 +245,7 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
     if watch.phase is Phase.WAITING:
         return _start(watch) if event.at >= watch.next_start_at else (watch, ())
     if watch.stepped_at is not None and event.at - watch.stepped_at > 2 * rules.look_seconds:
-        # Whoever sleeps hears no heartbeats and sees nobody die: what was missed gets its time again.
+        # The slave was suspended and may have missed heartbeats. Restart the timeouts instead of killing the master.
         by = max(watch.heartbeat_by, event.at + rules.silence_seconds)
         return replace(watch, heartbeat_by=by, killed_at=event.at if watch.killed_at else 0.0), ()
     due = watch._due_at()
@@ -298,7 +287,7 @@ def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcom
         started_at=event.at - age_seconds,
         served_since=None,
         stuck=False,
-        heard=adopted,  # by an earlier slave, if at all
+        heard=adopted,  # an earlier slave may have received heartbeats
         heartbeat_by=event.at + max(rules.silence_seconds, rules.start_seconds - age_seconds),
         killed_at=0.0,
         starts=watch.starts + 1,
@@ -342,26 +331,25 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
 
 
 def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
-    if event.pid != watch.pid or watch.phase not in _ALIVE | _DYING:
+    ended = event.ended
+    if ended.pid != watch.pid or watch.phase not in _ALIVE | _DYING:
         return watch, ()
     settled = event.at - (watch.served_since or watch.started_at) >= SETTLED_SECONDS
     crashes = 0 if settled else watch.crashes + 1
-    gone = replace(watch, phase=Phase.WAITING, pid=0, crashes=crashes, last_ending=str(event.ending))
-    ended = f"the master (pid {event.pid}) has ended: {event.ending}"
+    gone = replace(watch, phase=Phase.WAITING, pid=0, crashes=crashes, last_ending=ended.how)
     if watch.stop_by is not None:
         return replace(gone, phase=Phase.FINISHED), (Say(ended), Finish())
-    delay_seconds = max(rules.restart_delay_seconds, _back_off_seconds(crashes, event.ending))
+    delay_seconds = max(rules.restart_delay_seconds, _back_off_seconds(crashes, ended))
     gone = replace(gone, next_start_at=event.at + delay_seconds)
+    say = Say(structs.replace(ended, next_start_seconds=delay_seconds), bad=True)
     if delay_seconds > 0:
-        why = "; a person must change something first, see what it said" if event.ending.status == USAGE_STATUS else ""
-        say = Say(f"{ended}; the next one starts in {delay_seconds:g} s{why}", bad=True)
         return gone, (say,)
     started, start = _start(gone)
-    return started, (*start, Say(f"{ended}; starting the next one", bad=True))
+    return started, (*start, say)
 
 
-def _back_off_seconds(crashes: int, ending: Ending) -> float:
-    pauses = FOR_A_PERSON_SECONDS if ending.status == USAGE_STATUS else BACK_OFF_SECONDS
+def _back_off_seconds(crashes: int, ended: Ended) -> float:
+    pauses = FOR_A_PERSON_SECONDS if ended.status == USAGE_STATUS else BACK_OFF_SECONDS
     return pauses[min(crashes, len(pauses)) - 1] if crashes else 0.0
 
 

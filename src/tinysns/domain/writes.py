@@ -1,24 +1,25 @@
-"""Writes: what can be asked of the service, by what name, and what can come of it.
+"""Writes: what clients can change, how each write is named, and its possible outcomes.
 
-A write is named by (session, number). It takes effect only if its number is the session's last one + 1:
+A write is named by (session, number). It is executed only if its number is the last one of its session + 1:
 
-    number <= last      a retry: answered with what was remembered, not executed again
+    number <= last      a retry: gets the stored answer, and is not executed again
     number == last + 1  executed
-    number >  last + 1  GAP: a predecessor was lost on the way; "greater than last" would take the lost one for an old
-    one
+    number >  last + 1  GAP: an earlier write was lost on the way
 
-A session that is not known begins with number 1; any other number on it is SESSION_EXPIRED, and is never executed.
+If any greater number were accepted, a lost write that arrives later would look like a retry.
 
-Sessions are forgotten, those first that were not used for longest, and by nothing but the log. So a session that is not
-known may have been used all the same, and a late copy of its first write must not begin it again. Therefore each write
-says since when it can have been executed at all (`Command.since`). Of what was used behind that index all is known, or
-else the answer is SESSION_EXPIRED, for number 1 as well.
+An unknown session begins with number 1. Any other number gets SESSION_EXPIRED, and is never executed.
 
-A name is anybody's until somebody registers it. Then it belongs to whoever has its token, of which the log and the
-state hold the SHA-256 only: the token is random, so that this gives nothing away. The master that takes a write from a
-client adds the hash of the token that came with it, and every member compares when the write is applied. So what is
-behind a new token in the log is refused if it came with the old one, whatever any master knew when it took it. A
-session belongs to the token that its first write came with, in the same way.
+The least recently used sessions are dropped first, and only the log decides when. So an unknown session may have
+existed, and a late copy of its first write must not begin it again. Therefore each write carries a log index that the
+log had reached before the write was first sent (`Command.since`). If sessions that were used after that index may have
+been dropped, the answer is SESSION_EXPIRED, even for number 1.
+
+Anyone can use a name until it is registered. Then it belongs to the holder of its token. Log and state hold only the
+SHA-256 of the token, which reveals nothing, because the token is random. The master that receives a write adds the hash
+of the token that came with it. Every member checks this hash when the write is applied, not when it is received. So a
+write that follows a new token in the log needs the new token. In the same way, a session belongs to the token of its
+first write.
 """
 
 from dataclasses import dataclass
@@ -27,16 +28,17 @@ from hashlib import sha256
 
 from tinysns.domain.names import Refused, check_name, check_texts
 
-# Answers remembered for each session, and so the most writes that a session may have in flight.
+# The number of answers that are stored for each session. A session cannot have more writes in flight.
 SESSION_WINDOW = 64
-# A session unused for so many log entries is forgotten.
+# A session that was not used for so many log entries is dropped.
 SESSION_LIFETIME_ENTRIES = 1_000_000
-# And so are those beyond this number: in memory 300 bytes each, or 1,200 with a full window.
+# Beyond this number, the least recently used sessions are dropped. Each takes 300 bytes of memory, or 1,200 with a full
+# window.
 MOST_SESSIONS = 100_000
 
 
 class Outcome(IntEnum):
-    """What came of a write. Same numbers as tinysns.v1.Outcome."""
+    """The outcome of a write. The numbers are those of tinysns.v1.Outcome."""
 
     DONE = 1
     WELCOME_BACK = 2
@@ -75,7 +77,7 @@ class Post:
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """From now on the name belongs to whoever has the token with this SHA-256; empty: it is anybody's again."""
+    """Register a name for the holder of the token with this SHA-256. If it is empty, anyone can use the name again."""
 
     user: str
     token_sha256: bytes
@@ -85,7 +87,7 @@ Write = Login | Follow | Unfollow | Post | Register
 
 
 def check_write(write: Write) -> None:
-    """Raises Refused unless all names and texts of the write may be what they are."""
+    """Raise Refused unless all fields of the write are valid."""
     match write:
         case Login(user):
             check_name(user)
@@ -102,15 +104,18 @@ def check_write(write: Write) -> None:
 
 
 def user_of(write: Write) -> str:
-    """In whose name it is."""
+    """Return the user who writes."""
     return write.author if isinstance(write, Post) else write.user
 
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A write with its name. `since`: a log index that the log had reached before it was first sent; 0: nobody said.
-    `proof`: the SHA-256 of the token that came with it; empty: none did. `keep_posts`: of a post, how many of all posts
-    are to be kept (storage/retention.py); 0: all."""
+    """A write with its name.
+
+    `since` is a log index that the log had reached before the write was first sent; 0: unknown. `proof` is the SHA-256
+    of the token that came with the write; empty: none came. `keep_posts` belongs to a post: how many of all posts to
+    keep (storage/retention.py); 0: all.
+    """
 
     session: int
     number: int
@@ -122,8 +127,11 @@ class Command:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of a command. `expected`: with GAP, the number that the session takes next; with SESSION_EXPIRED, 1 if
-    the write was certainly never executed."""
+    """The answer to a command.
+
+    `expected` is set for two outcomes. With GAP, it is the next number of the session. With SESSION_EXPIRED, it is 1 if
+    the write was certainly never executed.
+    """
 
     outcome: Outcome
     position: int = 0
@@ -132,7 +140,7 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Effect:
-    """What applying one command of the log did. `fresh`: it was executed now, not answered from memory or refused."""
+    """The result of applying one command of the log. `fresh`: this entry executed the command."""
 
     entry_index: int
     command: Command

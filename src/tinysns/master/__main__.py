@@ -1,5 +1,5 @@
-"""python -m tinysns.master CONFIG serves. found --invite ID | --confirm | --join ID CONFIG makes a member, as deploy
-does it (founding.py)."""
+"""python -m tinysns.master CONFIG: run the master. python -m tinysns.master found --invite ID | --confirm | --join ID
+CONFIG: create the data of a member, as the playbook deploy.yml does."""
 
 import argparse
 import sys
@@ -32,7 +32,7 @@ def _found(settings: MasterSettings, arguments: argparse.Namespace) -> int:
 
 
 def main(words: Sequence[str]) -> int:
-    """Returns the exit status."""
+    """Run the command in `words`, and return the exit status."""
     founds = words[:1] == ["found"]
     parser = argparse.ArgumentParser(prog="python -m tinysns.master", description=__doc__)
     if founds:

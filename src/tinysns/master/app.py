@@ -1,39 +1,34 @@
-"""The master process, put together: from its settings to serving, and to an orderly end.
+"""Start all parts of the master, and stop them in order.
 
-Nothing is served before the state and the log are open and fit each other, and the first thing that an orderly end
-does is to hand leadership over: for clients that costs less than any failover.
+The master serves nothing before its state and log are open and match. Before it stops, it hands over leadership,
+because that delays clients less than a failover.
 """
 
 import asyncio
 import contextlib
 import logging
-import time
 
 import raftnode
 
 from tinysns.course.texts import DIALECTS
 from tinysns.master import founding
-from tinysns.master.damage import mark_rolled_back, mark_unreadable_state
 from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
-from tinysns.master.member import open_member
+from tinysns.master.member import mark_damage, open_member, shortage
 from tinysns.master.members import Members
 from tinysns.master.reporting import RouterLinks
-from tinysns.master.room import shortage
-from tinysns.master.service import MasterService, Self, Sources
-from tinysns.replication.interface import RolledBack
+from tinysns.master.service import MasterService
 from tinysns.replication.replica import Replica
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.server import PortInUse, Server
 from tinysns.rpc.tls import ROUTER, opener
-from tinysns.runtime import diary, metrics
+from tinysns.runtime import metrics, recent_log
 from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.sns.fanout import Hub
 from tinysns.sns.services import Services, add_services
 from tinysns.storage.reader import Reader
-from tinysns.storage.schema import StateError
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc, router_pb2
@@ -48,7 +43,7 @@ ROOM_SECONDS = 0.5
 
 
 class Master:
-    """One running master."""
+    """A running master."""
 
     def __init__(self, settings: MasterSettings, process: Process) -> None:
         self._settings, self._process = settings, process
@@ -62,10 +57,10 @@ class Master:
         self._router_links = RouterLinks(routers, opener(settings.tls, ROUTER), self._state, settings.tls is not None)
 
     async def run(self) -> None:
-        """Until the process is asked to stop. Raises CannotStart."""
+        """Serve until the process is asked to stop. Raise CannotStart."""
         settings = self._settings
         with hold_lock(settings.runtime / "master.lock"):
-            diary.keep(settings.runtime, "master")
+            recent_log.keep(settings.runtime, "master")
             self._heartbeats.say(0, "starting")
             self._heartbeats.start()
             self._cluster_id = founding.membership(settings).cluster_id
@@ -80,20 +75,17 @@ class Master:
             state.close()
 
     def _crash(self, error: BaseException) -> None:
-        if isinstance(error, RolledBack):
-            mark_rolled_back(self._settings, error)  # the next start explains it
-        if isinstance(error, StateError):
-            mark_unreadable_state(self._settings, error)
+        mark_damage(self._settings, error)  # the next start explains it
         self._process.crash(error)
 
     async def _wait_for_room(self) -> bool:
-        """A full disk is waited for before anything is opened on it. False: asked to stop meanwhile."""
-        said = ""
-        while (waiting := shortage(self._settings.data)) and not self._process.stopping.is_set():
-            if waiting != said:
-                log.error("%s", waiting)
-            said = waiting
-            self._heartbeats.say(0, waiting)
+        """Wait while the disk is full, before opening files there. Return False if the process was asked to stop."""
+        logged = ""
+        while (problem := shortage(self._settings.data)) and not self._process.stopping.is_set():
+            if problem != logged:
+                log.error("%s", problem)
+            logged = problem
+            self._heartbeats.say(0, problem)
             await asyncio.sleep(ROOM_SECONDS)
         return not self._process.stopping.is_set()
 
@@ -115,16 +107,17 @@ class Master:
             dialect=DIALECTS[settings.dialect],
             single_login=settings.single_login,
         )
-        sources = Sources(
-            counters=services.counters,
-            users=lambda: state.users,
-            digest=reader.digest,
-            copy_to=state.copy_to,
-            copy_bytes=lambda: state.database().stat().st_size,
-            router_problems=lambda: self._router_links.problems,
+        service = MasterService(
+            settings,
+            self._cluster_id,
+            self._incarnation,
+            replica,
+            members,
+            state,
+            reader,
+            services.counters,
+            self._router_links,
         )
-        myself = Self(settings, self._cluster_id, self._incarnation, time.time_ns())
-        service = MasterService(myself, replica, members, sources)
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
         try:
             plain = [settings.listen] if settings.plaintext else []
@@ -145,17 +138,17 @@ class Master:
         self._router_links.changed_soon()
 
     async def _report(self, replica: Replica, server: Server) -> None:
-        """Tells the slave, the routers and health checks of each change.
+        """Report each change to the slave, the routers and health checks.
 
-        Who leads can wait a moment: any master takes a client's calls, and just when a leader is elected all processors
-        are needed for what clients are waiting for. What they must leave cannot.
+        Problems and lost peers are reported at once, because clients must move. A new leader can wait: every master
+        accepts calls, and during an election the processors have more urgent work.
         """
-        said: object = None
+        reported: object = None
         while True:
             change = replica.next_change()
             urgent = replica.problem, replica.lost_peers
-            if urgent != said:
-                said = urgent
+            if urgent != reported:
+                reported = urgent
                 self._router_links.changed()
                 self._heartbeats.say(self._incarnation, replica.problem)
             else:
@@ -181,7 +174,7 @@ class Master:
         await replica.close()
 
     def _state(self) -> router_pb2.Message:
-        """What routers are told."""
+        """Return the report for the routers."""
         settings, replica = self._settings, self._replica
         assert replica is not None
         assert self._services is not None
@@ -203,7 +196,7 @@ class Master:
                 lost_peers=[
                     router_pb2.LostPeer(name=names[node], incarnation=incarnation)
                     for node, incarnation in replica.lost_peers.items()
-                    if node in names  # one that has just joined may not be in the settings yet
+                    if node in names  # a new member may not be in the settings yet
                 ],
             ),
         )

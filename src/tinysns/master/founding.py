@@ -1,15 +1,16 @@
-"""Founding: how a master comes to be a member, once, and never by accident.
+"""Create the data of a member, once only.
 
-A member that lost its disk must never found again: it may have given a vote that it has forgotten (ARCHITECTURE.md,
-rules 7, 13). So founding is an act of deployment in two phases, each on all hosts before the next begins:
+A member that lost its disk must not be created again. It may have voted, and could vote again in the same term
+(ARCHITECTURE.md, rules 7 and 13). So a deployment creates a cluster in two phases, each on all hosts before the next
+begins:
 
     empty --invite(cluster id)--> invited --confirm--> founded
 
-An invited member has written nothing into a log and started nothing, so an interrupted deploy can go on. Once one
-host is founded, an *empty* one beside it is a lost disk. It comes back as another member, under a node id that was
-never used: `join` gives it a log without members, in which it waits until the leader admits it (playbooks/replace.yml).
+An invited member has taken no part in a cluster, so an interrupted deployment can continue. Once one host is founded,
+an *empty* host beside it has lost its disk. It comes back as another member, with a new node id: `join` creates a log
+without members. The new member then waits until the leader adds it (playbooks/replace.yml).
 
-The data directory: cluster.json (this module), incarnation, log/ (raftnode), state/ (storage).
+The data folder contains cluster.json and incarnation (this module), log/ (raftnode) and state/ (storage).
 """
 
 import json
@@ -20,7 +21,7 @@ from pathlib import Path
 import msgspec
 import raftnode
 
-from tinysns.master import damage
+from tinysns.master.member import check_not_rolled_back
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups
@@ -32,14 +33,14 @@ from tinysns.storage.state import StateMachine
 
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """What a founded member knows for life: cluster.json."""
+    """The content of cluster.json, which never changes."""
 
     cluster_id: str
     node: int
 
 
 def status(settings: MasterSettings) -> tuple[str, str]:
-    """("empty" | "invited" | "founded", cluster id or "")."""
+    """Return "empty", "invited" or "founded", and the cluster id, which is empty for an empty host."""
     if (found := _read(settings.data / "cluster.json")) is not None:
         return "founded", str(found["cluster_id"])
     if (found := _read(settings.data / "invitation.json")) is not None:
@@ -48,7 +49,7 @@ def status(settings: MasterSettings) -> tuple[str, str]:
 
 
 def invite(settings: MasterSettings, cluster_id: str) -> None:
-    """Phase one. Raises CannotStart on a founded member, or one that is invited elsewhere."""
+    """Phase one: invite this host into a cluster. Raise CannotStart if it is founded, or invited into another one."""
     state, known = status(settings)
     if state == "founded" or (state == "invited" and known != cluster_id):
         raise CannotStart(f"{settings.name} is {state} already, to cluster {known}; its data is in {settings.data}")
@@ -56,7 +57,7 @@ def invite(settings: MasterSettings, cluster_id: str) -> None:
 
 
 def confirm(settings: MasterSettings) -> None:
-    """Phase two. Raises CannotStart unless invited; does nothing on a founded member."""
+    """Phase two: create the data of an invited member. Do nothing if it exists. Raise CannotStart if not invited."""
     state, cluster_id = status(settings)
     if state == "founded":
         return
@@ -67,7 +68,7 @@ def confirm(settings: MasterSettings) -> None:
 
 
 def join(settings: MasterSettings, cluster_id: str) -> None:
-    """Makes an empty host one that can be admitted; does nothing if it is one already. Raises CannotStart."""
+    """Create data for a host that joins a cluster. Do nothing if it exists. Raise CannotStart for other data."""
     state, known = status(settings)
     if state == "founded" and known == cluster_id:
         membership(settings)
@@ -78,7 +79,7 @@ def join(settings: MasterSettings, cluster_id: str) -> None:
 
 
 def _make(settings: MasterSettings, cluster_id: str, voters: Sequence[int]) -> None:
-    """Log, state, and then the file that says that they are there."""
+    """Create the log, the state, and then cluster.json, which marks both as complete. Raise CannotStart."""
     try:
         restored = _restored_index(settings.data, cluster_id)
         raftnode.found(str(settings.data / "log"), voters, max(1, restored))
@@ -93,7 +94,7 @@ def _make(settings: MasterSettings, cluster_id: str, voters: Sequence[int]) -> N
 
 
 def _restored_index(data: Path, cluster_id: str) -> int:
-    """Where the backup stands with which this cluster begins (restoring.py); 0: it begins empty."""
+    """Return the log index of the backup that this cluster starts with (restoring.py), or 0 if it starts empty."""
     plan = backups.plan(data)
     return plan.applied_index if plan is not None and plan.cluster_id == cluster_id else 0
 
@@ -106,7 +107,7 @@ def _make_state(settings: MasterSettings, cluster_id: str, restored_index: int) 
         else:
             StateMachine.create(folder, cluster_id)
         return
-    state = StateMachine.open(folder, cluster_id)  # an interrupted confirmation got this far
+    state = StateMachine.open(folder, cluster_id)  # from an interrupted call
     try:
         if state.applied_index > restored_index:
             raise CannotStart(f"the state in {settings.data} was used already; restore cluster.json beside it")
@@ -115,8 +116,11 @@ def _make_state(settings: MasterSettings, cluster_id: str, restored_index: int) 
 
 
 def membership(settings: MasterSettings) -> Membership:
-    """Of a founded member. Raises CannotStart if it is not founded, or founded as somebody else, or must not vote, and
-    OSError for files that the operating system refuses."""
+    """Return the membership of this host.
+
+    Raise CannotStart if it is not founded, if its data belongs to another node, or if it must not vote. Raise OSError
+    for files that the operating system refuses.
+    """
     found = _read(settings.data / "cluster.json")
     if found is None:
         if not settings.data.is_dir():
@@ -134,12 +138,12 @@ def membership(settings: MasterSettings) -> Membership:
             f"{settings.data} belongs to node {mine.node}, but the settings say node {settings.node}; were disks"
             f" exchanged? ansible-playbook deploy.yml writes settings that fit"
         )
-    damage.check(settings)
+    check_not_rolled_back(settings)
     return mine
 
 
 def next_incarnation(data: Path) -> int:
-    """Counts the starts of this member, durably: it names this process for as long as the data lives."""
+    """Count the starts of this member durably. Return the number of this start, which identifies the process."""
     path = data / "incarnation"
     try:
         incarnation = int(path.read_text()) + 1

@@ -1,7 +1,7 @@
-"""Heartbeats to the slave of this host, from a thread of their own: a busy event loop must not look dead.
+"""Send heartbeats to the slave of this host, from a separate thread: a busy event loop must not look dead.
 
-Each beat is a datagram to the slave's local socket, so there is no stream to keep: a slave that is replaced finds the
-next one there. It says how this master is, as the event loop noted it, and for how long that loop has owed an answer.
+Each heartbeat is a datagram to the slave's local socket, so a new slave gets the next one without a connection. It
+contains the state that the event loop last set, and for how long that loop has not run.
 """
 
 import asyncio
@@ -18,35 +18,35 @@ BEAT_SECONDS = 0.25
 
 
 class Heartbeats:
-    """Beats from `start` on, until the process ends. Its methods are the event loop's."""
+    """The thread that sends heartbeats, until the process ends. Call the methods on the event loop."""
 
     def __init__(self, slave: Path) -> None:
-        """`slave`: the path of its socket."""
+        """`slave`: the path of the slave's socket."""
         self._slave = slave
         self._loop = asyncio.get_running_loop()
         self._said = slave_pb2.Heartbeat(pid=os.getpid())
         self._news = threading.Event()
-        self._asked_at: float | None = None  # when the loop was asked for an answer that has not come yet
+        self._asked_at: float | None = None  # when the event loop got a callback that has not run yet
 
     def start(self) -> None:
         threading.Thread(target=self._beat, name="heartbeats", daemon=True).start()
 
     def say(self, incarnation: int, problem: str) -> None:
-        """From now on, and the first time at once. `problem`: why this master does not serve, empty if it does."""
+        """Send this state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
         self._said = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
         self._news.set()
 
     def _answer(self) -> None:
         self._asked_at = None
 
-    # -- in the thread -------------------------------------------------------------------------------------------------
+    # -- called in the thread ------------------------------------------------------------------------------------------
 
     def _beat(self) -> None:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as local:
             local.setblocking(False)
             while True:
                 self._news.clear()
-                with contextlib.suppress(OSError):  # no slave just now, or one that does not read
+                with contextlib.suppress(OSError):  # no slave runs, or it does not read
                     local.sendto(self._message(), str(self._slave))
                 if self._asked_at is None:
                     self._asked_at = time.monotonic()

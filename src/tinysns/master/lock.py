@@ -1,4 +1,4 @@
-"""The lock that a master holds for life: at most one runs on a host, and a new slave finds it there."""
+"""The lock of a running master. It prevents a second master on the host, and a new slave finds the master by it."""
 
 import contextlib
 import os
@@ -11,9 +11,9 @@ from tinysns.runtime.process import CannotStart
 
 @contextlib.contextmanager
 def hold_lock(path: Path) -> Iterator[None]:
-    """Holds an exclusive flock on `path`, which then contains this process's pid. Raises CannotStart.
+    """Hold an exclusive flock on `path` during the block, and write the pid of this process into it. Raise CannotStart.
 
-    The slave has taken it for its master already, which inherits it (pidlock.py).
+    A master inherits the lock from the slave that started it (pidlock.py).
     """
     try:
         descriptor = pidlock.hold(path)

@@ -1,20 +1,82 @@
-"""Opening the data of a founded member: its state, and its native node, which then lives by itself."""
+"""Open the data of a founded member, and refuse data that must not vote.
+
+Two marks in the data folder report a problem to the next start. The native member leaves another one for the log
+(native/node/src/disk/log.rs).
+
+If the data folder was replaced by an older copy, the member has lost votes and acknowledgements. Its peers remember
+them, and reject it (native/node/src/link/greeting.rs). The mark prevents further attempts: each start increases the
+incarnation, and the peers would accept a high one.
+"""
+
+import contextlib
+import os
+from pathlib import Path
 
 import raftnode
 
-from tinysns.master.damage import UNREADABLE_STATE, Damaged
+from tinysns.replication.interface import RolledBack
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, certificate_name
+from tinysns.storage.disk import replace_durably
 from tinysns.storage.schema import ForeignState, StateError, StateLocked, UnknownSchema
 from tinysns.storage.state import StateMachine
 
+ROLLED_BACK = "rolled_back"  # a mark: the data is an older copy
+UNREADABLE_STATE = "unreadable_state"  # a mark: SQLite has found damage, so the next start checks the whole file
+
+# Twice the limit at which the native member ends the process. Otherwise, the process could end again after each start,
+# because the log and SQLite's write-ahead log also need space.
+_FREE_BYTES = 24 * 1024 * 1024
+_FREE_INODES = 32
 _LOG_FILE_MB, _LOG_KEEP_MB = 16, 64
 
 
-def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[StateMachine, raftnode.Node]:
-    """Blocks while the log is read. The node speaks to its peers from now on.
+class Damaged(CannotStart):
+    """This master must not vote with its data; the message says why, and what to do.
 
-    Raises CannotStart, and OSError for files that the operating system refuses (runtime/access.py).
+    Raise it only for damage that the data itself proves, because the remedy discards the data. A file that the
+    operating system refuses is not damaged (runtime/access.py).
+    """
+
+    def __init__(self, settings: MasterSettings, why: object) -> None:
+        super().__init__(
+            f"the data in {settings.data} cannot be used, and must not vote: {why}; to rebuild this master from the"
+            " others, run ansible-playbook playbooks/replace.yml"
+            f" -e replace_host={settings.name} -e replace_discard=yes"
+        )
+
+
+def shortage(data: Path) -> str:
+    """Return why the disk has no room to open the log and the state, or an empty string if it has."""
+    found = os.statvfs(data)
+    free_bytes = found.f_bavail * found.f_frsize
+    few_inodes = found.f_files > 0 and found.f_favail < _FREE_INODES  # 0 files: the file system has no fixed number
+    if free_bytes >= _FREE_BYTES and not few_inodes:
+        return ""
+    free = f"{free_bytes >> 20} MiB and {found.f_favail} files free"
+    return f"the disk of {data} is full ({free}); make room on it"
+
+
+def mark_damage(settings: MasterSettings, error: BaseException) -> None:
+    """Leave a mark if this error proves that the data must not be used as it is."""
+    if isinstance(error, RolledBack):
+        replace_durably(settings.data / ROLLED_BACK, f"{error}\n")
+    if isinstance(error, StateError):
+        with contextlib.suppress(OSError):  # without the mark, the next start finds the damage later
+            (settings.data / UNREADABLE_STATE).write_text(f"{error}\n")
+
+
+def check_not_rolled_back(settings: MasterSettings) -> None:
+    """Raise Damaged if the peers have found that this data is an older copy."""
+    mark = settings.data / ROLLED_BACK
+    if mark.exists():
+        raise Damaged(settings, f"it is an older copy, as {mark.read_text().strip()}")
+
+
+def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[StateMachine, raftnode.Node]:
+    """Open the state and the log, which blocks. Start the native member, which connects to its peers.
+
+    Raise CannotStart, or OSError for files that the operating system refuses (runtime/access.py).
     """
     state = _open_state(settings, cluster_id)
     try:
@@ -39,7 +101,7 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
     except raftnode.Unusable as e:
         raise Damaged(settings, e) from e
     except OSError as e:
-        if e.filename is None:  # no file, but a thread or a descriptor that it was not given
+        if e.filename is None:  # not a file: a thread or a descriptor was refused
             raise CannotStart(f"{settings.name}: {e}") from e
         raise
     except ValueError as e:
@@ -57,7 +119,7 @@ def _open_state(settings: MasterSettings, cluster_id: str) -> StateMachine:
             state.check()
             mark.unlink()
         return state
-    except (StateLocked, ForeignState, UnknownSchema) as e:  # it is whole
+    except (StateLocked, ForeignState, UnknownSchema) as e:  # the data is not damaged
         raise CannotStart(f"{settings.name}: {e}") from e
     except StateError as e:
         raise Damaged(settings, e) from e

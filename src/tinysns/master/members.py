@@ -1,4 +1,4 @@
-"""Who is a member of the consensus group, by the log of this master; as leader it changes that for an operator."""
+"""List the members of the consensus group, and change them if this master leads."""
 
 import asyncio
 
@@ -11,13 +11,13 @@ from tinysns.rpc.errors import CallFailed
 from tinysns.runtime.settings import MasterSettings
 
 CHANGE_SECONDS = 5.0
-ASK_AGAIN_SECONDS = 0.05  # the native member drops a change that it cannot take now
+ASK_AGAIN_SECONDS = 0.05  # the native member drops a change that it cannot make yet
 
 _WORDS = {Part.NONE: "remove", Part.LEARNER: "learner", Part.VOTER: "voter"}
 
 
 class Members:
-    """The group of one master. The settings give its members their names."""
+    """The consensus group, according to the log of this master."""
 
     def __init__(self, settings: MasterSettings, node: raftnode.Node, replica: Replica) -> None:
         self._settings, self._node, self._replica = settings, node, replica
@@ -28,8 +28,10 @@ class Members:
         return Group(frozenset(voters), frozenset(learners))
 
     async def change(self, node: int, part: Part) -> Group:
-        """Returns once this is in force here. Raises CallFailed if it was not made, and TimeoutError if it may come
-        later."""
+        """Give `node` this part in the group, and return the group once the change is in force here.
+
+        Raise CallFailed if the change was not made, and TimeoutError if it may still happen.
+        """
         proposed = False
         async with asyncio.timeout(CHANGE_SECONDS):
             while self.now().part(node) is not part:
@@ -39,7 +41,7 @@ class Members:
                     if proposed:  # another leader may commit it
                         raise TimeoutError from e
                     raise
-                if node == self._settings.node:  # a leader that leaves would leave its followers without one
+                if node == self._settings.node:  # hand over first, or the group would have no leader
                     await self._replica.transfer_leadership(CHANGE_SECONDS)
                     continue
                 self._node.change([(_WORDS[part], node)])
@@ -48,7 +50,7 @@ class Members:
         return self.now()
 
     def _check(self, node: int, part: Part) -> None:
-        """Raises CallFailed unless this master can make the change now, and it is safe."""
+        """Raise CallFailed if this master cannot make the change, or if the change is not safe."""
         if not self._replica.view.leads:
             raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_LEADER", f"{self._settings.name} does not lead")
         group = self.now()

@@ -1,4 +1,4 @@
-"""What a master tells the routers about itself, all the time."""
+"""Report the state of this master to all routers, on one stream to each."""
 
 import asyncio
 import contextlib
@@ -14,21 +14,21 @@ from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
 log = logging.getLogger(__name__)
 
-# To each of four routers. All that clients are waiting for is said at once, and that a master hangs or is cut off the
-# other masters tell (`lost_peers`). So this is only how a router finds out that it alone has lost a master
-# (RoutingSettings.silence_seconds), and most of what an idle cluster does.
+# Pause between reports to a router while nothing changes. Changes are reported at once, and the other masters report a
+# master that hangs or is cut off (`lost_peers`). So these reports only let a router notice that it alone has lost a
+# master (RoutingSettings.silence_seconds). They are most of the work of an idle cluster.
 DUAL_PING_SECONDS = 1.0
-# Routers count whom they sent where, so they can do without the newest load for a moment, and a herd of clients must
-# not make a message of each that comes.
+# The load can be reported late, because routers count the clients that they have sent to a master. Without this pause,
+# each new client would cost a message.
 SOON_SECONDS = 0.05
 RECONNECT_SECONDS = 0.05
-REFUSED_SECONDS = 1.0  # somebody must change an inventory or certificates first
-# A router answers each ping. One that does not is stopped, or the way to it is cut, which a stream may hide for long.
+REFUSED_SECONDS = 1.0  # an operator must change an inventory or certificates first
+# A router that does not answer is suspended, or the connection is lost. A stream alone can take long to notice that.
 ANSWER_SECONDS = 3.0
 
-_OF_THE_STREAM = (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError)  # _listen gets one of them, too
+_OF_THE_STREAM = (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError)  # `_listen` also raises one of them
 _REFUSED = (grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.PERMISSION_DENIED)
-# How gRPC words a failed TLS handshake. A router that does not accept our certificate just closes the connection.
+# gRPC's messages for a failed TLS handshake. A router that rejects our certificate just closes the connection.
 _HANDSHAKE_FAILED = re.compile(
     r"^failed to connect.*(CERTIFICATE_VERIFY_FAILED|WRONG_VERSION_NUMBER|Hostname Verification|handshake failed"
     r"|Socket closed|Connection reset)",
@@ -37,7 +37,7 @@ _HANDSHAKE_FAILED = re.compile(
 
 
 class RouterLinks:
-    """The links to the router and all backup routers; see RouterLink."""
+    """The links to the router and all backup routers."""
 
     def __init__(
         self, addresses: Sequence[str], open_channel: Opener, state: Callable[[], router_pb2.Message], tls: bool = False
@@ -51,19 +51,21 @@ class RouterLinks:
 
     @property
     def problems(self) -> list[str]:
-        """One sentence for each router that this master cannot report to until a person acts."""
+        """One sentence for each router that this master cannot report to until an operator acts."""
         return [link.problem for link in self._links if link.problem]
 
     def changed(self) -> None:
-        """There is something that clients are waiting for: the first router that is there, which is where they listen,
-        hears it at once, and the others soon. Just then all processors are needed to elect a leader."""
+        """Report a change that clients are waiting for.
+
+        The first router that answers gets the report at once, because clients watch that one. The others get it soon:
+        during an election the processors have more urgent work.
+        """
         if first := next((link for link in self._links if link.connected), None):
             first.changed()
         self.changed_soon()
 
     def changed_soon(self) -> None:
-        """There is something that nobody waits for, like the number of streams: it is said within SOON_SECONDS, in one
-        message with all that follows."""
+        """Report a change that can wait, such as a new load, together with all others within SOON_SECONDS."""
         if self._soon is None:
             self._soon = asyncio.get_running_loop().call_later(SOON_SECONDS, self._tell)
 
@@ -74,9 +76,12 @@ class RouterLinks:
 
 
 class RouterLink:
-    """The DualPing stream to one router: something is said at once on every change, and in between as often as agreed;
-    kept for ever. Its first message registers the master. An AddMaster before it would outlive a master that dies
-    between the two: only the end of a stream is noticed at once."""
+    """The DualPing stream to one router, which is opened again whenever it ends. It carries a report after each change,
+    and one each second.
+
+    The first report registers the master. After a separate AddMaster call, the routing table could keep a dead master,
+    because a router notices only the end of a stream.
+    """
 
     def __init__(
         self, address: str, open_channel: Opener, state: Callable[[], router_pb2.Message], tls: bool = False
@@ -85,16 +90,16 @@ class RouterLink:
         self._changed = asyncio.Event()
         self._failure = ""  # of the last TLS handshake
         self.problem = ""
-        """See RouterLinks.problems."""
+        """why this master cannot report until an operator acts; empty if it can"""
         self.connected = False
-        """Whether the router has answered on this stream."""
+        """whether the router has answered on the current stream"""
 
     def changed(self) -> None:
-        """There is something new to say."""
+        """Send a report at once."""
         self._changed.set()
 
     async def run(self) -> None:
-        """For ever, on a new channel for each attempt: an old one would back off."""
+        """Keep the stream open, without end. Each attempt uses a new channel, because an old one would back off."""
         while True:
             pause_seconds = RECONNECT_SECONDS
             async with self._open_channel(self._address) as channel:
@@ -105,18 +110,18 @@ class RouterLink:
                     if problem := self._problem_in(e):
                         pause_seconds = REFUSED_SECONDS
                         self._tell(problem)
-                except (TimeoutError, asyncio.InvalidStateError) as e:  # silent; ended between the look and the write
+                except (TimeoutError, asyncio.InvalidStateError) as e:  # no answer; stream ended before a write
                     log.debug("%s: %r", self._address, e)
             await asyncio.sleep(pause_seconds)
 
     def _problem_in(self, error: grpc.aio.AioRpcError) -> str:
-        """Empty if it may be over without a person."""
+        """Return the problem behind this error, or an empty string if it can end without an operator."""
         details = error.details() or ""
         if error.code() in _REFUSED:
             return f"{self._address}: {details}"
         found = _HANDSHAKE_FAILED.search(details) if self._tls else None
         before, self._failure = self._failure, found[1] if found else ""
-        if not self._failure or self._failure != before:  # a router that dies fails one handshake, too
+        if not self._failure or self._failure != before:  # a router that dies also fails one handshake
             return ""
         return (
             f"TLS handshake with the router {self._address} failed ({self._failure}): the certificates do not match;"
@@ -142,7 +147,7 @@ class RouterLink:
                 raise said
 
     async def _say(self, call: "grpc.aio.StreamStreamCall[router_pb2.Message, router_pb2.Message]") -> None:
-        """Until the stream ends."""
+        """Send reports until the stream ends."""
         call.add_done_callback(lambda _: self._changed.set())
         while not call.done():
             self._changed.clear()
@@ -152,7 +157,7 @@ class RouterLink:
                     await self._changed.wait()
 
     async def _listen(self, call: "grpc.aio.StreamStreamCall[router_pb2.Message, router_pb2.Message]") -> None:
-        """Until the stream ends. Answers must be read in any case, or the router cannot write, and then not read."""
+        """Read the answers until the stream ends. If they were not read, flow control would block the router."""
         while True:
             async with asyncio.timeout(ANSWER_SECONDS):
                 if await call.read() is grpc.aio.EOF:

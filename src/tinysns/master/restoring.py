@@ -1,14 +1,14 @@
-"""Restoring: a cluster is founded anew with the state of a backup, on hosts that may hold the data of another one.
+"""Restore a backup into a new cluster, on hosts that may hold the data of another one.
 
-In phases, each on all hosts before the next begins, so that an interrupted restore goes on where it was:
+A restore has phases, each on all hosts before the next begins. So an interrupted restore can continue:
 
-    prepare   the backup is checked and lies on this host's disk             the old masters may still serve
-    replace   what was here goes to replaced-<its id>/, the host is invited  no master runs
-    confirm   by founding.py: the log begins behind the backup               no master runs
-    end       the prepared copy is removed                                   the new cluster serves
+    prepare   check the backup, and copy it to the disk of this host        the old masters may still serve
+    replace   move the old data to replaced-<its id>/, and invite the host  no master runs
+    confirm   create a log that starts after the backup (founding.py)       no master runs
+    end       remove the prepared copy                                      the new cluster serves
 
-The new cluster has an id of its own: an old member that comes back later is a stranger to it (ARCHITECTURE.md, rule
-13). Nothing is removed, and nothing that has users is replaced unless it is named.
+The new cluster has its own id, so it rejects an old member that comes back later (ARCHITECTURE.md, rule 13). Old data
+is moved, never deleted. Data with users is moved only if the operator names its cluster.
 """
 
 import json
@@ -16,8 +16,9 @@ import sqlite3
 from dataclasses import dataclass
 from pathlib import Path
 
-from tinysns.master import damage, founding
+from tinysns.master import founding
 from tinysns.master.lock import hold_lock
+from tinysns.master.member import ROLLED_BACK
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups
@@ -27,29 +28,30 @@ from tinysns.storage.schema import StateError, connect, read_applied_index
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
-    """What the data folder of a host holds now."""
+class HostData:
+    """The content of a host's data folder."""
 
-    state: str  # as founding.status says it, or "damaged"
+    state: str  # from founding.status, or "damaged"
     cluster_id: str
     users: int  # -1: the state cannot be read
     applied_index: int
-    plan: backups.Plan | None
+    plan: backups.RestorePlan | None
 
 
-def held(settings: MasterSettings) -> Held:
-    """Also while the master runs."""
+def held(settings: MasterSettings) -> HostData:
+    """Return the content of the data folder. The master may be running."""
     try:
         state, cluster_id = founding.status(settings)
-    except CannotStart:  # a file that cannot be read: here it is going to be replaced
+    except CannotStart:  # not an error here: a restore replaces damaged files
         state, cluster_id = "damaged", "unknown"
-    return Held(state, cluster_id, *_extent(settings.data / "state"), backups.plan(settings.data))
+    return HostData(state, cluster_id, *_extent(settings.data / "state"), backups.plan(settings.data))
 
 
 def replace(settings: MasterSettings, named: str) -> None:
-    """Makes room for the prepared cluster and invites this host into it. `named`: the cluster that may be replaced.
+    """Move the old data away, and invite this host into the prepared cluster. Do nothing if this was done before.
 
-    Raises CannotStart; does nothing on a host that is invited already.
+    `named`: the id of the cluster that may be replaced. Raise CannotStart if no backup was prepared, or if the host has
+    users of another cluster.
     """
     with hold_lock(settings.runtime / "master.lock"):
         now = held(settings)
@@ -59,13 +61,13 @@ def replace(settings: MasterSettings, named: str) -> None:
             return
         if now.users and now.cluster_id != named:
             raise CannotStart(f"{settings.name} holds the data of cluster {now.cluster_id}, which was not named")
-        # The log first: without it the old member cannot start, let alone vote. cluster.json last: with it goes the old
-        # cluster, and the invitation counts.
+        # Move the log first: without it, the old member can neither start nor vote. Move cluster.json last: without it,
+        # the invitation takes effect.
         old = settings.data / f"replaced-{now.cluster_id or 'unknown'}"
         old.mkdir(exist_ok=True)
         _move(settings.data / "log", old)
         _move(settings.data / "state", old)
-        _move(settings.data / damage.MARK, old)
+        _move(settings.data / ROLLED_BACK, old)
         replace_durably(settings.data / "invitation.json", json.dumps({"cluster_id": now.plan.cluster_id}))
         _move(settings.data / "cluster.json", old)
 
@@ -78,7 +80,7 @@ def _move(path: Path, folder: Path) -> None:
 
 
 def _extent(folder: Path) -> tuple[int, int]:
-    """(users, applied index) of the state in force."""
+    """Return the number of users and the applied index of the current state; (-1, 0) if it cannot be read."""
     try:
         path = database_in_force(folder)
         if path is None:

@@ -1,9 +1,9 @@
-"""tinysns.v1.Master: what other masters and operators ask of this one."""
+"""tinysns.v1.Master: calls from other masters and from operators."""
 
 import asyncio
 import os
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import grpc
@@ -12,7 +12,7 @@ from tinysns import __version__
 from tinysns.domain.membership import Part
 from tinysns.master import state_copies
 from tinysns.master.members import Members
-from tinysns.master.metrics import figures
+from tinysns.master.reporting import RouterLinks
 from tinysns.master.state_copies import StateCopies, TooManyReaders
 from tinysns.replication.replica import Replica
 from tinysns.rpc.errors import CallFailed, abort
@@ -20,61 +20,51 @@ from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.sns.counters import Counters
 from tinysns.sns.shared import Shared
+from tinysns.storage.reader import Reader
+from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc
 
 TRANSFER_SECONDS = 2.0
-# Each change of leaders costs writers some milliseconds; whoever asks for one after the other must not stop them.
+# Each transfer delays writers by some milliseconds. Frequent requests must not stop them.
 LEAST_LEADING_SECONDS = 1.0
 
 
-@dataclass(frozen=True, slots=True)
-class Self:
-    """What does not change about this process."""
-
-    settings: MasterSettings
-    cluster_id: str
-    incarnation: int
-    started_unix_ns: int  # for display
-
-    @property
-    def address(self) -> str:
-        return self.settings.listen
-
-
-@dataclass(frozen=True, slots=True)
-class Sources:
-    """Where the figures of the status come from."""
-
-    counters: Counters
-    users: Callable[[], int]
-    digest: Callable[[], tuple[int, str]]  # blocking: (applied index, SHA-256)
-    copy_to: Callable[[Path], int]  # blocking: a copy of the state there, returns its applied index
-    copy_bytes: Callable[[], int]  # about how large that is
-    router_problems: Callable[[], Sequence[str]]  # why some cannot be told how this master is
-
-
 class MasterService(master_pb2_grpc.MasterServicer):
-    """Serves tinysns.v1.Master."""
+    """The handlers of tinysns.v1.Master."""
 
-    def __init__(self, me: Self, replica: Replica, members: Members, sources: Sources) -> None:
-        self._me, self._replica, self._members, self._sources = me, replica, members, sources
-        self._digest = Shared(lambda: asyncio.to_thread(sources.digest))  # it reads everything, whoever asks
-        self._copies = StateCopies(sources.copy_to, me.settings.data / "state")
-        self._addresses = {m.node: m.address for m in me.settings.members}
+    def __init__(
+        self,
+        settings: MasterSettings,
+        cluster_id: str,
+        incarnation: int,
+        replica: Replica,
+        members: Members,
+        state: StateMachine,
+        reader: Reader,
+        counters: Counters,
+        router_links: RouterLinks,
+    ) -> None:
+        self._settings, self._cluster_id, self._incarnation = settings, cluster_id, incarnation
+        self._started_unix_ns = time.time_ns()  # for display
+        self._replica, self._members, self._state = replica, members, state
+        self._counters, self._router_links = counters, router_links
+        self._digest = Shared(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
+        self._copies = StateCopies(state.copy_to, settings.data / "state")
+        self._addresses = {m.node: m.address for m in settings.members}
 
     async def FetchState(
         self,
         request: pb.FetchStateRequest,
         context: "grpc.aio.ServicerContext[pb.FetchStateRequest, pb.StateChunk]",
     ) -> None:
-        name = self._me.settings.name
-        if request.cluster_id != self._me.cluster_id:
+        name = self._settings.name
+        if request.cluster_id != self._cluster_id:
             await abort(
                 context,
                 grpc.StatusCode.FAILED_PRECONDITION,
                 "FOREIGN_MEMBER",
-                f"this master is of cluster {self._me.cluster_id}, not {request.cluster_id or '(none)'}",
+                f"this master is of cluster {self._cluster_id}, not {request.cluster_id or '(none)'}",
             )
         if self._replica.applied_index < request.at_least_index:
             await abort(
@@ -88,7 +78,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
                 context,
                 grpc.StatusCode.UNAVAILABLE,
                 "NO_ROOM",
-                f"{name} has no room for a copy of its state; make room on the disk of {self._me.settings.data}",
+                f"{name} has no room for a copy of its state; make room on the disk of {self._settings.data}",
             )
         try:
             await self._copies.send(request.at_least_index, context.write)
@@ -100,7 +90,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             await abort(context, grpc.StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence)
 
     def _has_room_for_a_copy(self) -> bool:
-        return self._replica.status().free_bytes - self._sources.copy_bytes() >= self._me.settings.reserve_mb << 20
+        copy_bytes = self._state.database().stat().st_size
+        return self._replica.status().free_bytes - copy_bytes >= self._settings.reserve_mb << 20
 
     async def GetStatus(
         self, request: pb.StatusRequest, context: "grpc.aio.ServicerContext[pb.StatusRequest, pb.MasterStatus]"
@@ -108,18 +99,18 @@ class MasterService(master_pb2_grpc.MasterServicer):
         return self._status()
 
     async def figures(self) -> Iterator[Figure]:
-        """The same for Prometheus."""
-        return figures(self._status())
+        """Return the Prometheus metrics."""
+        return _figures(self._status())
 
     def _status(self) -> pb.MasterStatus:
-        me, replica, sources = self._me, self._replica, self._sources
+        settings, replica, counters = self._settings, self._replica, self._counters
         status, view, group = replica.status(), replica.view, self._members.now()
         return pb.MasterStatus(
-            name=me.settings.name,
-            address=me.address,
-            node=me.settings.node,
-            cluster_id=me.cluster_id,
-            incarnation=me.incarnation,
+            name=settings.name,
+            address=settings.listen,
+            node=settings.node,
+            cluster_id=self._cluster_id,
+            incarnation=self._incarnation,
             pid=os.getpid(),
             serving=not replica.problem,
             problem=replica.problem,
@@ -131,10 +122,10 @@ class MasterService(master_pb2_grpc.MasterServicer):
             last_index=status.last,
             commit_index=status.commit,
             applied_index=replica.applied_index,
-            users=sources.users(),
-            posts_delivered=sources.counters.posts_delivered,
-            open_streams=sources.counters.open_streams,
-            local_reads=sources.counters.local_reads,
+            users=self._state.users,
+            posts_delivered=counters.posts_delivered,
+            open_streams=counters.open_streams,
+            local_reads=counters.local_reads,
             forwarded_writes=status.forwarded,
             local_writes=status.local,
             snapshots_installed=replica.snapshots_installed,
@@ -142,7 +133,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             free_inodes=status.free_inodes,
             resident_bytes=_resident_bytes(),
             release=__version__,
-            started_unix_ns=me.started_unix_ns,
+            started_unix_ns=self._started_unix_ns,
             fsyncs=status.fsyncs,
             turns=status.turns,
             wakes=status.wakes,
@@ -151,7 +142,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             log_bytes=status.log_bytes,
             voters=sorted(group.voters),
             learners=sorted(group.learners),
-            router_problems=sources.router_problems(),
+            router_problems=self._router_links.problems,
         )
 
     async def GetDigest(
@@ -188,7 +179,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         except CallFailed as e:
             await abort(context, e.code, e.reason, str(e))
         except TimeoutError:
-            sentence = f"{self._me.settings.name} has not seen the change take effect yet; ask again"
+            sentence = f"{self._settings.name} has not seen the change take effect yet; ask again"
             await abort(context, grpc.StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False)
         return pb.ChangeMemberReply(voters=sorted(group.voters), learners=sorted(group.learners))
 
@@ -196,3 +187,27 @@ class MasterService(master_pb2_grpc.MasterServicer):
 def _resident_bytes() -> int:
     pages = int(Path("/proc/self/statm").read_text().split()[1])
     return pages * os.sysconf("SC_PAGE_SIZE")
+
+
+def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
+    """Yield the metrics of masters that docs/metrics.md lists."""
+    yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
+    yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the Available master")
+    yield Figure("tinysns_master_term", status.term, "Term of the consensus group: grows with each election")
+    yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")
+    yield Figure("tinysns_master_last_index", status.last_index, "The newest entry of its log")
+    yield Figure("tinysns_master_commit_index", status.commit_index, "The newest entry that it knows to be committed")
+    yield Figure("tinysns_master_applied_index", status.applied_index, "The newest entry that its state has")
+    yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log")
+    yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Writes of the log that went to the disk")
+    yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "What such a write took lately")
+    yield Figure("tinysns_master_disk_free_bytes", status.free_bytes, "Free space on the data disk")
+    yield Figure("tinysns_master_disk_free_inodes", status.free_inodes, "Files that the data disk has room for")
+    yield Figure("tinysns_master_proposed_writes_total", status.local_writes, "Writes taken while leading")
+    yield Figure("tinysns_master_forwarded_writes_total", status.forwarded_writes, "Writes passed on to the leader")
+    yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes taken here and not committed yet")
+    yield Figure("tinysns_master_reads_total", status.local_reads, "Lists and openings of timelines answered here")
+    yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines that are open here")
+    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted for each reader")
+    yield Figure("tinysns_master_users", status.users, "Users that there are")
+    yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Copies of the state it took")

@@ -1,9 +1,10 @@
-"""The giving end of a state copy: what Master.FetchState streams to a member that is too far behind.
+"""Make snapshots of the state, and stream them to members that are too far behind (Master.FetchState).
 
-There is one copy at a time, for all readers. Its last reader closes it. If all readers leave while it is being made, it
-stays for the next reader, and is closed once it is made. It has no name while it is read, so nothing has to be removed
-then, not even after a crash. (What a crash leaves of a copy that is being made is removed at the next start,
-storage/layout.py.)
+All readers share one snapshot, and the last reader closes it. If all readers leave while it is being made, it is kept
+until it is complete, and a new reader can use it.
+
+The file of a snapshot is unlinked before it is read, so a crash leaves nothing behind. The next start removes an
+unfinished one (storage/layout.py).
 """
 
 import asyncio
@@ -18,29 +19,32 @@ from tinysns.wire.v1 import master_pb2 as pb
 
 CHUNK_BYTES = 1024 * 1024
 MOST_READERS = 4
-STILL_SECONDS = 10.0  # a reader that has not taken a chunk for so long is dropped; as long as readers wait for one
-LIFE_SECONDS = 2.0  # while a large copy is made its readers get empty chunks, so that they go on waiting
+STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
+LIFE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
 
 
 @dataclass(frozen=True, slots=True)
 class Copy:
-    """A whole SQLite file."""
+    """A complete snapshot, as an open SQLite file."""
 
     descriptor: int
     applied_index: int
     size_bytes: int
 
     async def read(self, offset: int) -> bytes:
-        """The next chunk from there on, for any number of readers at once."""
+        """Return the chunk at this offset. Several readers can call this at the same time."""
         return await asyncio.to_thread(os.pread, self.descriptor, CHUNK_BYTES, offset)
 
 
 class TooManyReaders(Exception):
-    """Others have to finish first; str() is one sentence."""
+    """The reader must wait for others; the message says why."""
 
 
 class StateCopies:
-    """`copy_to(path)` makes a copy there and returns its applied index; `folder` is the state's own."""
+    """The current snapshot and its readers.
+
+    `copy_to(path)`: writes a snapshot, and returns its applied index. `folder`: the folder of the state.
+    """
 
     def __init__(self, copy_to: Callable[[Path], int], folder: Path) -> None:
         self._copy_to, self._folder = copy_to, folder
@@ -49,12 +53,14 @@ class StateCopies:
 
     @property
     def is_there(self) -> bool:
-        """Whether another reader costs no more room."""
+        """Whether there is a snapshot, so that another reader needs no more disk space."""
         return self._copy is not None
 
     async def send(self, at_least_index: int, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
-        """A copy of the state at or behind this log index. Raises TooManyReaders, sqlite3.Error, OSError, and
-        TimeoutError if the reader stands still."""
+        """Send a snapshot that includes this log index.
+
+        Raise TooManyReaders, sqlite3.Error, OSError, or TimeoutError if the reader accepts no data.
+        """
         async with self._shared() as made:
             while not (await asyncio.wait({made}, timeout=LIFE_SECONDS))[0]:
                 await write(pb.StateChunk())
@@ -84,7 +90,7 @@ class StateCopies:
             self._close_if_unread(copy)
 
     def _close_if_unread(self, copy: asyncio.Future[Copy]) -> None:
-        # The thread that makes a copy cannot be stopped. Until it ends, a second copy would take room beside the first.
+        # The thread that makes a snapshot cannot be stopped. Until it ends, a second one would need more space.
         if copy is not self._copy or self._readers or not copy.done():
             return
         self._copy = None

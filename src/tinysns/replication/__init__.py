@@ -1,1 +1,1 @@
-"""One member of the consensus group for asyncio: the face of the native node, the applier, compaction, state copies."""
+"""The asyncio side of a consensus member: proposals, reads, the applier, log compaction and snapshots of the state."""

@@ -1,11 +1,12 @@
-"""The applier: takes committed entries to the state, in log order, in as few transactions as they come.
+"""Apply committed log entries to the state, in log order, with one transaction for each batch.
 
-Small batches are applied on the event loop itself, without a hand-over between threads (measured: a quarter more posts
-per second); larger ones in a thread, so that the loop goes on. What is committed meanwhile stays with the native node
-and is the next batch. A disk that makes SQLite wait may thereby stop the loop. That harms this master's own clients
-only: consensus, the heartbeats to other members and the watch over the disk are threads of the native node, which
-neither wait for Python nor ask it. And while the disk stalls there is little to apply: raft hands out only what this
-member's own log has on disk.
+Small batches are applied on the event loop. This saves a hand-over between threads, and gives a quarter more posts per
+second. Larger batches are applied in a thread, so that the event loop keeps running. Meanwhile, newly committed entries
+stay in the native node and form the next batch.
+
+If the disk makes SQLite wait, the event loop can stop. This affects only the clients of this master. Consensus, the
+heartbeats to peers and the disk watchdog run in threads of the native node. These never wait for Python. A stalled disk
+also leaves little to apply: raft delivers only entries that are durable in this member's own log.
 """
 
 import asyncio
@@ -21,16 +22,17 @@ from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
 ON_LOOP_BYTES = 16 * 1024
-# Of one transaction: those who wait for its first entry wait for its last one, too.
+# The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01
-NAMELESS_TRIES = 200  # they take longer than a checkpoint of our own locks the state
+NAMELESS_TRIES = 200  # then an unknown process is reported; our own checkpoint holds the lock for less time
 
 
 class Applier:
-    """Calls `applied(effects, index)` on the event loop for what is in the state; `crash` gets what must not happen.
+    """The applier of one member. It calls its callbacks on the event loop.
 
-    `locked` is called with a sentence when another process keeps the state from changing, and with "" when it is over.
+    `applied(effects, index)` follows each transaction. `crash` gets unexpected errors. `locked` gets a sentence while
+    another process keeps the state locked, and "" when the lock is released.
     """
 
     def __init__(
@@ -45,16 +47,16 @@ class Applier:
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="apply")
         self._node, self._state = node, state
         self._applied, self._crash, self._locked = applied, crash, locked
-        self._lock = ""  # what `locked` was told
+        self._lock = ""  # the last argument of `locked`
         self._closed = False
-        self._idle = asyncio.Event()  # the thread is
+        self._idle = asyncio.Event()  # set while the thread has nothing to do
         self._idle.set()
         self._checkpointing = False
         self.disk_is_good = True
-        """On a bad one, and during a checkpoint, SQLite may have to wait: then everything goes to the thread."""
+        """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
     def turn(self) -> None:
-        """Applies what is committed, or begins to, unless the thread is at work."""
+        """Apply the next committed batch, or start to apply it in the thread. Do nothing while the thread is busy."""
         if self._closed or not self._idle.is_set():
             return
         batch = self._node.committed(TRANSACTION_BYTES)
@@ -69,7 +71,7 @@ class Applier:
         self._hand_over(batch)
 
     async def checkpoint(self) -> int:
-        """Brings the state to disk, while applying goes on; returns the index that survives a power cut."""
+        """Sync the state to disk, while entries are still applied. Return the log index up to which it is durable."""
         self._checkpointing = True
         try:
             return await asyncio.to_thread(self._state.checkpoint)
@@ -77,7 +79,7 @@ class Applier:
             self._checkpointing = False
 
     async def run(self, function: Callable[[], None]) -> None:
-        """Runs something else in the applier's thread, when that has nothing to do."""
+        """Run `function` in the applier's thread, once that is idle."""
         while not self._idle.is_set():
             await self._idle.wait()
         self._idle.clear()
@@ -88,7 +90,7 @@ class Applier:
             self.turn()
 
     async def close(self) -> None:
-        """Returns once what was under way has ended; nobody hears of it any more."""
+        """Make no more callbacks, and wait until the running transaction has ended."""
         self._closed = True
         await asyncio.to_thread(self._thread.shutdown, cancel_futures=True)
 
@@ -106,11 +108,11 @@ class Applier:
             self._tell_lock("")
             self._applied(effects, batch.index)
             self.turn()
-        except StateLocked as e:  # whoever lets go of a lock tells nobody
+        except StateLocked as e:  # SQLite does not report when the lock is released, so try again
             if e.by or tries > NAMELESS_TRIES:
                 self._tell_lock(str(e))
             self._loop.call_later(LOCKED_AGAIN_SECONDS, self._hand_over, batch, tries + 1)
-        except Exception as e:  # of the work or of what follows it: neither may be missed (ARCHITECTURE.md, G7)
+        except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 
     def _tell_lock(self, sentence: str) -> None:

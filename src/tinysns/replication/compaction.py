@@ -1,7 +1,7 @@
-"""Compaction: the log is kept only as far back as the state on disk does not replace it.
+"""Compact the log up to the last checkpoint of the state.
 
-The position up to which it may go is that of the last checkpoint that reached the disk, never that of what was
-applied: a power cut takes the state back to its last fsync, and from there the log must go on.
+Entries that were applied after the checkpoint must stay in the log. A power cut takes the state back to its last fsync,
+and the log is replayed from there.
 """
 
 from raftnode import Node
@@ -10,11 +10,14 @@ from tinysns.replication.applier import Applier
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.state import StateMachine
 
-MAX_LOG_BYTES = 96 * 1024 * 1024  # with large entries compact earlier than by their number
+MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 
 
 class Compactor:
-    """Of one member. Its log is cut at another length than all others: the leader would lose its quorum to it."""
+    """Compaction of one member's log.
+
+    Each member has a different threshold. If all compacted at once, the leader could lose its quorum.
+    """
 
     def __init__(self, settings: MasterSettings, node: Node, state: StateMachine, applier: Applier) -> None:
         self._node, self._state, self._applier = node, state, applier
@@ -24,7 +27,10 @@ class Compactor:
         self._durable = -1
 
     async def turn(self) -> None:
-        """Brings the state to disk, and shortens the log if that is worth it. Not while the state is replaced."""
+        """Write a checkpoint, and compact the log if it is long enough.
+
+        Do not call this while the state is being replaced.
+        """
         if self._state.applied_index == self._durable:
             return
         self._durable = await self._applier.checkpoint()

@@ -1,4 +1,4 @@
-"""What the consensus member offers to the service above it, and what it says of itself."""
+"""The interface between the consensus member and the services that use it."""
 
 import asyncio
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ from tinysns.domain.writes import Answer, Command, Effect
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """What this member knows of the group's leadership; `leader` is 0 while it knows none."""
+    """The leadership as this member knows it. `leader` is 0 while it knows no leader."""
 
     role: int = raftnode.FOLLOWER
     leader: int = 0
@@ -24,55 +24,61 @@ class View:
 
 
 class NotServing(Exception):
-    """This master cannot serve now (no contact with a leader, a stalled or full disk, stopping).
+    """This master cannot serve clients, for example because it knows no leader or its disk is stalled.
 
-    str() is one sentence for people. Raised by reads it is definite. Of a write it is indefinite once it was submitted.
+    str() is a sentence for users. For a read, this failure is definite. For a submitted write, it is indefinite.
     """
 
 
 class Overloaded(Exception):
-    """So much waits here already that this write was refused: it certainly has no effect. str() is one sentence."""
+    """The write was refused because too many are waiting here. It has no effect. str() is a sentence for users."""
 
 
 class RolledBack(Exception):
-    """A peer remembers newer data of this member: it must not vote with what it has. str() says who."""
+    """A peer has seen newer data of this member, which must therefore not vote. str() names the peer."""
 
     def __init__(self, peer: int, incarnation: int) -> None:
         super().__init__(f"member {peer} remembers newer data of incarnation {incarnation} of this master")
 
 
 class Listener(Protocol):
-    """Hears, on the event loop and in log order, what happens to the state of this master."""
+    """Receives the changes of this master's state, on the event loop and in log order."""
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
-        """These effects are committed in SQLite; readers opened from now on see all of them."""
+        """Handle effects that are committed in SQLite. Every read transaction that begins from here on sees them."""
 
     def installed(self, applied_index: int) -> None:
-        """The whole state was replaced by another member's copy at this index: read everything again from cursors."""
+        """Handle a snapshot that has replaced the state, at `applied_index`. Continue all reads from their cursors."""
 
     def refusing(self, sentence: str) -> None:
-        """This master stops serving: who can go elsewhere must hear of it at once."""
+        """Handle the start of a refusal. Disconnect clients at once, so that they can use another master."""
 
 
 class Submitter(Protocol):
     """The part of the consensus member that services use."""
 
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
-        """Done once the command was applied *here*, through any change of leader. Cancel it to give up waiting.
+        """Propose a command. Return a future for its answer, which is set when this master has applied the command.
 
-        It fails with NotServing or Overloaded; the call itself raises NotServing. Commands go into the log in the order
-        of the calls. A second submit of the same (session, number) waits for the same answer.
+        The command survives a change of the leader. The future can fail with NotServing or Overloaded. Cancel it to
+        stop waiting. Commands enter the log in the order of the calls. If the same (session, number) is submitted
+        twice, both futures get the same answer. Raise NotServing if this master does not serve.
         """
 
     async def read_barrier(self) -> None:
-        """Returns once this master has applied everything that was answered anywhere before the call. Raises
-        NotServing."""
+        """Wait until this master has applied every write that was acknowledged before the call, by any master.
+
+        Raise NotServing.
+        """
 
     async def serving(self, *, writes: bool = False) -> None:
-        """Returns once reads, or `writes`, are not refused any more. Raises NotServing if this master is stopping."""
+        """Wait until this master accepts reads, or writes as well if `writes` is set.
+
+        Raise NotServing if this master is stopping.
+        """
 
     def add_listener(self, listener: Listener) -> None: ...
 
     @property
     def applied_index(self) -> int:
-        """The log index up to which listeners have heard of all effects."""
+        """The log index up to which listeners have received all effects."""

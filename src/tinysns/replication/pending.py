@@ -1,8 +1,8 @@
-"""Commands that were submitted here and not yet seen applied here.
+"""The commands that were submitted to this master, and that it has not applied yet.
 
-Every master answers its clients from its *own* applied log, whoever proposed the entry. So there is no way back from
-the leader that could get lost, and no outcome that is unknown inside the cluster. The native member sees to it that
-each command gets into the log, perhaps more than once; the session rule (domain/writes.py) makes that harmless.
+Every master answers its clients from its own applied log. No answer travels back from the leader, so none is lost with
+the leader. The native member proposes each command until it is in the log, perhaps more than once. The session rule
+(domain/writes.py) ensures that it takes effect once.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ Name = tuple[int, int]
 
 
 class Pending:
-    """Ordered by first submission, which for each session is the order of its numbers."""
+    """The pending commands, in the order of their first submission: for each session, that of its numbers."""
 
     def __init__(self) -> None:
         self._encoded: dict[Name, bytes] = {}
@@ -26,27 +26,29 @@ class Pending:
         return name in self._encoded
 
     def add(self, name: Name, encoded: bytes) -> None:
-        """A command that nobody waits for yet."""
+        """Add a command. Call `wait` to get its answer."""
         self._encoded[name] = encoded
         self.size_bytes += len(encoded)
 
     def wait(self, name: Name) -> "asyncio.Future[Answer]":
-        """The answer to a command that is pending."""
+        """Return a future for the answer to a pending command."""
         waiter: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         self._waiters.setdefault(name, []).append(waiter)
         return waiter
 
     def names(self) -> list[Name]:
-        """All of them, in order."""
         return list(self._encoded)
 
     def encoded(self, names: Iterable[Name]) -> list[bytes]:
-        """Those of these that are still pending, as they are proposed."""
+        """Return the encoded commands of those names that are still pending."""
         return [self._encoded[name] for name in names if name in self._encoded]
 
     def settle(self, effect: Effect) -> bool:
-        """Answers whoever waits for this command. False: a predecessor that is pending here was lost on the way, and
-        must go first; then this command has to be proposed again."""
+        """Answer all waiters of this command.
+
+        Return False if the command reached the log before its predecessors in the session, which are pending here. It
+        then has to be proposed again, and no waiter gets an answer.
+        """
         name = session, number = effect.command.session, effect.command.number
         answer = effect.answer
         if answer.outcome is Outcome.GAP and name in self._encoded:
@@ -60,13 +62,19 @@ class Pending:
         return True
 
     def refuse(self, names: Iterable[Name], error: Exception) -> None:
-        """These were not proposed here, and are forgotten. One may be settled: it came by way of another master."""
+        """Drop commands that could not be proposed, and fail their waiters.
+
+        Some may be settled already, because they reached the log through another master.
+        """
         for name in names:
             self.size_bytes -= len(self._encoded.pop(name, b""))
             self._fail(name, error)
 
     def fail_waiters(self, error: Exception) -> None:
-        """Whoever waits gets `error`, which is indefinite. The commands stay: a session must not get a hole."""
+        """Fail all waiters with `error`, which is indefinite.
+
+        The commands stay pending, because a session must not have a gap.
+        """
         for name in list(self._waiters):
             self._fail(name, error)
 

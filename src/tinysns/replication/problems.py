@@ -1,23 +1,32 @@
-"""What keeps this member from serving, or from leading, in sentences for people.
+"""The reasons why this member refuses clients or should not lead, as sentences for users.
 
-Only what is known is said: a disk stalls when a system call of the log's own thread has not returned, as that thread
-itself noted; contact is lost when the native member has known no leader for two election timeouts, however long Python
-took to ask.
+A busy event loop is never the reason. A disk is stalled if a system call of the log thread has not returned, by the
+thread's own record. Contact is lost if the native member has known no leader for two election timeouts.
 """
 
 import asyncio
+import logging
 from collections.abc import Callable
 
-from raftnode import Disk, Health
+from raftnode import Disk, Health, Status
 
+from tinysns.domain.events import DiskStalled
 from tinysns.runtime.settings import MasterSettings
+
+log = logging.getLogger(__name__)
+
+_ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
 
 
 class Problems:
-    """Of one member. `leader()` asks the native member for it; `changed()` is called when time has made a problem."""
+    """The problems of one member.
+
+    `leader()` returns the leader that the native member knows, or 0. `changed()` is called when a timeout has changed
+    `refusal`.
+    """
 
     def __init__(self, settings: MasterSettings, leader: Callable[[], int], changed: Callable[[], None]) -> None:
-        self._name = settings.name
+        self._settings, self._name = settings, settings.name
         self._patience_seconds = 2 * settings.consensus.election_seconds
         self._leader, self._changed = leader, changed
         self._loop = asyncio.get_running_loop()
@@ -26,16 +35,19 @@ class Problems:
         self._contact = f"{self._name} has just started and has not found a leader yet"
         self.stopping = ""
         self.disk = ""
-        self.locked = ""  # by whom the state is
+        self.locked = ""  # set while another process keeps the state locked
 
     @property
     def refusal(self) -> str:
-        """Why clients are refused; empty if they are not."""
+        """Why this master refuses clients; empty if it accepts them."""
         return self.stopping or (self.disk if self._stalled else "") or self.locked or self._contact
 
     def contact(self, leader: int, fetching: bool) -> None:
-        """What is known of a leader, and whether another member's state is being fetched, so that what is here does not
-        move on. Whoever waits for too long is refused: the client's next master may be on the right side."""
+        """Update the known leader, and whether this member is fetching a snapshot of the state.
+
+        If there is no leader for too long, or a fetch takes too long, refuse clients. Another master may be able to
+        serve them.
+        """
         self._fetching = fetching
         if leader and not fetching:
             self._contact = ""
@@ -43,13 +55,28 @@ class Problems:
         elif self._timer is None and not self._contact:
             self._wait(self._loop.time())
 
-    def disk_changed(self, health: Health) -> None:
-        """As the native member judges it."""
+    def disk_changed(self, health: Health, status: Status) -> None:
+        """Update `disk` after the native member has reported a change."""
+        folder = self._settings.data
+        files = "" if status.free_inodes == _ANY_NUMBER else f" and {status.free_inodes} files"
+        free = f"{status.free_bytes >> 20} MiB{files} free"
+        stalled = DiskStalled(folder=str(folder), seconds=round(health.stalled_seconds, 1))
+        if stalled.seconds:
+            log.warning(stalled)
         self._stalled = health.disk == Disk.STALLED
-        self.disk = "" if health.disk == Disk.GOOD else f"{self._name}: {health.sentence}"
+        if health.disk == Disk.GOOD:
+            self.disk = ""
+            log.info("the disk of %s is good again (%s)", folder, free)
+        elif self._stalled:
+            self.disk = f"{self._name}: {stalled.sentence}"
+        else:
+            full = "full" if health.disk == Disk.FULL else "nearly full"
+            keep = f"keep {self._settings.reserve_mb} MiB free, or this master cannot lead"
+            self.disk = f"{self._name}: the disk of {folder} is {full} ({free}); {keep}"
+            log.warning("%s", self.disk)
 
     def close(self) -> None:
-        """No timer is left."""
+        """Cancel the timer."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -62,7 +89,7 @@ class Problems:
         seconds = self._loop.time() - since
         if self._fetching:
             self._contact = f"{self._name} is too far behind and has been fetching the state for {seconds:.1f} s"
-        elif self._leader():  # the news is on its way: not the leader was silent, but this loop stood still
+        elif self._leader():  # the View event is still queued: this event loop was late, the leader was not silent
             self._wait(since)
         else:
             self._contact = f"{self._name} has had no contact with a leader for {seconds:.1f} s"

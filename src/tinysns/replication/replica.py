@@ -1,8 +1,8 @@
-"""One member of the consensus group as the master sees it: submit writes, wait for reads, hear of effects.
+"""One member of the consensus group, as the master uses it: submit writes, wait for reads, receive effects.
 
-The member itself is native (raftnode.Node) and has threads of its own. Here is its face for asyncio: one way in, `poll`
-when its descriptor says that something has happened, and one way out, its methods, of which none blocks. Commands of
-one turn of the event loop go out together at its end; no command has a task of its own.
+The consensus member itself is native (raftnode.Node), and has its own threads. This module connects it to asyncio. It
+reads the node's events when the node's descriptor is readable, and it proposes all commands of one event loop turn
+together.
 """
 
 import asyncio
@@ -10,13 +10,15 @@ import contextlib
 import functools
 import logging
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 import raftnode
 
+from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.writes import Answer, Command, Effect
-from tinysns.replication import notes, state_copies
+from tinysns.replication import state_copies
 from tinysns.replication.applier import Applier
 from tinysns.replication.compaction import Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
@@ -30,17 +32,20 @@ from tinysns.storage.state import StateMachine
 log = logging.getLogger(__name__)
 
 CHECKPOINT_SECONDS = 1.0
-LAZY_MS = 20.0  # how long entries wait for others while nobody here waits for them
+LAZY_MS = 20.0  # committed entries are batched for so long while no client here waits for them
 TRANSFER_AGAIN_SECONDS = 0.1
 PROPOSE_AGAIN_SECONDS = 0.05
-# Of commands that were taken here and are not applied here yet. For what is not committed the native member has a limit
-# of its own, 64 MiB; this one counts when the state does not keep up with the log.
+# The limit of the commands that were submitted here and are not applied here yet. It takes effect if the state is
+# slower than the log. The native member has a separate limit of 64 MiB for uncommitted commands.
 MOST_PENDING_BYTES = 80 * 1024 * 1024
+_MEMBER = re.compile(r"#(\d+)")  # "#2" in a note of the native member stands for the name of member 2
 
 
 class Replica:
-    """Implements interface.Submitter, from its making to `close`. `run` must be a task beside it; `crash` ends the
-    process."""
+    """The consensus member of this master. Implements interface.Submitter until `close`.
+
+    Run `run` as a task. `crash` must end the process.
+    """
 
     def __init__(
         self,
@@ -59,13 +64,13 @@ class Replica:
         self._problems = Problems(settings, lambda: node.status().leader, self._reconsider)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
-        self._new: list[Name] = []  # submitted in this turn
-        self._again: list[Name] = []  # to be proposed once more
+        self._new: list[Name] = []  # submitted in this event loop turn
+        self._again: list[Name] = []  # to be proposed again
         self._proposing: asyncio.Handle | None = None
         self._listeners: list[Listener] = []
         self._visible = state.applied_index
-        self._wanted_index = 0  # of the state that is to be fetched; 0: none is
-        self._contacts: dict[int, raftnode.Contact] = {}  # the newest one of each peer
+        self._wanted_index = 0  # the least index of the snapshot to fetch; 0: none is needed
+        self._contacts: dict[int, raftnode.Contact] = {}  # the last event of each peer
         self._change: asyncio.Future[None] | None = None
         self._closed = False
         self._leads_since = -math.inf
@@ -75,15 +80,15 @@ class Replica:
         node.lazy(LAZY_MS)
         self._loop.add_reader(node.fileno(), self._poll)
 
-    # -- what services use (interface.Submitter) ---------------------------------------------------------------------
+    # -- for services (interface.Submitter) ----------------------------------------------------------------------------
 
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
         name = command.session, command.number
         if name not in self._pending:
-            # However late a copy of it comes to the log: it can only have been executed from here on.
-            since = command.since or max(1, self._visible)  # the first entry of a log is raft's own
+            # The command cannot take effect before this index, even if a copy of it reaches the log late.
+            since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
             encoded = encode_command(replace(command, since=since, keep_posts=self._settings.retention_posts))
             if self._pending.size_bytes + len(encoded) > MOST_PENDING_BYTES:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
@@ -112,46 +117,49 @@ class Replica:
     def applied_index(self) -> int:
         return self._visible
 
-    # -- what the master uses ----------------------------------------------------------------------------------------
+    # -- for the master ------------------------------------------------------------------------------------------------
 
     @property
     def problem(self) -> str:
-        """Why this member does not serve, or should not be the first choice; empty if all is well."""
+        """Why this member refuses clients, or should not be their first choice; empty if it is healthy."""
         return self._refusal or self._problems.disk
 
     @property
     def connected(self) -> frozenset[int]:
-        """Peers to which there is contact."""
+        """The node ids of the peers that this member is linked to."""
         return frozenset(peer for peer, contact in self._contacts.items() if contact.up)
 
     @property
     def lost_peers(self) -> Mapping[int, int]:
-        """Node and newest incarnation of each member that there was contact to, and is none any more."""
+        """The node id and last known incarnation of each current member whose link was lost."""
         lost = {peer: contact.incarnation for peer, contact in self._contacts.items() if not contact.up}
         members = {node for nodes in self._node.members() for node in nodes} if lost else ()
         return {peer: incarnation for peer, incarnation in lost.items() if peer in members}
 
     @property
     def leading_seconds(self) -> float:
-        """For how long this member has led; infinite if it does not."""
+        """How long this member has been the leader; infinite if it is not."""
         return self._loop.time() - self._leads_since if self.view.leads else math.inf
 
     def status(self) -> raftnode.Status:
-        """Indexes of the log and the like, for people."""
+        """Return the log indexes and counters of the native member."""
         return self._node.status()
 
     def next_change(self) -> "asyncio.Future[None]":
-        """Done at the next change, from the call on, of leadership, of a problem, or of who is connected."""
+        """Return a future for the next change of the leader, of a problem or of a link."""
         if self._change is None:
             self._change = self._loop.create_future()
         return asyncio.shield(self._change)
 
     def watched(self, anybody: bool) -> None:
-        """Whether clients watch here what happens; if not, entries may come later and in larger pieces."""
+        """Deliver committed entries at once if `anybody` has a timeline open here. Otherwise, batch them (LAZY_MS)."""
         self._node.lazy(0.0 if anybody else LAZY_MS)
 
     async def transfer_leadership(self, deadline_seconds: float) -> View:
-        """As leader: gives leadership to the best other member and waits until one leads. Raises TimeoutError."""
+        """Transfer leadership to the best other member. Return the new leadership.
+
+        Raise TimeoutError if no member leads in time.
+        """
         async with asyncio.timeout(deadline_seconds):
             while self.view.leads or not self.view.leader:
                 self._node.transfer()
@@ -161,7 +169,7 @@ class Replica:
         return self.view
 
     async def run(self) -> None:
-        """For ever: shortens the log now and then, and fetches the state when this member is too far behind."""
+        """Run for ever: write checkpoints and compact the log, or fetch a snapshot if this member is too far behind."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(CHECKPOINT_SECONDS):
@@ -173,19 +181,19 @@ class Replica:
                 await self._compactor.turn()
 
     def stop(self, sentence: str) -> None:
-        """Refuses everything from now on."""
+        """Refuse all clients from here on. `sentence` gives the reason."""
         self._problems.stopping = sentence
         self._reconsider()
 
     async def close(self) -> None:
-        """Returns once all threads have ended, also the native ones: only then may the state be closed."""
+        """Wait until all threads have ended, including the native ones. Do not close the state before that."""
         self._closed = True
         self._loop.remove_reader(self._node.fileno())
         self._problems.close()
         await self._applier.close()
         await asyncio.to_thread(self._node.stop)
 
-    # -- the way out -------------------------------------------------------------------------------------------------
+    # -- proposals -----------------------------------------------------------------------------------------------------
 
     def _propose_soon(self, delay_seconds: float = 0.0) -> None:
         if self._proposing is None:
@@ -205,18 +213,18 @@ class Replica:
         try:
             if again:
                 self._node.propose(self._pending.encoded(again))
-        except raftnode.Overloaded:  # what is pending leaves, and then there is room
+        except raftnode.Overloaded:  # other commands will leave the queue, so try again later
             self._again = again
             self._propose_soon(PROPOSE_AGAIN_SECONDS)
 
-    # -- the way in --------------------------------------------------------------------------------------------------
+    # -- events of the native member -----------------------------------------------------------------------------------
 
     def _poll(self) -> None:
         try:
             for event in self._node.poll():
                 self._heard(event)
             self._applier.turn()
-        except Exception as e:  # whatever it is, a rule is broken and this member must not go on (ARCHITECTURE.md, G7)
+        except Exception as e:  # an internal error: this member must not continue (ARCHITECTURE.md, G7)
             self._crash(e)
 
     def _heard(self, event: raftnode.Event) -> None:
@@ -233,26 +241,45 @@ class Replica:
                 self._contacts[event.peer] = event
                 self._tell_change()
             case raftnode.Health():
-                self._problems.disk_changed(event)
+                self._problems.disk_changed(event, self._node.status())
                 self._applier.disk_is_good = not self._problems.disk
                 if event.disk == raftnode.Disk.FULL:
-                    raise OSError(self._problems.disk)  # the next start waits for room before it opens anything
+                    raise OSError(self._problems.disk)  # the next start waits for free space before it opens any file
                 self._reconsider()
             case raftnode.RolledBack():
                 raise RolledBack(event.peer, event.incarnation)
             case raftnode.StateWanted():
                 self._wanted_index = event.index
                 self._reconsider()
+            case raftnode.Elected():
+                elected = Elected(
+                    leader=self._name(event.leader),
+                    term=event.term,
+                    at=event.at,
+                    here=event.here,
+                    lost=self._name(event.lost),
+                    lost_term=event.lost_term,
+                    why=event.why,
+                    lost_ms=event.lost_ms,
+                    asked_ms=event.asked_ms,
+                )
+                log.info(elected)
+            case raftnode.FirstCommit():
+                log.info(FirstCommit(term=event.term, at=event.at))
             case raftnode.Note():
-                text = notes.with_names(event.text, self._names)
-                log.log(logging.WARNING if event.warning else logging.INFO, "%s", text, extra=notes.who_leads(text))
+                text = _MEMBER.sub(lambda found: self._name(int(found[1])), event.text)
+                log.log(logging.WARNING if event.warning else logging.INFO, "%s", text)
+
+    def _name(self, node: int) -> str:
+        """Return the name of a member, or its node id if the settings do not list it yet; empty for 0."""
+        return self._names.get(node, str(node)) if node else ""
 
     def _locked(self, sentence: str) -> None:
         self._problems.locked = sentence and f"{self._settings.name}: {sentence}"
         self._reconsider()
 
     def _applied(self, effects: Sequence[Effect], index: int) -> None:
-        self._visible = max(self._visible, index)  # a state that was installed is ahead of the log's next entries
+        self._visible = max(self._visible, index)  # an installed snapshot can be ahead of the next entries
         for effect in effects:
             if not self._pending.settle(effect):
                 self._again.append((effect.command.session, effect.command.number))
@@ -263,7 +290,7 @@ class Replica:
         self._reads.reached(self._visible)
 
     async def _restore(self, index: int) -> None:
-        """Replaces the state by that of another member, at `index` or later."""
+        """Replace the state with a snapshot of another member, at `index` or later."""
         log.info("the log of the others begins behind %d: fetching the state", index)
         leader, stage = self.view.leader, self._state.stage
         staged = await state_copies.fetch(self._settings, leader, self._cluster_id, index, stage)
@@ -272,7 +299,8 @@ class Replica:
         self._wanted_index = 0
         self._visible = self._state.applied_index
         self._node.installed(self._visible)
-        # What was committed up to there never comes by in the log: its second coming brings the answers.
+        # Commands inside the snapshot are not applied here one by one. Propose all pending commands again: the session
+        # table answers those that took effect already.
         self._again = self._pending.names()
         self._propose_soon()
         for listener in self._listeners:
@@ -281,7 +309,7 @@ class Replica:
         self._reconsider()
 
     def _reconsider(self) -> None:
-        """Something may be a problem now, or no longer."""
+        """Update the refusal. When one begins, fail all waiters and notify the listeners."""
         self._problems.contact(self.view.leader, bool(self._wanted_index))
         before, self._refusal = self._refusal, self._problems.refusal
         if self._refusal and not before:

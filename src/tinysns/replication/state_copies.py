@@ -1,8 +1,8 @@
-"""State copies: a member whose log ends before the others' logs begin gets the whole SQLite file from one of them.
+"""Fetch a snapshot of the state, if the log of this member ends before the logs of the others begin.
 
-The receiver stages the file and fsyncs it, installs it, and only then tells the native member, which writes raft's
-snapshot record (ARCHITECTURE.md, rules 4 and 5). A crash in between leaves a state that is ahead of the log, which is
-allowed for an installed one: what it holds was committed, and the log catches up to it.
+A snapshot is the whole SQLite file. This member stages and fsyncs it, then installs it. Only then does it tell the
+native member, which writes raft's snapshot record (ARCHITECTURE.md, rules 4 and 5). After a crash in between, the state
+is ahead of the log. That is safe for a snapshot: it holds only committed entries, and the log catches up.
 """
 
 import asyncio
@@ -28,7 +28,10 @@ CHUNK_DEADLINE_SECONDS = 10.0  # between two chunks
 async def fetch(
     settings: MasterSettings, leader: int, cluster_id: str, at_least_index: int, new_staging: Callable[[], Staging]
 ) -> Staged:
-    """A staged copy at or behind `at_least_index`, from the leader or another master; tries for ever."""
+    """Return a staged snapshot at `at_least_index` or later.
+
+    Ask the leader first, then the other members, and repeat this until one succeeds.
+    """
     open_channel = opener(settings.tls, MASTER)
     others = [member for member in settings.members if member != settings.me]
     others.sort(key=lambda member: member.node != leader)

@@ -1,4 +1,4 @@
-"""python -m tinysns.router CONFIG: tells clients which master to use."""
+"""python -m tinysns.router CONFIG: run the router, which gives clients the addresses of the masters."""
 
 import argparse
 import sys
@@ -25,7 +25,7 @@ def _serve(config: Path) -> int:
 
 
 def main() -> int:
-    """Returns the exit status."""
+    """Run the router, and return the exit status."""
     parser = argparse.ArgumentParser(prog="python -m tinysns.router", description=__doc__)
     parser.add_argument("config", type=Path)
     return run_release("router", partial(_serve, parser.parse_args().config))

@@ -1,4 +1,4 @@
-"""The router process, put together."""
+"""Start and stop the router."""
 
 from tinysns.routing.serving import RoutingServer
 from tinysns.rpc.server import PortInUse
@@ -9,7 +9,7 @@ from tinysns.runtime.tasks import Tasks
 
 
 async def run_router(settings: RouterSettings, process: Process) -> None:
-    """Until the process is asked to stop. Raises CannotStart."""
+    """Serve until the process is asked to stop. Raise CannotStart."""
     tasks = Tasks(process.crash)
     server = RoutingServer(settings.name, settings.members, settings.routers, settings.tls_routers, settings, tasks)
     try:

@@ -1,1 +1,1 @@
-"""Where clients go: the table of masters and the policy over it."""
+"""Routing: the table of masters, and the policies that choose one for a client."""

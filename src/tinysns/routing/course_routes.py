@@ -1,7 +1,7 @@
-"""The routing calls of the course's families: other names and other messages for what the one routing table knows.
+"""The routing calls of the course interfaces, answered from the one routing table.
 
-A client of the course asks once where its server is, and believes the answer for as long as it runs. Where it is sent
-is decided for all families, and for tinysns.v1.Router/GetAvailable, by Routing.for_course_client.
+A course client asks once for the address of its server, and uses it as long as it runs. Routing.for_course_client
+chooses this address, for all calls here and for tinysns.v1.Router/GetAvailable.
 """
 
 from collections.abc import Callable
@@ -11,11 +11,11 @@ from typing import Any, TypeAlias
 import grpc
 from google.protobuf.message import Message
 
-from tinysns.domain.addresses import BadAddress
-from tinysns.routing.reports import Refused
-from tinysns.routing.servicer import NOBODY_YET, RouterService, Routing
+from tinysns.domain.addresses import BadAddress, check_address
+from tinysns.routing.reports import ReportRejected
+from tinysns.routing.servicer import NOBODY_YET, Routing
 from tinysns.rpc.errors import CallFailed, abort
-from tinysns.rpc.raw import Context, parse
+from tinysns.rpc.raw import Context, parse, receive
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce662 import coordinator_pb2 as coordinator662_pb2
 from tinysns.wire.hw2 import master_pb2
@@ -27,27 +27,27 @@ ServerInfo: TypeAlias = coordinator_pb2.ServerInfo | coordinator662_pb2.ServerIn
 
 @dataclass(frozen=True, slots=True)
 class Where:
-    """A client asks where to go. What it asks with matters to nobody."""
+    """A call that returns the address of a server to a client. The content of the request is ignored."""
 
     answer: Callable[[str, str], Message]
-    """of two addresses: the one to use, and the one for when that fails; the same twice if there is only one"""
+    """makes the reply from two addresses: the one to use, and a fallback; they are equal if there is only one"""
     nowhere: Message | None = None
-    """the answer while there is none; None: the call fails"""
+    """the reply while there is no address; None: the call fails"""
 
 
 @dataclass(frozen=True, slots=True)
 class Announce:
-    """A server says that it exists."""
+    """A call with which a server registers its address."""
 
     address: Callable[[bytes], str]
-    """"address:port" in a request; empty: it gives none, and only wants to be answered. Raises CallFailed."""
+    """reads "address:port" from a request; empty if it has none; raises CallFailed"""
     answer: Callable[[str, bool], Message]
-    """of the address, and whether it was taken"""
+    """makes the reply from the address, and whether it was accepted"""
 
 
 @dataclass(frozen=True, slots=True)
 class Alive:
-    """A server says that it exists for as long as the stream lasts, in messages of tinysns.v1.Router's wire form."""
+    """A stream of messages from a server. The reply to each message is the address of the leader."""
 
 
 def _host_and_port(address: str) -> tuple[str, str]:
@@ -58,7 +58,7 @@ def _host_and_port(address: str) -> tuple[str, str]:
 def _server_info(kind: type[ServerInfo]) -> Callable[[str, str], Message]:
     def answer(address: str, _: str) -> Message:
         host, port = _host_and_port(address)
-        return kind(serverID=1, hostname=host, port=port, type="master")  # clients take the id 0 for none
+        return kind(serverID=1, hostname=host, port=port, type="master")  # clients treat the id 0 as no server
 
     return answer
 
@@ -80,7 +80,7 @@ CALLS: dict[tuple[str, str], Where | Announce | Alive] = {
     ),
     ("tsnsr.snsRoute", "GetAvailable"): Where(
         lambda address, _: tsnsr_pb2.Response(result=tsnsr_pb2.Response.SUCCESS, msg=address),
-        tsnsr_pb2.Response(result=tsnsr_pb2.Response.FAILURE),  # without a word: clients take any for an address
+        tsnsr_pb2.Response(result=tsnsr_pb2.Response.FAILURE),  # without `msg`: clients would use it as an address
     ),
     ("tsnsr.snsRoute", "DualPing"): Alive(),
     ("csce438.SNSRouter", "GetConnectInfo"): Where(lambda first, second: sns_pb2.Reply(msg=f"{first},{second}")),
@@ -94,30 +94,28 @@ CALLS: dict[tuple[str, str], Where | Announce | Alive] = {
     ),
     ("hw2.MasterServer", "ConnectionPoint"): Where(lambda address, _: master_pb2.ConnectionReply(location=address)),
 }
-"""By service and method; the services to which they lead are in course/interfaces.py."""
+"""The calls by service and method. course/interfaces.py has the services that clients then call."""
 
 
 class CourseRouting:
-    """Serves CALLS. `own`: this router's own calls."""
+    """The handlers of CALLS. Reports are checked and answered, but change nothing, because anybody can send them."""
 
     names = tuple(dict.fromkeys(service for service, _ in CALLS))
-    """of the gRPC services, for reflection"""
+    """full names of the gRPC services, for reflection"""
 
-    def __init__(self, routing: Routing, own: RouterService) -> None:
+    def __init__(self, routing: Routing) -> None:
         self._routing = routing
-        self._own = own
 
     def handlers(self) -> tuple[grpc.GenericRpcHandler, ...]:
-        """To be added to the server."""
         methods: dict[str, dict[str, grpc.RpcMethodHandler[Any, Any]]] = {}
         for (service, name), call in CALLS.items():
             methods.setdefault(service, {})[name] = self._handler(call)
         return tuple(grpc.method_handlers_generic_handler(*service) for service in methods.items())
 
     def where(self) -> tuple[str, str] | None:
-        """Where to send a client, and where it may go when that fails; None while there is nowhere.
+        """Return the address for a client and a fallback, or None while there is no address.
 
-        Both are the same if there is only one. A client of a router that proxies may go to the next one of the list.
+        Both are equal if there is only one. If this router is a proxy, the fallback is the next router in the list.
         """
         first = self._routing.for_course_client()
         if not first:
@@ -142,23 +140,34 @@ class CourseRouting:
             case Announce():
 
                 async def announce(raw: bytes, context: Context) -> bytes:
-                    return await self._announced(call, raw, context)
+                    try:
+                        address = call.address(raw)
+                        return call.answer(address, not address or self._is_master(address)).SerializeToString()
+                    except CallFailed as e:
+                        await e.end(context, definite=True)
 
                 return grpc.unary_unary_rpc_method_handler(announce)
             case Alive():
-                return grpc.stream_stream_rpc_method_handler(
-                    self._own.DualPing, router_pb2.Message.FromString, router_pb2.Message.SerializeToString
-                )
+                return grpc.stream_stream_rpc_method_handler(self._ping)
 
-    async def _announced(self, call: Announce, raw: bytes, context: Context) -> bytes:
+    async def _ping(self, _: object, context: Context) -> None:
         try:
-            address, taken = call.address(raw), True
-            if address:
-                self._own.register(router_pb2.Message(text=address))
+            while (raw := await receive(context)) is not None:
+                address = parse(tsnsr_pb2.Message, raw).text
+                if not self._is_master(address):
+                    sentence = f"{address} is none of this cluster's masters"
+                    raise CallFailed(grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER", sentence)
+                await context.write(tsnsr_pb2.Message(text=self._routing.available()).SerializeToString())
         except CallFailed as e:
-            await abort(context, e.code, e.reason, str(e))
+            await e.end(context, definite=True)
+
+    def _is_master(self, address: str) -> bool:
+        """Return whether this is the address of a configured master. Raise CallFailed if it is not a valid address."""
+        try:
+            check_address(address)
+            self._routing.table.check(router_pb2.KnownMaster(address=address))
         except BadAddress as e:
-            await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e))
-        except Refused:
-            taken = False
-        return call.answer(address, taken).SerializeToString()
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e)) from None
+        except ReportRejected:
+            return False
+        return True

@@ -1,4 +1,4 @@
-"""What a router or a backup router tells Prometheus, under the names of docs/metrics.md."""
+"""The Prometheus metrics of a router or backup router."""
 
 from collections.abc import Iterator
 
@@ -7,8 +7,8 @@ from tinysns.runtime.metrics import Figure
 
 
 def figures(table: Table) -> Iterator[Figure]:
-    """One for each line of the table there."""
-    masters = [known.report for known in table.connected()]
+    """Yield the metrics of routers that docs/metrics.md lists."""
+    masters = table.connected()
     yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
-    yield Figure("tinysns_router_serving_masters", sum(m.serving for m in masters), "Those of them that serve")
+    yield Figure("tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve")
     yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")

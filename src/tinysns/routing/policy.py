@@ -1,40 +1,30 @@
-"""Which masters a client should try, in which order. Pure: what is known and the randomness come in.
+"""The order in which a client tries the masters, computed from their reports. Pure functions.
 
-A master that says that it does not serve comes behind all that do: it may be the only one left.
+A master that does not serve comes last, but stays in the list: there may be no other.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Iterable
 from random import Random
+
+from tinysns.wire.v1 import router_pb2 as pb
 
 AVAILABLE, BALANCED = "available", "balanced"
 
 
-@dataclass(frozen=True, slots=True)
-class Candidate:
-    """A master that is connected to the router."""
-
-    address: str
-    rank: int  # its place in the configured list
-    serving: bool
-    load: float  # streams that it has, and clients that are on their way to it
+def available(masters: Iterable[pb.KnownMaster], leader: str) -> tuple[str, ...]:
+    """Return the leader first, then the others in order of succession (native/member/src/succession.rs)."""
+    order = sorted(masters, key=lambda m: (not m.state.serving, m.address != leader, m.state.rank))
+    return tuple(master.address for master in order)
 
 
-def available(candidates: Sequence[Candidate], leader: str) -> tuple[str, ...]:
-    """The leader first, then the others in list order: the first of them is the next in line (the native member's
-    succession.rs).
+def balanced(masters: Iterable[pb.KnownMaster], sent: Counter[str], chance: Random, stay: str = "") -> tuple[str, ...]:
+    """Return the least loaded master first. The order of equally loaded masters is random.
 
-    Without a leader: list order, so the one that will be elected if its log is as good as the others'.
+    `sent`: the number of clients that are on their way to each master. `stay`: the master that this client already
+    uses. It comes first while it serves, whatever its load.
     """
-    return _serving_first(sorted(candidates, key=lambda c: (c.address != leader, c.rank)))
-
-
-def balanced(candidates: Sequence[Candidate], chance: Random, stay: str = "") -> tuple[str, ...]:
-    """The least loaded first, ties at random. `stay`: where this client is already; it is not sent away from there."""
-    shuffled = sorted(candidates, key=lambda c: c.address)
-    chance.shuffle(shuffled)
-    return _serving_first(sorted(shuffled, key=lambda c: (c.address != stay, c.load)))
-
-
-def _serving_first(candidates: Sequence[Candidate]) -> tuple[str, ...]:
-    return tuple(c.address for c in sorted(candidates, key=lambda c: not c.serving))
+    order = sorted(masters, key=lambda m: m.address)
+    chance.shuffle(order)
+    order.sort(key=lambda m: (not m.state.serving, m.address != stay, m.state.open_streams + sent[m.address]))
+    return tuple(master.address for master in order)

@@ -1,132 +1,138 @@
-"""The proxy: answers the interfaces of the course on a router's port, for clients that take the router for the server.
+"""Connect the course gateway of a router with the masters, through the client library.
 
-Unary calls are passed on as bytes (proxy_calls.py); timelines belong to the proxy, and outlive masters
-(proxy_streams.py). Where to is decided as for all clients: by the routing table's route, over warm links to all
-masters. There are none before the first call: where nobody wants a proxy, a failover has that many fewer connections to
-care for.
+The proxy follows the routing table, and keeps links to all masters. It opens them at the first call. So if nobody uses
+the gateway, a failover has fewer connections to handle.
 """
 
 import asyncio
 import contextlib
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from contextlib import aclosing
 from functools import partial
-from typing import Any
 
 import grpc
 
+from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
+from tinysns.client.retrying import read
 from tinysns.client.routes import decode
 from tinysns.client.session import Session
+from tinysns.client.timeline import batches_of
 from tinysns.client.waits import Waits
-from tinysns.course.interfaces import Interface, interfaces
-from tinysns.course.texts import SPRING2019
-from tinysns.domain.writes import SESSION_WINDOW
-from tinysns.routing.proxy_calls import UnaryProxy
-from tinysns.routing.proxy_sessions import CallIds
-from tinysns.routing.proxy_streams import StreamProxy
+from tinysns.course.interfaces import Interface, Post
+from tinysns.domain.writes import Answer, Write
 from tinysns.routing.servicer import Routing
 from tinysns.rpc.channels import MANY_CALLS, Opener, open_channel
-from tinysns.rpc.raw import Context
+from tinysns.rpc.errors import CallFailed, passed_on
 from tinysns.runtime.tasks import Tasks
-
-# What tells dialects apart is in answers to unary calls, and those come from the masters.
-_INTERFACES = interfaces(SPRING2019)
+from tinysns.wire.v1.sns_pb2 import HasTimelineReply, HasTimelineRequest, TimelineRequest
 
 PLAIN: Opener = partial(open_channel, options=MANY_CALLS)
 
-# Of a health check. A link that fails it is closed with all that is on it, so this is longer than a busy master
-# ever needs; calls have gone on to another master long before, and one that really hangs is soon killed by its slave.
+# Limit for a health check. A link that exceeds it is closed with all its calls, so it is longer than any busy master
+# needs. Calls try another master long before. A master that hangs is soon killed by its slave.
 _ANSWER_SECONDS = 2.0
 _PROBE_SECONDS = 1.0
-# Of a stream's writes, without any answer. The end of a master is heard of much sooner; this is for those that hang,
-# and to begin again elsewhere is no help on a machine that is merely busy.
+# A write without an answer for this time is also tried on another master. This is for masters that hang: a dead master
+# is reported much sooner. On a busy machine, an earlier second try would not help.
 _TRY_SECONDS = 1.0
-# Of the masters that the route prefers. The first calls wait for them, for no longer than that.
+_READ_SECONDS = 0.2  # limit for one try of a read; then its master must answer a health check
+# How long the first calls wait for links to the masters that the route prefers.
 _CONNECT_SECONDS = 0.2
 
 
 class Proxy:
-    """`hold_seconds`: how long a unary call without a deadline waits for a master. `new_session` gives random session
-    ids. `to_master`: how to connect to one."""
+    """The implementation of course.service.Service for routers.
 
-    names = tuple(interface.service for interface in _INTERFACES)
-    """of the gRPC services, for reflection"""
+    `new_session`: returns random session ids. `to_master`: opens a channel to a master.
+    """
 
     def __init__(
-        self,
-        routing: Routing,
-        tasks: Tasks,
-        hold_seconds: float,
-        new_session: Callable[[], int],
-        to_master: Opener = PLAIN,
+        self, routing: Routing, tasks: Tasks, new_session: Callable[[], int], to_master: Opener = PLAIN
     ) -> None:
-        self._routing = routing
-        self._tasks = tasks
-        self._new_id = new_session
+        self._routing, self._tasks, self._new_session = routing, tasks, new_session
         self._limits = Limits(deadline_seconds=math.inf, try_seconds=_TRY_SECONDS)
         self._waits = Waits(None, self._limits.notice_seconds)
         self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary, shares=True)
-        self._unary = UnaryProxy(self._masters, CallIds(new_session), hold_seconds)
-        self._streams = StreamProxy(self._masters, tasks, self._waits, self._session)
-        self._wanted = asyncio.Event()
+        self._wanted = False
         self._connected = asyncio.Event()
 
-    def handlers(self) -> tuple[grpc.GenericRpcHandler, ...]:
-        """To be added to the server."""
-        return tuple(
-            grpc.method_handlers_generic_handler(interface.service, self._methods(interface))
-            for interface in _INTERFACES
-        )
+    async def connect(self) -> None:
+        """Start to follow the route and to keep links to all masters, unless an earlier call did.
 
-    def start(self) -> None:
-        """It waits to be wanted."""
-        self._tasks.start("proxy: route", self._follow_route())
-        self._tasks.start("proxy: probe", self._probe())
-
-    def connect(self) -> None:
-        """It is wanted: from now on it follows the route and keeps links to all masters. The first call does this."""
-        self._wanted.set()
-
-    async def close(self) -> None:
-        """Lets the clients of all streams go; what was read from them is stored first. To be called before the server
-        stops."""
-        await self._streams.close()
-
-    def _methods(self, interface: Interface) -> "dict[str, grpc.RpcMethodHandler[Any, Any]]":
-        path = f"/{interface.service}/"
-        unary = {name: partial(self._unary.read, path + name) for name in interface.reads}
-        unary |= {name: partial(self._unary.write, path + name) for name in interface.writes}
-        stream = self._wanting(partial(self._streams.serve, interface))
-        return {
-            **{name: grpc.unary_unary_rpc_method_handler(self._wanting(serve)) for name, serve in unary.items()},
-            interface.timeline: grpc.stream_stream_rpc_method_handler(stream),
-        }
-
-    def _wanting(self, serve: Callable[[Any, Context], Awaitable[Any]]) -> Callable[[Any, Context], Awaitable[Any]]:
-        async def handler(request: Any, context: Context) -> Any:
-            self.connect()
-            # Or the first calls would go to whichever master is connected first, and their timelines stay there.
+        Wait briefly for the links. Otherwise, the first timelines would all go to the master that connects first, and
+        stay there.
+        """
+        if not self._wanted:
+            self._wanted = True
+            self._tasks.start("proxy: route", self._follow_route())
+            self._tasks.start("proxy: probe", self._probe())
+        if not self._connected.is_set():
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     await self._connected.wait()
-            return await serve(request, context)
 
-        return handler
+    def session(self) -> "_Session":
+        outbox = Outbox(self._new_session, insists=True)
+        session = Session(self._masters, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
+        return _Session(self.connect, session)
+
+    async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
+        return await self._read(f"/{interface.service}/{method}", request, seconds)
+
+    async def has_timeline(self, user: str, seconds: float) -> bool:
+        request = HasTimelineRequest(user=user).SerializeToString()
+        try:
+            reply = await self._read("/tinysns.v1.Sns/HasTimeline", request, seconds)
+        except CallFailed as e:
+            if e.code is grpc.StatusCode.UNIMPLEMENTED:  # an older master, during an upgrade
+                return False
+            raise
+        return HasTimelineReply.FromString(reply).is_open
+
+    async def timeline(
+        self, user: str, newest: int, message_of: Callable[[Post], bytes]
+    ) -> AsyncGenerator[Iterable[bytes], None]:
+        await self.connect()
+        request = TimelineRequest(user=user, newest=newest, backlog=True)
+        try:
+            with self._waits.waiting("a timeline") as waiting:
+                async with aclosing(batches_of(self._masters, waiting, request, ())) as batches:
+                    yield map(message_of, reversed(await anext(batches)))
+                    async for batch in batches:
+                        yield map(message_of, batch)
+        except Definite as e:
+            raise _as_said(e) from None
+
+    async def _read(self, path: str, request: bytes, seconds: float) -> bytes:
+        """Forward a call unchanged to one master after the other, until one answers. Raise CallFailed."""
+        await self.connect()
+
+        def method(channel: grpc.aio.Channel) -> "grpc.aio.UnaryUnaryMultiCallable[bytes, bytes]":
+            return channel.unary_unary(path)
+
+        with self._waits.waiting("a call") as waiting:
+            try:
+                async with asyncio.timeout(seconds):
+                    return await read(self._masters, waiting, method, request, _READ_SECONDS)
+            except Definite as e:
+                raise _as_said(e) from None
+            except TimeoutError:
+                why = waiting.reason or self._masters.problem
+                sentence = f"no master has answered within {seconds:.3g} s ({why}); try again"
+                raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence, definite=True) from None
 
     async def _probe(self) -> None:
-        """For ever. Silence of a timeline says nothing, there may just be no posts."""
-        await self._wanted.wait()
+        """Probe all masters with timelines, without end. A silent timeline proves nothing: it may have no posts."""
         while True:
             await self._masters.changed(_PROBE_SECONDS)
             self._masters.heard_of(self._routing.table.log_index)
             self._masters.probe_timelines()
 
     async def _follow_route(self) -> None:
-        await self._wanted.wait()
         async with aclosing(self._routing.routes()) as routes:
             async for route in routes:
                 self._masters.set_route(decode(route))
@@ -134,12 +140,33 @@ class Proxy:
                     await self._masters.connect(_CONNECT_SECONDS)
                     self._connected.set()
 
-    def _session(self) -> Session:
-        """Its writes wait for as long as they must, and its stream ends while there are none."""
-        outbox = Outbox(self._new_id, insists=True)
-        return Session(self._masters, self._tasks, self._limits, self._waits, outbox, SESSION_WINDOW, rests=True)
-
     def _primary(self) -> str:
-        """For one more stream. Under `balanced` each has its own, by the load as it is now."""
+        """Return the master for one more timeline. Under `balanced`, it depends on the current load."""
         route = self._routing.route()
         return route.primary if route is not None else ""
+
+
+class _Session:
+    """The implementation of course.service.Session for routers. It closes its stream to a master while it is idle."""
+
+    def __init__(self, connect: Callable[[], Awaitable[None]], session: Session) -> None:
+        self._connect, self._session = connect, session
+
+    async def write(self, write: Write, seconds: float | None = None) -> Answer:
+        await self._connect()
+        try:
+            return await self._session.submit(write, seconds)
+        except asyncio.CancelledError:
+            self._session.fail("nobody waits for the answer")
+            raise
+        except SnsError as e:
+            self._session.fail("nobody waits for the answer")
+            if e.definite and seconds is None:  # a master has refused the write
+                raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(e)) from None
+            raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", str(e), definite=e.definite) from None
+
+
+def _as_said(error: Definite) -> CallFailed:
+    """Return the error of the master, for a call that every master would refuse."""
+    assert isinstance(error.__cause__, grpc.aio.AioRpcError), error
+    return passed_on(error.__cause__)

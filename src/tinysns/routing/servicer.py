@@ -1,6 +1,6 @@
-"""tinysns.v1.Router: masters tell what they know, clients learn where to go.
+"""tinysns.v1.Router: accepts the reports of masters, and returns routes to clients.
 
-Wire types stop here; what is known lives in table.py, who comes first is decided in policy.py.
+table.py stores the reports. policy.py orders the masters for a client.
 """
 
 import asyncio
@@ -9,7 +9,8 @@ import itertools
 import logging
 import os
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Sequence
+from collections import Counter
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from dataclasses import dataclass
 from random import Random
 
@@ -17,9 +18,8 @@ import grpc
 
 from tinysns.domain.addresses import BadAddress, check_address
 from tinysns.routing import policy
-from tinysns.routing.reports import MOST_LOST_PEERS, Refused, Report
-from tinysns.routing.reservations import Reservations
-from tinysns.routing.table import Known, Table
+from tinysns.routing.reports import ReportRejected
+from tinysns.routing.table import Table
 from tinysns.routing.tls_addresses import TlsAddresses
 from tinysns.rpc.errors import abort
 from tinysns.rpc.tls import holder
@@ -30,29 +30,38 @@ from tinysns.wire.v1 import router_pb2_grpc
 
 log = logging.getLogger(__name__)
 
-# A master only wants to know that this router lives, and all of them have news just when everybody is busy with them.
+# Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
+# report at once, while the processors are busy.
 ANSWER_EVERY_SECONDS = 0.5
 NOBODY_YET = "no master has reported yet; try again in a moment, or another router"
 NOBODY_LEFT = "no master is connected to this router; try another router, and see `sns status`"
 
 
 @dataclass(frozen=True, slots=True)
-class Self:
-    """What does not change about this router."""
+class RouterIdentity:
+    """The properties of this router that never change."""
 
-    name: str  # the host that it runs on
-    routers: tuple[str, ...]  # all of them, this one included
+    name: str  # of its host
+    routers: tuple[str, ...]  # addresses of all routers, including this one
     policy: str
     started_unix_ns: int  # for display
-    proxy: str = ""  # where clients of the course are sent: its own address; empty: the Available master's
+    proxy: str = ""  # its own address if it is the proxy of course clients, else empty
 
 
 class Routing:
-    """The table with its policy, and those who wait for a change of the route. `members`: all masters there can be.
-    `certified`: only those are believed who show a certificate."""
+    """The table of masters, the policy, and the clients that wait for a new route.
+
+    `members`: all configured masters. `certified`: accept reports only over connections with a certificate.
+    """
 
     def __init__(
-        self, me: Self, members: Sequence[Member], silence_seconds: float, chance: Random, *, certified: bool = False
+        self,
+        me: RouterIdentity,
+        members: Sequence[Member],
+        silence_seconds: float,
+        chance: Random,
+        *,
+        certified: bool = False,
     ) -> None:
         self.me = me
         self._certified = certified
@@ -60,25 +69,26 @@ class Routing:
         self._refused = Seldom(log)
         self._silence_seconds = silence_seconds
         self._chance = chance
-        self._reservations = Reservations(len(me.routers))
+        self._sent = Counter[str]()  # see `route`
         self._watching: set[asyncio.Event] = set()
         self._heard = asyncio.Event()
 
     def route(self, stay: str = "") -> pb.Route | None:
-        """The route for one client now; None while no master is connected. `stay`: the master where it is already.
+        """Return the route for one client, or None while no master is connected. `stay`: the master that it uses.
 
-        Under `balanced` a client that is sent to another master counts there from now on.
+        Under `balanced`, a client that is sent to a master counts as a stream there, once for each router, because the
+        others probably send as many. Each report of that master halves this number, because some clients are still on
+        their way.
         """
-        balanced, now = self.me.policy == policy.BALANCED, time.monotonic()
-        candidates = self._candidates(now)
-        if not candidates:
+        masters = self.table.connected()
+        if not masters:
             return None
-        if balanced:
-            order = policy.balanced(candidates, self._chance, stay)
+        if self.me.policy == policy.BALANCED:
+            order = policy.balanced(masters, self._sent, self._chance, stay)
             if order[0] != stay:
-                self._reservations.give(order[0], now)
+                self._sent[order[0]] += max(1, len(self.me.routers))
         else:
-            order = policy.available(candidates, self.table.leader)
+            order = policy.available(masters, self.table.leader)
         return pb.Route(
             primary=order[0],
             backups=order[1:],
@@ -90,27 +100,27 @@ class Routing:
         )
 
     def dated(self, route: pb.Route) -> pb.Route:
-        """The route with how far the log has come, which changes all the time."""
-        told = pb.Route(log_index=self.table.log_index)
-        told.MergeFrom(route)
-        return told
+        """Return a copy of the route with the log index. `route` leaves it out, because it changes all the time."""
+        copy = pb.Route(log_index=self.table.log_index)
+        copy.MergeFrom(route)
+        return copy
 
     def line(self) -> tuple[str, ...]:
-        """All masters that are connected: the Available one, then in the order in which they come next."""
-        return policy.available(self._candidates(time.monotonic()), self.table.leader)
+        """Return all connected masters: the leader first, then the others in order of succession."""
+        return policy.available(self.table.connected(), self.table.leader)
 
     def available(self) -> str:
-        """The Available master; while none leads, the first in line to be elected; empty while none is connected."""
+        """Return the leader, or else the master that is next in line. Empty while none is connected."""
         return next(iter(self.line()), "")
 
     def for_course_client(self) -> str:
-        """Where a client of the course, which asks once and then stays, has to go; empty while there is nothing."""
+        """Return the address for a course client, which asks once and then stays there. Empty while there is none."""
         return self.me.proxy if self.me.proxy and self.table.known() else self.available()
 
     async def routes(self, stay: str = "") -> AsyncGenerator[pb.Route, None]:
-        """The route now and after each change. Who is slow to take one gets the newest next, not all in between.
+        """Yield the route, and a new one after each change. A slow reader skips all but the newest.
 
-        While no master is connected nothing is said: clients had better keep what they have.
+        While no master is connected, yield nothing: the last route is more useful to clients.
         """
         changed = asyncio.Event()
         self._watching.add(changed)
@@ -128,22 +138,27 @@ class Routing:
             self._watching.discard(changed)
 
     def heard(self, message: pb.Message, stream: int, speaker: str = "") -> None:
-        """A master spoke; `speaker`: the host in its certificate. Raises BadAddress, Refused."""
+        """Process a report. `speaker`: the host in the sender's certificate. Raise BadAddress or ReportRejected."""
         check_address(message.text)
-        before = self.table.find(message.text)
-        now = time.monotonic()
-        with self._refusals_said():
+        report = pb.KnownMaster(address=message.text, state=message.state)
+        if not message.HasField("state"):  # a master that sends only its address serves
+            report.state.serving = True
+        try:
             if self._certified and not speaker:
-                self.table.admit(_report(message))  # the answer is as the course wants it, but anybody may have asked
+                self.table.check(report)  # answer as usual but store nothing: anybody can send this
                 return
-            _check_speaker(speaker, message.state.name)
-            self.table.heard(_report(message), stream, now)
-        if before is not None and before.connected and (known := self.table.find(message.text)) is not None:
-            self._reservations.reported(message.text, before.report.open_streams, known.report.open_streams, now)
+            if speaker not in ("", report.state.name):
+                about = report.state.name[:80]
+                raise ReportRejected(f"{speaker} speaks of {about!r}, and each host can speak of itself only")
+            self.table.heard(report, stream, time.monotonic())
+        except ReportRejected as e:
+            self._refused.warn(f"refused: {e}")  # the master may be unable to report it
+            raise
+        self._sent[message.text] //= 2
         self._heard.set()
 
     async def watch_silence(self) -> None:
-        """For ever: takes masters off that fall silent."""
+        """Disconnect silent masters from the table, without end."""
         while True:
             self._heard.clear()
             due = self.table.next_expiry()
@@ -156,48 +171,27 @@ class Routing:
                 self.table.forgive(now)
             self.table.expire(now)
 
-    def _candidates(self, now: float) -> list[policy.Candidate]:
-        reports = [k.report for k in self.table.connected()]
-        on_their_way = self._reservations.count
-        return [
-            policy.Candidate(r.address, r.rank, r.serving, r.open_streams + on_their_way(r.address, now))
-            for r in reports
-        ]
-
-    @contextlib.contextmanager
-    def _refusals_said(self) -> Iterator[None]:
-        """In the journal: who is refused may not be able to tell anybody."""
-        try:
-            yield
-        except Refused as e:
-            self._refused.warn(f"refused: {e}")
-            raise
-
     def _changed(self) -> None:
         for event in self._watching:
             event.set()
 
 
 class RouterService(router_pb2_grpc.RouterServicer):
-    """Serves tinysns.v1.Router. `addresses`: for clients over TLS, if there are any."""
+    """The handlers of tinysns.v1.Router. `addresses`: translates addresses for clients over TLS."""
 
     def __init__(self, routing: Routing, addresses: TlsAddresses | None = None) -> None:
         self._routing = routing
         self._addresses = addresses or TlsAddresses((), (), ())
         self._streams = itertools.count(1)
 
-    def register(self, message: pb.Message) -> None:
-        """A master says once that it exists. Raises BadAddress, Refused."""
-        self._routing.heard(message, next(self._streams))
-
     async def AddMaster(
         self, request: pb.Message, context: "grpc.aio.ServicerContext[pb.Message, pb.Response]"
     ) -> pb.Response:
         try:
-            self.register(request)
+            self._routing.heard(request, next(self._streams))
         except BadAddress as e:
             await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e))
-        except Refused as e:
+        except ReportRejected as e:
             return pb.Response(result=pb.REFUSED, msg=str(e))
         return pb.Response(result=pb.SUCCESS, msg=request.text)
 
@@ -211,7 +205,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
     async def DualPing(
         self, request_iterator: AsyncIterator[pb.Message], context: "grpc.aio.ServicerContext[pb.Message, pb.Message]"
     ) -> None:
-        # Not a generator: the end of a suspended generator would wait for the garbage collector, and it is news.
+        # Not a generator: its `finally`, which reports a dead master, could wait for the garbage collector.
         stream, spoke, answered_at = next(self._streams), set[str](), 0.0
         speaker, _ = holder(context)
         try:
@@ -220,11 +214,12 @@ class RouterService(router_pb2_grpc.RouterServicer):
                     self._routing.heard(message, stream, speaker)
                 except BadAddress as e:
                     await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e))
-                except Refused as e:
+                except ReportRejected as e:
                     await abort(context, grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER", str(e))
                 spoke.add(message.text)
                 now = time.monotonic()
-                if now - answered_at > ANSWER_EVERY_SECONDS or not message.HasField("state"):  # those of the course ask
+                # Course servers send no state, and expect an answer to each message.
+                if now - answered_at > ANSWER_EVERY_SECONDS or not message.HasField("state"):
                     answered_at = now
                     await context.write(pb.Message(text=self._routing.available()))
         finally:
@@ -251,51 +246,10 @@ class RouterService(router_pb2_grpc.RouterServicer):
         self, request: pb.MastersRequest, context: "grpc.aio.ServicerContext[pb.MastersRequest, pb.Masters]"
     ) -> pb.Masters:
         found = pb.Masters(
-            masters=[_known_master(k) for k in self._routing.table.known()],
+            masters=[row.report for row in self._routing.table.known()],
             router_started_unix_ns=self._routing.me.started_unix_ns,
             router_pid=os.getpid(),
             router_name=self._routing.me.name,
             routers=self._routing.me.routers,
         )
         return self._addresses.masters(found, context)
-
-
-def _check_speaker(speaker: str, about: str) -> None:
-    if speaker not in ("", about):
-        raise Refused(f"{speaker} speaks of {about[:80]!r}, and each host can speak of itself only")
-
-
-def _report(message: pb.Message) -> Report:
-    s = message.state
-    return Report(
-        address=message.text,
-        name=s.name,
-        incarnation=s.incarnation,
-        serving=s.serving or not message.HasField("state"),  # one that gives only its address means that it serves
-        leader=s.leader,
-        term=s.term,
-        open_streams=s.open_streams,
-        applied_index=s.applied_index,
-        cluster_id=s.cluster_id,
-        rank=s.rank,
-        lost_peers=tuple((peer.name, peer.incarnation) for peer in s.lost_peers[:MOST_LOST_PEERS]),
-        slave=s.slave,
-    )
-
-
-def _known_master(known: Known) -> pb.KnownMaster:
-    r = known.report
-    state = pb.MasterState(
-        name=r.name,
-        incarnation=r.incarnation,
-        serving=r.serving,
-        leader=r.leader,
-        term=r.term,
-        open_streams=r.open_streams,
-        applied_index=r.applied_index,
-        cluster_id=r.cluster_id,
-        rank=r.rank,
-        lost_peers=[pb.LostPeer(name=name, incarnation=incarnation) for name, incarnation in r.lost_peers],
-        slave=r.slave,
-    )
-    return pb.KnownMaster(address=r.address, state=state, connected=known.connected)

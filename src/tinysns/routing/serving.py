@@ -1,13 +1,17 @@
-"""A router on its port: all of what the router process and the backup routers in the slaves have in common."""
+"""The server of a router. The router process and the backup routers in the slaves use it."""
 
+import asyncio
+import contextlib
 import time
 from collections.abc import Iterator, Sequence
 from random import Random
 
+from tinysns.course.gateway import Gateway
+from tinysns.course.texts import DIALECTS
 from tinysns.routing.course_routes import CourseRouting
 from tinysns.routing.metrics import figures
 from tinysns.routing.proxy import Proxy
-from tinysns.routing.servicer import RouterService, Routing, Self
+from tinysns.routing.servicer import RouterIdentity, RouterService, Routing
 from tinysns.routing.tls_addresses import TlsAddresses
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
@@ -19,15 +23,19 @@ from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
 _DRAIN_SECONDS = 0.1
+_STORE_SECONDS = 2.0  # to store received posts of course clients; longer than an election after a timeout
 _OWN_SERVICE = router_pb2.DESCRIPTOR.services_by_name["Router"].full_name
 
 
 class RoutingServer:
-    """Keeps nothing: after a start it knows what masters tell it again.
+    """A router. It stores nothing: after a restart, the masters report to it again.
 
-    `name`: the host that it runs on. `members`: all masters there can be. `routers`: all of them, this one included;
-    the router first, then the backup routers. `tls_routers`: the same for clients over TLS, if there are such ports.
-    Raises CannotStart for certificates that cannot be used.
+    `name`: the name of its host.
+    `members`: all configured masters.
+    `routers`: the addresses of the router and then of all backup routers, including this one.
+    `tls_routers`: their addresses for clients over TLS, in the same order; empty without TLS.
+
+    Raise CannotStart if the certificates cannot be used.
     """
 
     def __init__(
@@ -41,7 +49,7 @@ class RoutingServer:
     ) -> None:
         self._settings, self._tasks = settings, tasks
         proxy = settings.listen if settings.course_clients == PROXY else ""
-        me = Self(name, routers, settings.policy, time.time_ns(), proxy)
+        me = RouterIdentity(name, routers, settings.policy, time.time_ns(), proxy)
         chance, certified = Random(settings.seed), settings.tls is not None
         self._routing = Routing(me, members, settings.silence_seconds, chance, certified=certified)
         hosts = (*(m.address for m in members), *routers)
@@ -49,24 +57,26 @@ class RoutingServer:
         self._tls_address = dict(zip(routers, tls_routers, strict=False)).get(settings.listen, "")
         own = RouterService(self._routing, TlsAddresses(members, routers, tls_routers))
         router_pb2_grpc.add_RouterServicer_to_server(own, self._server.handlers)
-        self._course = CourseRouting(self._routing, own)
+        self._course = CourseRouting(self._routing)
         to_master = opener_to_members(settings.tls, members, MANY_CALLS)
-        self._proxy = Proxy(self._routing, tasks, settings.hold_seconds, random_session, to_master)
-        self._server.handlers.add_generic_rpc_handlers((*self._course.handlers(), *self._proxy.handlers()))
+        service, dialect = Proxy(self._routing, tasks, random_session, to_master), DIALECTS[settings.dialect]
+        self._gateway = Gateway(service, tasks, dialect, settings.hold_seconds, single_login=settings.single_login)
+        self._server.handlers.add_generic_rpc_handlers((*self._course.handlers(), *self._gateway.handlers()))
 
     async def start(self) -> None:
-        """Returns once it answers. Raises PortInUse."""
-        names = (_OWN_SERVICE, *self._course.names, *self._proxy.names)
+        """Return once the router accepts calls. Raise PortInUse."""
+        names = (_OWN_SERVICE, *self._course.names, *self._gateway.names)
         await self._server.start([self._settings.listen] if self._settings.plaintext else [], names, self._tls_address)
-        self._proxy.start()
         self._tasks.start("silence", self._routing.watch_silence())
         await self._server.set_serving(True)
 
     async def figures(self) -> Iterator[Figure]:
-        """For Prometheus."""
+        """Return the Prometheus metrics."""
         return figures(self._routing.table)
 
     async def stop(self) -> None:
-        """Ends what clients wait for here, too; the tasks are their owner's to stop."""
-        await self._proxy.close()
+        """Store the received posts, then end all calls. The caller must stop the tasks."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_STORE_SECONDS):
+                await self._gateway.streams.close()
         await self._server.stop(_DRAIN_SECONDS)

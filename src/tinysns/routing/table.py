@@ -1,139 +1,145 @@
-"""What a router knows of the masters, from nothing but what they tell it.
+"""The routing table: the state of all masters, according to their reports.
 
-- A router never contradicts the consensus group. It learns the leader with its term, and the newest term wins, of those
-  that the connected masters speak of (reports.py).
-- A master is off when its stream ends, when it falls silent, and for as long as most of the other masters have no
-  contact to it: the kernel tells them of a death before anybody else, and a living master that most others cannot reach
-  has no quorum to serve with. The first two only mean that the router lost it: it comes back by speaking again.
-- The leader's own word counts most: when it says that it does not lead any more, nobody does until a newer term, or
-  until it says again that it does.
-- The table is empty after a restart and fills from the masters' streams within a reconnect.
+- The leader is the one of the newest term that connected masters report (reports.py). So a router never contradicts
+  the consensus group.
+- Clients are not sent to a master if its stream has ended, if it is silent, or if most other masters have lost it.
+  The other masters notice a death first. A master that most others cannot reach has no quorum. In the first two cases,
+  only this router has lost the master, and the next report brings it back.
+- If the leader reports that it does not lead, the table has no leader until a newer term, or until it leads again.
+- The table is empty after a restart, and fills as soon as the masters have connected again.
 
-No clock and no IO: monotonic times come in.
+This module has no clock and no IO. Callers pass monotonic times.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from tinysns.routing.reports import Members, Report, believed_leader
+from tinysns.routing.reports import agreed_leader, check_report
 from tinysns.runtime.settings import Member
+from tinysns.wire.v1 import router_pb2 as pb
 
 
-@dataclass(frozen=True, slots=True)
-class Known:
+@dataclass(slots=True)
+class Row:
     """One master."""
 
-    report: Report
-    connected: bool
+    report: pb.KnownMaster
     heard_at: float
-    stream: int  # the stream on which it spoke last; an older one's end means nothing
+    stream: int  # of its last report; the end of an older stream is ignored
 
 
 class Table:
-    """Those of `members` that ever spoke. `on_change` is called after each change that a client could care about."""
+    """The `members` that have reported. `on_change` is called after each change that affects routes."""
 
     def __init__(self, members: Sequence[Member], silence_seconds: float, on_change: Callable[[], None]) -> None:
-        self._members = Members(members)
+        self._members = members
         self._silence_seconds = silence_seconds
         self._on_change = on_change
-        self._known: dict[str, Known] = {}
+        self._rows: dict[str, Row] = {}
 
-    def heard(self, report: Report, stream: int, at: float) -> None:
-        """A master spoke on this stream. Raises Refused."""
-        report = self.admit(report)
-        old = self._known.get(report.address)
-        if old is not None and not report.name:
-            report = old.report  # one that gives only its address says nothing new
-        before = self._shape()
-        self._known[report.address] = Known(report, True, at, stream)
+    def heard(self, report: pb.KnownMaster, stream: int, at: float) -> None:
+        """Store a report that came on this stream. Raise ReportRejected."""
+        self.check(report)
+        old, before = self._rows.get(report.address), self._shape()
+        if old is not None and not report.state.name:
+            report = old.report  # a report with only an address replaces nothing
+        report.connected = True
+        self._rows[report.address] = Row(report, at, stream)
         self._tell(before)
 
-    def admit(self, report: Report) -> Report:
-        """The report as it would count; nothing of it is kept. Raises Refused."""
-        others = [k.report for k in self._speaking() if k.report.address != report.address]
-        return self._members.admit(report, others)
+    def check(self, report: pb.KnownMaster) -> None:
+        """Raise ReportRejected if `heard` would. Store nothing."""
+        check_report(report, self._members, [r for r in self._reports() if r.address != report.address])
 
     def ended(self, address: str, stream: int) -> None:
-        """The stream has ended: its master has died, or the way to it is cut."""
-        known = self._known.get(address)
-        if known is not None and known.stream == stream:
-            self._take_off((address,))
+        """Disconnect the master, unless it has reported on a newer stream."""
+        row = self._rows.get(address)
+        if row is not None and row.stream == stream:
+            self._disconnect((row,))
 
     def expire(self, at: float) -> None:
-        """Takes off who was silent for too long."""
-        self._take_off([k.report.address for k in self._speaking() if at - k.heard_at >= self._silence_seconds])
+        """Disconnect the masters that were silent for too long."""
+        self._disconnect([row for row in self._connected_rows() if at - row.heard_at >= self._silence_seconds])
 
     def forgive(self, at: float) -> None:
-        """The router itself slept: nobody was silent, it just did not listen."""
-        for known in list(self._speaking()):
-            self._known[known.report.address] = replace(known, heard_at=at)
+        """Restart all silence timeouts, because the router itself was suspended."""
+        for row in self._connected_rows():
+            row.heard_at = at
 
     def next_expiry(self) -> float | None:
-        """When `expire` may have something to do."""
-        return min((k.heard_at + self._silence_seconds for k in self._speaking()), default=None)
+        """Return the next time at which `expire` may have something to do."""
+        return min((row.heard_at + self._silence_seconds for row in self._connected_rows()), default=None)
 
-    def connected(self) -> Iterator[Known]:
-        """Those that can be offered to clients, in the order in which they registered."""
+    def connected(self) -> list[pb.KnownMaster]:
+        """Return the masters that clients can be sent to."""
         lost = self._lost_to_most()
-        return (k for k in self._speaking() if k.report.address not in lost)
+        return [r for r in self._reports() if r.address not in lost]
 
-    def dead(self) -> Iterator[str]:
-        """The addresses of those to whom most of the others have no contact."""
+    def dead(self) -> list[str]:
+        """Return the addresses of the masters that most others have lost."""
         lost = self._lost_to_most()
-        return (address for address in self._known if address in lost)
+        return [address for address in self._rows if address in lost]
 
-    def find(self, address: str) -> Known | None:
-        """What is known of this one."""
-        return self._known.get(address)
-
-    def known(self) -> tuple[Known, ...]:
-        """All, in the order of the configured list."""
-        return tuple(sorted(self._known.values(), key=lambda k: k.report.rank))
+    def known(self) -> tuple[Row, ...]:
+        """Return all masters that have reported, in the order of the settings."""
+        return tuple(sorted(self._rows.values(), key=lambda row: row.report.state.rank))
 
     @property
     def leader(self) -> str:
-        """The Available master's address; empty while none is known to lead and to live."""
-        leader, _ = self._believed()
-        return leader if any(k.report.address == leader for k in self.connected()) else ""
+        """The address of the leader; empty while none is known and connected."""
+        return self._leadership(self.connected())[0]
 
     @property
     def term(self) -> int:
-        """The newest term in which a leader is spoken of."""
-        return self._believed()[1]
+        """The newest term in which a leader is reported."""
+        return agreed_leader(self._reports())[1]
 
     @property
     def log_index(self) -> int:
-        """The log has come that far, or further, by the word of every master that is connected."""
-        return min((k.report.applied_index for k in self._speaking()), default=0)
+        """The log index that all connected masters have applied."""
+        return min((r.state.applied_index for r in self._reports()), default=0)
 
-    def _believed(self) -> tuple[str, int]:
-        return believed_leader([k.report for k in self._speaking()])
+    def _connected_rows(self) -> Iterator[Row]:
+        return (row for row in self._rows.values() if row.report.connected)
 
-    def _speaking(self) -> Iterator[Known]:
-        return (k for k in self._known.values() if k.connected)
+    def _reports(self) -> list[pb.KnownMaster]:
+        return [row.report for row in self._connected_rows()]
+
+    def _leadership(self, connected: Sequence[pb.KnownMaster]) -> tuple[str, int]:
+        """Return (leader, term). The leader is empty if it is not in `connected`."""
+        leader, term = agreed_leader(self._reports())
+        return leader if any(r.address == leader for r in connected) else "", term
 
     def _lost_to_most(self) -> frozenset[str]:
-        """The addresses of those to whom most of the others have no contact. None, if that would be all that speak: a
-        network that falls into halves leaves nobody a quorum, and clients nobody better."""
-        lost = frozenset(address for address, known in self._known.items() if self._is_lost_to_most(known))
-        return lost if any(k.report.address not in lost for k in self._speaking()) else frozenset()
+        """Return the addresses of the masters that most others have lost.
 
-    def _is_lost_to_most(self, known: Known) -> bool:
-        name, life = known.report.name, known.report.incarnation
-        others = [k.report for k in self._speaking() if k is not known]
-        words = sum(any(n == name and lost >= life > 0 for n, lost in other.lost_peers) for other in others)
-        return 2 * words > len(others)
+        If these are all connected masters, return none. There is no quorum then, so no other master would serve a
+        client better.
+        """
+        reports = self._reports()
+        if not any(r.state.lost_peers for r in reports):
+            return frozenset()
+        lost = frozenset(row.report.address for row in self._rows.values() if _is_lost_to_most(row.report, reports))
+        return lost if any(r.address not in lost for r in reports) else frozenset()
 
-    def _take_off(self, addresses: Iterable[str]) -> None:
+    def _disconnect(self, rows: Iterable[Row]) -> None:
         before = self._shape()
-        for address in addresses:
-            self._known[address] = replace(self._known[address], connected=False)
+        for row in rows:
+            row.report.connected = False
         self._tell(before)
 
     def _shape(self) -> object:
-        """What a route is made of, but for the load: that alone is no reason to send clients elsewhere."""
-        return self.leader, self.term, sorted((k.report.address, k.report.serving) for k in self.connected())
+        """Return what routes depend on, without the load: clients do not move because of a new load."""
+        connected = self.connected()
+        return self._leadership(connected), sorted((r.address, r.state.serving) for r in connected)
 
     def _tell(self, before: object) -> None:
         if self._shape() != before:
             self._on_change()
+
+
+def _is_lost_to_most(master: pb.KnownMaster, connected: Sequence[pb.KnownMaster]) -> bool:
+    others = [r.state.lost_peers for r in connected if r is not master]
+    name, incarnation = master.state.name, master.state.incarnation
+    votes = sum(any(p.name == name and p.incarnation >= incarnation > 0 for p in peers) for peers in others)
+    return 2 * votes > len(others)

@@ -1,7 +1,6 @@
-"""Who asks a router over TLS is sent to ports for TLS.
+"""Translate addresses for clients that ask a router over TLS: they need the TLS ports.
 
-Inside, masters and routers are known by their plain addresses, also where those ports are closed. Only what is said to
-a client, and what it says of itself, is put into the addresses that it uses.
+All other code identifies masters and routers by their plain addresses, even if the plain ports are closed.
 """
 
 from collections.abc import Sequence
@@ -13,7 +12,7 @@ from tinysns.wire.v1 import router_pb2 as pb
 
 
 class TlsAddresses:
-    """`tls_routers`: in the order of `routers`; none, if there are no such ports."""
+    """The plain and TLS addresses of all masters and routers. `tls_routers`: in the order of `routers`, or empty."""
 
     def __init__(self, members: Sequence[Member], routers: Sequence[str], tls_routers: Sequence[str]) -> None:
         known = [*((m.address, m.tls) for m in members), *zip(routers, tls_routers, strict=False)]
@@ -21,26 +20,19 @@ class TlsAddresses:
         self._plain = {tls: plain for plain, tls in self._tls.items()}
 
     def plain(self, address: str) -> str:
-        """By which the process at this address, of either kind, is known inside."""
+        """Return the plain address for a TLS address. Return other addresses unchanged."""
         return self._plain.get(address, address)
 
     def route(self, route: pb.Route, context: Context) -> pb.Route:
-        """As this client is told."""
-        if not self._tls or not came_over_tls(context):
-            return route
-        return pb.Route(
-            primary=self._of(route.primary),
-            backups=map(self._of, route.backups),
-            leader=self._of(route.leader),
-            term=route.term,
-            routers=map(self._of, route.routers),
-            policy=route.policy,
-            dead=map(self._of, route.dead),
-            log_index=route.log_index,
-        )
+        """Change the addresses in the route to those that this client needs, and return the route."""
+        if self._tls and came_over_tls(context):
+            route.primary, route.leader = self._of(route.primary), self._of(route.leader)
+            for addresses in (route.backups, route.routers, route.dead):
+                addresses[:] = map(self._of, addresses)
+        return route
 
     def masters(self, masters: pb.Masters, context: Context) -> pb.Masters:
-        """As this client is told."""
+        """Change the addresses in `masters` to those that this client needs, and return `masters`."""
         if self._tls and came_over_tls(context):
             for master in masters.masters:
                 master.address, master.state.leader = self._of(master.address), self._of(master.state.leader)

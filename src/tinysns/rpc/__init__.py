@@ -1,1 +1,1 @@
-"""How processes speak: servers, channels, deadlines and errors of gRPC, made the same way everywhere."""
+"""gRPC servers, channels, access checks and errors, shared by all processes."""

@@ -1,8 +1,8 @@
-"""Who may call what: one table for the servers of all processes, and the one place that holds callers to it.
+"""Access control: one table of permitted callers for the gRPC methods of all processes, enforced by `Guard`.
 
-What is not in the table nobody may call. Processes of ours, and operators, show by a certificate who they are
-(rpc/tls.py). In a cluster without certificates the address that a call comes from must do: it tells the hosts of the
-cluster from others, but not from each other, and somebody on the same network may take it (docs/security.md).
+A method that is not in the table is not available. Processes of the cluster and operators prove their role with a
+certificate (rpc/tls.py). Without certificates, `Guard` checks only that a call comes from an IP address of the cluster.
+It cannot tell the hosts apart, and an attacker on the same network can take over such an address (docs/security.md).
 """
 
 import ipaddress
@@ -15,21 +15,23 @@ import grpc
 from google.protobuf.message import Message
 
 from tinysns.rpc.errors import abort
-from tinysns.rpc.tls import MASTER, OPERATOR, holder
+from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.seldom import Seldom
 
 log = logging.getLogger(__name__)
 
 ANYBODY, NOBODY = "anybody", "nobody"
-HOST = "host"  # whoever calls from a host of the cluster, by its address
+HOST = "host"  # any process on a host of the cluster, checked by IP address
 
-# Of one that opens a stream: it stays in memory for as long as that is open, and anybody may open thousands.
+# Limit for a request that opens a response stream. The request stays in memory until the stream ends, and anyone can
+# open thousands of streams.
 MAX_REQUEST_BYTES = 1024
 
 _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
     (ANYBODY, "tinysns.v1.Sns", "Write Timeline Timelines List"),
+    (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),
     (ANYBODY, "tinysns.v1.Master", "GetStatus GetDigest"),
@@ -37,8 +39,7 @@ _TABLE = (
     (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember"),
     (ANYBODY, "tinysns.v1.Slave", "GetStatus"),
     (HOST, "tinysns.v1.Slave", "GetDiary"),
-    # The course's: a client cannot tell which of them are for servers. What these say is answered, and not believed
-    # from just anybody (routing/servicer.py).
+    # Interfaces of the assignment. Anyone may call the methods for servers as well, because their reports are ignored.
     (ANYBODY, "tsnsr.snsRoute", "AddMaster GetAvailable DualPing"),
     (ANYBODY, "csce438.SNSRouter", "GetConnectInfo"),
     (ANYBODY, "csce438.CoordService", "GetServer Heartbeat"),
@@ -52,15 +53,18 @@ _TABLE = (
 CALLERS: Mapping[str, str] = {
     f"/{service}/{method}": caller for caller, service, methods in _TABLE for method in methods.split()
 }
-"""By the path of each method."""
+"""The permitted callers of each method, by its path, such as "/tinysns.v1.Sns/Write"."""
 
 Context: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 
 
 class Guard(grpc.aio.ServerInterceptor):
-    """Lets nobody call what is not for them. `hosts`: "address:port" of something on each host of the cluster.
-    `certified`: it has certificates."""
+    """An interceptor that rejects callers without permission, and requests that are too long.
+
+    `hosts`: at least one "address:port" on each host of the cluster.
+    `certified`: whether this process has certificates.
+    """
 
     def __init__(self, hosts: Iterable[str], certified: bool, callers: Mapping[str, str] = CALLERS) -> None:
         self._hosts = frozenset(_host(address) for address in hosts)
@@ -108,7 +112,10 @@ class Guard(grpc.aio.ServerInterceptor):
 
 
 def _checked(handler: Handler, check: Callable[[Any, Context], Awaitable[None]]) -> Handler:
-    """The same handler behind this check. It must be no generator: one that waits cannot be closed."""
+    """Return `handler` with a check before each call.
+
+    The handler must be a coroutine function. An asynchronous generator cannot be closed while it waits.
+    """
     asked = "stream" if handler.request_streaming else "unary"
     kind = f"{asked}_{'stream' if handler.response_streaming else 'unary'}"
     serve = getattr(handler, kind)

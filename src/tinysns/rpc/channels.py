@@ -1,7 +1,7 @@
-"""Channels: how every process of ours connects to another one.
+"""Open gRPC channels with the same options in all processes.
 
-gRPC's own reconnect back-off cannot go below 100 ms. On "it is back", or when a stream fell silent, close the channel
-and open a new one (4-5 ms): with a pool of its own a new channel is a new connection.
+gRPC waits at least 100 ms before it reconnects. If a server is back or a stream is silent, do not wait for that: close
+the channel and open a new one, which takes 4 to 5 ms. Channels do not share connections, so the new one starts afresh.
 """
 
 from collections.abc import Callable, Sequence
@@ -11,33 +11,34 @@ import grpc
 
 Options: TypeAlias = Sequence[tuple[str, int | str]]
 Opener: TypeAlias = Callable[[str], grpc.aio.Channel]
-"""Opens a channel to an "address:port"."""
+"""A function that opens a channel to an "address:port"."""
 
-MAX_MESSAGE_BYTES = 4 * 1024 * 1024  # both sides refuse longer ones
+MAX_MESSAGE_BYTES = 4 * 1024 * 1024  # longer messages are rejected; servers accept even less (rpc/server.py)
 
 _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", 2000),  # really the limit of one connection attempt: three ways there and back
+    ("grpc.min_reconnect_backoff_ms", 2000),  # in fact the timeout of a connection attempt: three round trips
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
     ("grpc.enable_http_proxy", 0),
-    # A server whose host is gone is noticed within a minute, where nothing of ours notices it sooner.
+    # Detects the loss of a server's host within a minute, if no other check has detected it.
     ("grpc.keepalive_time_ms", 20_000),
     ("grpc.keepalive_timeout_ms", 20_000),
     ("grpc.http2.max_pings_without_data", 0),
 )
 
-# For whoever passes messages on from the fast to the slow: what is on its way to a stopped reader stays at 64 KiB for
-# each stream. By default gRPC lets that grow with the throughput, to several MiB on a fast network.
+# For processes that relay messages to slower readers. At most 64 KiB are on the way in each stream. By default, gRPC
+# raises this limit with the throughput, to several MiB on a fast network.
 SMALL_WINDOWS: Options = (("grpc.http2.bdp_probe", 0),)
-# The same for channels that carry thousands of calls: gRPC's own retries, which nobody here uses, cost 6 KiB for each.
+# For channels that carry thousands of calls. Also turns off gRPC's retries: we do not use them, and they take 6 KiB for
+# each call.
 MANY_CALLS: Options = (*SMALL_WINDOWS, ("grpc.enable_retries", 0))
 
 
 def target(address: str) -> str:
-    """The gRPC target for "10.0.0.1:3011": literal, so that nothing is looked up during a failover."""
+    """Return the gRPC target for "10.0.0.1:3011". Its address is literal, so a failover needs no name lookup."""
     if address.startswith(("unix:", "ipv4:", "ipv6:")):
         return address
     return f"ipv6:{address}" if address.startswith("[") else f"ipv4:{address}"
@@ -46,8 +47,10 @@ def target(address: str) -> str:
 def open_channel(
     address: str, options: Options = (), credentials: grpc.ChannelCredentials | None = None
 ) -> grpc.aio.Channel:
-    """A channel to a literal address; it connects when first used (or on get_state(try_to_connect=True)). Without
-    `credentials` (rpc/tls.py) it is plain."""
+    """Return a channel to a literal address. It connects at the first call, or on `get_state(try_to_connect=True)`.
+
+    Without `credentials` (rpc/tls.py), it does not use TLS.
+    """
     options = (*_OPTIONS, *options)
     if credentials is None:
         return grpc.aio.insecure_channel(target(address), options=options)

@@ -1,7 +1,7 @@
-"""Errors on the wire: a gRPC status with google.rpc.ErrorInfo beside it, so that a client can tell what to do.
+"""Create and read gRPC errors that carry google.rpc.ErrorInfo, which tells the client how to react.
 
-Each failure is definite (the call had no effect) or indefinite (it may have had one); clients retry an indefinite write
-only with the same session and number.
+A definite failure had no effect. An indefinite one may have had an effect. Clients retry such a write only with the
+same session and number.
 """
 
 from collections.abc import Iterator
@@ -17,13 +17,37 @@ DEFINITE, INDEFINITE = "definite", "indefinite"
 
 
 class CallFailed(Exception):
-    """The call ends with this status; `reason` is for programs, str() is the one sentence for people."""
+    """An error that ends a call with this gRPC status.
 
-    def __init__(self, code: grpc.StatusCode, reason: str, sentence: str, retry_seconds: float | None = None) -> None:
+    `reason`: for programs. The text of the exception is for people.
+    `retry_seconds`: how long the client must wait before a retry.
+    `definite`: whether the call had no effect; None if only its handler knows.
+    """
+
+    def __init__(
+        self,
+        code: grpc.StatusCode,
+        reason: str,
+        sentence: str,
+        retry_seconds: float | None = None,
+        definite: bool | None = None,
+    ) -> None:
         super().__init__(sentence)
         self.code = code
         self.reason = reason
         self.retry_seconds = retry_seconds
+        self.definite = definite
+
+    async def end(self, context: "grpc.aio.ServicerContext[Any, Any]", *, definite: bool) -> NoReturn:
+        """End the call. `definite` applies only if the error does not have this value itself."""
+        definite = definite if self.definite is None else self.definite
+        await abort(context, self.code, self.reason, str(self), definite=definite, retry_seconds=self.retry_seconds)
+
+
+def passed_on(error: grpc.aio.AioRpcError) -> CallFailed:
+    """Convert the error of a call to another process, to end a call here in the same way."""
+    reason, definite = info(error)
+    return CallFailed(error.code(), reason, error.details() or reason, retry_seconds(error) or None, definite)
 
 
 async def abort(
@@ -35,8 +59,12 @@ async def abort(
     definite: bool = True,
     retry_seconds: float | None = None,
 ) -> NoReturn:
-    """Ends the call. `reason`: UPPER_CASE, for programs; `sentence`: for people. `retry_seconds`: not to be tried again
-    before."""
+    """End the call with an error.
+
+    `reason`: for programs, in UPPER_CASE.
+    `sentence`: for people.
+    `retry_seconds`: how long the client must wait before a retry.
+    """
     detail = any_pb2.Any()
     effect = DEFINITE if definite else INDEFINITE
     detail.Pack(error_details_pb2.ErrorInfo(reason=reason, domain=DOMAIN, metadata={"effect": effect}))
@@ -50,7 +78,7 @@ async def abort(
 
 
 def info(error: grpc.aio.AioRpcError) -> tuple[str, bool]:
-    """(reason, definite) of a failed call. An error that is not ours is indefinite, when in doubt."""
+    """Return (reason, definite) of a failed call. An error without our details counts as indefinite."""
     found = error_details_pb2.ErrorInfo()
     for detail in _details(error):
         if detail.Unpack(found) and found.domain == DOMAIN:
@@ -59,7 +87,7 @@ def info(error: grpc.aio.AioRpcError) -> tuple[str, bool]:
 
 
 def retry_seconds(error: grpc.aio.AioRpcError) -> float:
-    """For how long the service asks not to be tried again; 0: it does not ask."""
+    """Return how long the service asks the client to wait before a retry; 0 if it does not ask."""
     found = error_details_pb2.RetryInfo()
     return next((found.retry_delay.ToMilliseconds() / 1000 for d in _details(error) if d.Unpack(found)), 0.0)
 

@@ -1,4 +1,4 @@
-"""Servers' handlers of raw messages: the type of their context, and how they receive and parse."""
+"""Receive and parse messages in gRPC handlers that get them as bytes."""
 
 import asyncio
 from typing import TypeAlias, TypeVar, cast
@@ -17,7 +17,10 @@ FIRST_MESSAGE_SECONDS = 60.0
 
 
 async def receive_first(context: Context) -> bytes | None:
-    """The first message of the client's stream. Raises CallFailed for one who opens a stream and says nothing."""
+    """Return the first message of the client's stream, or None if the client has closed its side.
+
+    Raise CallFailed if neither happens within `FIRST_MESSAGE_SECONDS`.
+    """
     try:
         async with asyncio.timeout(FIRST_MESSAGE_SECONDS):
             return await receive(context)
@@ -27,13 +30,13 @@ async def receive_first(context: Context) -> bytes | None:
 
 
 async def receive(context: Context) -> bytes | None:
-    """The next message of the client's stream; None: the client has ended its side."""
+    """Return the next message of the client's stream, or None if the client has closed its side."""
     raw = await context.read()
-    return None if cast(object, raw) is grpc.aio.EOF else raw  # the stubs know nothing of EOF
+    return None if cast(object, raw) is grpc.aio.EOF else raw  # the type stubs do not mention EOF
 
 
 def parse(kind: type[M], data: bytes) -> M:
-    """The message in these bytes. Raises CallFailed."""
+    """Parse `data`. Raise CallFailed if it is malformed."""
     try:
         return kind.FromString(data)
     except DecodeError:

@@ -1,4 +1,4 @@
-"""Why nobody may speak in some name: the same words and the same status, whoever refuses."""
+"""Errors for user names that a caller cannot use, with the same status and text in all processes."""
 
 import grpc
 
@@ -6,13 +6,13 @@ from tinysns.rpc.errors import CallFailed
 
 
 def unknown_user(user: str) -> CallFailed:
-    """For who speaks as somebody who never logged in."""
+    """Return the error for a user that has never logged in."""
     return CallFailed(
         grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"there is no user {user[:80]!r}; log in with that name first"
     )
 
 
 def denied(user: str) -> CallFailed:
-    """For who speaks in a registered name, and did not show its token."""
+    """Return the error for the use of a registered name without its token."""
     sentence = f"the name {user[:80]!r} is registered, and its token did not come with this; use another name"
     return CallFailed(grpc.StatusCode.PERMISSION_DENIED, "DENIED", sentence)

@@ -1,4 +1,4 @@
-"""Servers: every process of ours makes its gRPC ports here, with health, reflection, and limits for each of them."""
+"""Create the gRPC ports of all processes, with health checks, reflection and limits."""
 
 import asyncio
 import resource
@@ -14,16 +14,17 @@ from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.tls import server_credentials
 from tinysns.runtime.settings import Tls
 
-# At once, on one port: an idle timeline takes 30 KiB of a router. Beyond it calls end with RESOURCE_EXHAUSTED.
+# Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. An idle timeline takes 30 KiB of a router's
+# memory.
 MOST_CALLS = 10_000
-# The largest batch of posts (domain/names.py), with the lengths of all. Longer ones would keep the event loop from
-# everything else while they are read.
+# Fits the largest batch of posts (domain/names.py) in its encoded form. Longer messages would block the event loop
+# while they are parsed.
 MAX_RECEIVED_BYTES = 1024 * 1024
-# On one port. One more is closed at once; an idle one takes 15 KiB.
+# Connections to one port. Further ones are closed at once. An idle connection takes 15 KiB.
 MOST_CONNECTIONS = 10_000
-# A client may ask that often whether we live, also while it has nothing open.
+# Shortest permitted interval between a client's keepalive pings, even without open calls.
 LEAST_PING_SECONDS = 5.0
-# A client whose host does not even acknowledge bytes for so long is gone; it is asked as often.
+# A client is disconnected if its host acknowledges no data for this long. The server sends pings at the same interval.
 VANISHED_SECONDS = 20.0
 _KEEPALIVE_SECONDS = 10.0
 _NEVER_MS = (1 << 31) - 1
@@ -31,21 +32,22 @@ _NEVER_MS = (1 << 31) - 1
 _HealthContext: TypeAlias = "grpc.aio.ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]"
 
 _OPTIONS = (
-    ("grpc.so_reuseport", 0),  # else a second server binds the same port silently and takes half of the calls
+    ("grpc.so_reuseport", 0),  # otherwise, a second server could silently bind the same port and take half of the calls
     ("grpc.max_receive_message_length", MAX_RECEIVED_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
     ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * LEAST_PING_SECONDS)),
     ("grpc.keepalive_permit_without_calls", 1),
-    # What clients send while we do not read stays with them: sixty streams of long posts once took a master 1.2 GB.
+    # Limits the data that clients can send before we read it. With gRPC's default, sixty streams of long posts can take
+    # 1.2 GB of a master's memory.
     *SMALL_WINDOWS,
 )
 
 
 def vanishing(seconds: float) -> Options:
-    """Ends a connection with open streams whose other host is gone, within three times as long.
+    """Return options that end a connection with open streams within `3 * seconds` after the client's host is lost.
 
-    A client that is stopped stays, as its kernel goes on acknowledging: gRPC makes its keepalive's timeout that of the
-    connection's unacknowledged bytes (gRFC A18), and the answer to the ping itself is waited for without a limit.
+    A client that is only stopped stays connected, because its kernel still acknowledges data. gRPC applies the
+    keepalive timeout to unacknowledged data (gRFC A18). These options set no limit for the reply to the ping itself.
     """
     return (
         ("grpc.keepalive_time_ms", int(1000 * seconds)),
@@ -55,24 +57,27 @@ def vanishing(seconds: float) -> Options:
 
 
 def keepalive(seconds: float) -> Options:
-    """Ends a connection with open streams whose other side answers nothing, not even a ping, for twice as long."""
-    # Not keepalive_timeout_ms: a server that sends nothing but the ping waits for the ping's own time, 60 s by default.
+    """Return options that end a connection with open streams if the client answers no ping for `2 * seconds`."""
+    # Not keepalive_timeout_ms: while a server sends only pings, gRPC applies the ping's own timeout, 60 s by default.
     return (("grpc.keepalive_time_ms", int(1000 * seconds)), ("grpc.http2.ping_timeout_ms", int(1000 * seconds)))
 
 
 def _bounded_connections() -> Options:
-    """However many come in, half of the descriptors that this process may have are left for its log, its state and its
-    links: no process listens on more than four ports."""
+    """Return the option that limits the connections to one port.
+
+    The limit is at most an eighth of the process's file descriptors. No process has more than four ports, so half of
+    the descriptors stay free for its log, state and links.
+    """
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return (("grpc.max_allowed_incoming_connections", min(MOST_CONNECTIONS, descriptors // 8)),)
 
 
 class PortInUse(Exception):
-    """Another process listens there; str() says where and what to do."""
+    """The server cannot listen on an address. The text of the exception names it and suggests what to check."""
 
 
 class Handlers:
-    """What all ports of a server answer with. Services are added as to a grpc.aio.Server."""
+    """The services that all ports of a server offer. Add them as to a `grpc.aio.Server`."""
 
     def __init__(self) -> None:
         self._generic: list[grpc.GenericRpcHandler] = []
@@ -85,17 +90,17 @@ class Handlers:
         self._registered.append((service, handlers))
 
     def add_to(self, server: grpc.aio.Server) -> None:
-        """All of them; before it starts."""
+        """Add all services to `server`, which must not have started."""
         server.add_generic_rpc_handlers(self._generic)
         for service, handlers in self._registered:
             server.add_registered_method_handlers(service, handlers)
 
 
 class Health(health_pb2_grpc.HealthServicer):
-    """The standard health service. It knows only the server as a whole, the service "".
+    """The standard health service, only for the server as a whole (the service "").
 
-    A watcher that reads nothing delays nobody else. The servicer of grpc_health writes to watchers while it holds the
-    lock that the next change needs.
+    A watcher that does not read cannot delay the others. It could with the servicer of grpc_health, which holds a lock
+    while it writes to watchers.
     """
 
     def __init__(self) -> None:
@@ -127,12 +132,15 @@ class Health(health_pb2_grpc.HealthServicer):
 
 
 class Server:
-    """The gRPC ports of a process, with the standard health service, which tells whether it serves right now.
+    """The gRPC ports of a process, with the standard health service.
 
-    Each port is a grpc.aio.Server, so that what strangers take of the limits of one is not missing on another. The
-    streams of a client end whose host is gone, within a minute; one that is only stopped may sleep.
-    `ends_abandoned`: the streams of both end after 20 s. `tls`: it has a port for processes of ours, too. `hosts`: of
-    the cluster, and `callers`, of each method: see rpc/callers.py.
+    Each port is a separate `grpc.aio.Server`, so that clients of one port cannot use up the limits of another. If a
+    client's host is lost, its streams end within a minute. A client that is only stopped keeps its streams.
+
+    `ends_abandoned`: end the streams in both cases, after 20 s.
+    `tls`: also listen for processes of the cluster, with certificates.
+    `hosts`: at least one "address:port" on each host of the cluster.
+    `callers`: the permitted callers of each method (rpc/callers.py).
     """
 
     def __init__(
@@ -145,7 +153,7 @@ class Server:
         callers: Mapping[str, str] = CALLERS,
     ) -> None:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else vanishing(VANISHED_SECONDS)
-        # A dictionary, because of two of the same name gRPC would take the first.
+        # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
         self._options = tuple(dict((*_OPTIONS, *_bounded_connections(), *alive, *options)).items())
         self._guard = Guard(hosts, tls is not None, callers)
         self._tls = tls
@@ -155,8 +163,10 @@ class Server:
         health_pb2_grpc.add_HealthServicer_to_server(self._health, cast(grpc.aio.Server, self.handlers))
 
     async def start(self, addresses: Sequence[str], services: Sequence[str], tls_address: str = "") -> None:
-        """Listens on all `addresses` ("10.0.0.1:3011", "unix:/run/x.sock"), and at `tls_address` for clients over TLS.
-        Raises PortInUse, and CannotStart for certificates that cannot be used."""
+        """Listen on all `addresses` ("10.0.0.1:3011", "unix:/run/x.sock"), and on `tls_address` for clients over TLS.
+
+        Raise PortInUse, or CannotStart if the certificates cannot be used.
+        """
         names = (*services, health.SERVICE_NAME, reflection.SERVICE_NAME)
         for address in addresses:
             self._listen(address, None, names)
@@ -185,7 +195,7 @@ class Server:
         self._ports.append(port)
 
     async def set_serving(self, serving: bool) -> None:
-        """What health checks are told from now on."""
+        """Set the result of health checks."""
         self._health.set_serving(serving)
 
     async def stop(self, grace_seconds: float) -> None:

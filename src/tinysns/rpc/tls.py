@@ -1,8 +1,8 @@
-"""TLS: between processes of ours with certificates of both sides, for clients with those of the service only
-(scripts/make_certificates).
+"""Create TLS credentials: mutual ones between processes of the cluster, and one-sided ones for clients.
 
-A certificate says whose it is by names of ours; no address and no host name plays a part. Who calls wants any process
-of the right role, `master.tinysns`, in this cluster. Who is called learns exactly whose word it hears: `h1.master`.
+Certificates (scripts/make_certificates) contain a host's inventory name and a role, but no IP address or DNS name. A
+caller checks only the role of a server: `master.tinysns` is any master of this cluster. A server reads the caller's
+host and role from its common name, such as `h1.master`.
 """
 
 import contextlib
@@ -18,13 +18,15 @@ from tinysns.rpc.channels import Opener, Options, open_channel
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Member, Tls
 
-# What a certificate says its holder is, behind the name of its host.
+# Roles in a certificate. In its common name, the role follows the name of the host.
 MASTER, ROUTER, OPERATOR = "master", "router", "operator"
 
 
 def opener(tls: Tls | None, role: str, options: Options = ()) -> Opener:
-    """For channels to processes of this role, each of which is shown our certificate and must show its own; without
-    `tls` they are plain. Raises CannotStart."""
+    """Return an opener of channels to processes of this role, with certificates on both sides.
+
+    Without `tls`, the channels are not encrypted. Raise CannotStart if the certificates cannot be used.
+    """
     if tls is None:
         return partial(open_channel, options=options)
     ca, key, certificate = _read(tls)
@@ -32,16 +34,23 @@ def opener(tls: Tls | None, role: str, options: Options = ()) -> Opener:
 
 
 def opener_to_members(tls: Tls | None, members: Sequence[Member], options: Options = ()) -> Opener:
-    """The same for masters, by the addresses that clients know. Raises CannotStart."""
+    """Return an opener of channels to masters that takes the addresses known to clients.
+
+    With `tls`, it connects to the ports for processes of the cluster instead. Raise CannotStart if the certificates
+    cannot be used.
+    """
     open_inner = opener(tls, MASTER, options)
     inner = {address: m.inner for m in members for address in (m.address, m.tls) if tls is not None and m.inner}
     return lambda address: open_inner(inner.get(address, address))
 
 
 def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Opener:
-    """For channels of clients, who show no certificate, and believe those that `ca` has signed; without it they are
-    plain. `token`: goes with each call, over TLS only. Raises OSError for a file that is not there or holds no
-    certificate, ValueError for a token without one."""
+    """Return an opener of channels for clients, which have no certificate.
+
+    `ca`: file with the CA certificate. Without it, the channels are not encrypted.
+    `token`: sent with each call; needs `ca`.
+    Raise OSError if the file is missing or holds no certificate, and ValueError for a token without `ca`.
+    """
     if ca is None:
         if token:
             raise ValueError("a token goes over TLS only: give the certificate of the service's authority, too")
@@ -49,9 +58,9 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
     believed = client_credentials(ca)
 
     def open_believing(address: str) -> grpc.aio.Channel:
-        # Read again each time: it changes while clients run, when all certificates are replaced.
+        # Read the file for each channel: it changes while clients run, when all certificates are replaced.
         nonlocal believed
-        with contextlib.suppress(OSError):  # gone since: what was read last still holds
+        with contextlib.suppress(OSError):  # unreadable: use the last certificate
             believed = client_credentials(ca)
         credentials = believed
         if token:
@@ -62,19 +71,21 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
 
 
 def client_credentials(ca: str | Path) -> grpc.ChannelCredentials:
-    """Of a client, for channels with the option `named`. Raises OSError."""
-    ssl.create_default_context(cafile=ca)  # gRPC would only say that it cannot connect
+    """Return a client's credentials, for channels with the option `named`. Raise OSError if `ca` cannot be used."""
+    ssl.create_default_context(cafile=ca)  # gRPC would only report that it cannot connect
     return grpc.ssl_channel_credentials(Path(ca).read_bytes())
 
 
 def named(role: str) -> tuple[str, str]:
-    """The option of a channel that only a process of this role may be at its other end."""
+    """Return the channel option that accepts only servers with this role."""
     return "grpc.ssl_target_name_override", f"{role}.tinysns"
 
 
 def server_credentials(tls: Tls, *, for_clients: bool = False) -> grpc.ServerCredentials:
-    """Of a port that only those can use who have a certificate of this cluster, or of one `for_clients`, who need none.
-    Raises CannotStart."""
+    """Return the credentials of a port. Callers need a certificate of this cluster, unless it is `for_clients`.
+
+    Raise CannotStart if the certificates cannot be used.
+    """
     ca, key, certificate = _read(tls)
     if for_clients:
         return grpc.ssl_server_credentials([(key, certificate)])
@@ -82,12 +93,11 @@ def server_credentials(tls: Tls, *, for_clients: bool = False) -> grpc.ServerCre
 
 
 def came_over_tls(context: "grpc.aio.ServicerContext[Any, Any]") -> bool:
-    """Whether nobody else can read what this caller is told."""
     return context.auth_context().get("transport_security_type") == [b"ssl"]
 
 
 def holder(context: "grpc.aio.ServicerContext[Any, Any]") -> tuple[str, str]:
-    """(host, role) in the certificate of whoever calls; ("", "") if none was shown."""
+    """Return (host, role) from the caller's certificate, or ("", "") if it has none."""
     for name in context.auth_context().get("x509_common_name", ()):
         host, _, role = name.decode().rpartition(".")
         return host, role
@@ -100,7 +110,7 @@ def _opener(role: str, credentials: grpc.ChannelCredentials, options: Options) -
 
 def _read(tls: Tls) -> tuple[bytes, bytes, bytes]:
     try:
-        checked = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # gRPC would only say that it cannot listen
+        checked = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # gRPC would only report that it cannot listen
         checked.load_verify_locations(tls.ca)
         checked.load_cert_chain(tls.certificate, tls.key)
         return tls.ca.read_bytes(), tls.key.read_bytes(), tls.certificate.read_bytes()

@@ -1,1 +1,1 @@
-"""What every process of ours needs from its machine: settings, tasks, signals, systemd, the journal."""
+"""The environment of every process: settings, tasks, signals, systemd, logs and metrics."""

@@ -1,4 +1,4 @@
-"""Files that the operating system refuses: one sentence with the path, the system's reason, and what a person does."""
+"""Explain in one sentence why the operating system refuses a file, and what to do."""
 
 import errno
 import os
@@ -8,7 +8,10 @@ from pathlib import Path
 
 
 def no_access(error: OSError) -> str:
-    """Empty if the error names no file, or one that does not exist: then there is nothing to set right."""
+    """Return the path, the system's reason and a remedy as one sentence.
+
+    Return an empty string if the error names no file, or one that does not exist.
+    """
     if error.filename is None or error.errno in (None, errno.ENOENT):
         return ""
     path = Path(os.fsdecode(error.filename))
@@ -31,10 +34,10 @@ def _remedy(number: int, path: Path) -> str:
 
 
 def _user() -> str:
-    """Who this process is: the service's user."""
+    """Return the name of the user that runs this process."""
     try:
         return pwd.getpwuid(os.geteuid()).pw_name
-    except KeyError:  # it has no name
+    except KeyError:  # the user has no name
         return str(os.geteuid())
 
 

@@ -1,11 +1,11 @@
-"""Metrics for Prometheus: figures that are read when somebody asks, and at no other time."""
+"""Metrics for Prometheus. Their values are read at each request, and at no other time."""
 
 from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple
 
 
 class Figure(NamedTuple):
-    """`name`: by the conventions of Prometheus. One that ends in _total has been counted since the process started."""
+    """A metric. A name that ends in _total marks a counter, which starts at 0 with the process."""
 
     name: str
     value: float
@@ -16,11 +16,11 @@ Read = Callable[[], Awaitable[Iterable[Figure]]]
 
 
 def serve(address: str, read: Read) -> None:
-    """Answers at `address` ("127.0.0.1:3021") for as long as the process lives; empty: nowhere.
+    """Serve metrics at `address`, such as "127.0.0.1:3021", until the process ends. Do nothing if it is empty.
 
-    A port that cannot be had is said in the journal, and no reason to end a process that serves.
+    If the port cannot be used, log an error and go on without metrics.
     """
     if address:
-        from tinysns.runtime import scrapes  # to load it takes 15 ms, which nobody pays who wants no metrics
+        from tinysns.runtime import scrapes  # imported here because it takes 15 ms
 
         scrapes.answer(address, read)

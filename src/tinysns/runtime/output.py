@@ -1,19 +1,18 @@
-"""Standard streams that lead nowhere: standard output whose reader has seen enough, as `head` has, or a pager that was
-left, is no error; and neither is a stream that was closed from the start."""
+"""Handle standard streams that were closed from the start, or whose reader has left, like `head` or a pager."""
 
 import os
 import sys
 
 
 def keep_places() -> None:
-    """Opens /dev/null for each closed stream (`<&-`): else what is opened next would take its place."""
+    """Open /dev/null for each closed standard stream. Otherwise, the next opened file would get its descriptor."""
     for place, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:
             setattr(sys, name, os.fdopen(os.open(os.devnull, os.O_RDWR), "w" if place else "r"))
 
 
 def let_go() -> None:
-    """What else is said goes nowhere; without this, Python would complain at its end."""
+    """Discard all further output. Without this, Python would print an error when it exits."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, sys.stdout.fileno())
     os.close(nowhere)

@@ -1,9 +1,11 @@
-"""How a process ends that cannot start before a person changes something: with one sentence, and later each time.
+"""The exit path of a process that cannot start until an operator fixes something.
 
-The units restart at once whatever ends, since a killed process must be back at once, and systemd knows one pause for
-all ends. So who cannot start waits before it ends. How often that was in a row stands in a file in the runtime folder
-that systemd made for it; without one (by hand, in tests, a master under its slave, which has a back-off of its own)
-nobody waits. A signal ends the wait.
+It prints the reason, then waits longer after each failure. systemd cannot do this: it has one restart delay for all
+exits. That delay must be short, because a killed process must be back at once. So the failing process waits before it
+exits.
+
+A file in the unit's runtime folder counts consecutive failures. Without that folder there is no wait, as in tests or
+when you start a process by hand. Masters do not wait either: their slaves have a back-off. A signal ends the wait.
 """
 
 import os
@@ -20,17 +22,17 @@ _SPARE_SECONDS = 10
 
 
 def cannot_start(name: str, why: object) -> int:
-    """Says why, waits, and returns the exit status. `why`: one sentence that tells the person what to do."""
+    """Print the reason, wait, and return the exit status. `why` is a sentence that tells the operator what to do."""
     count = _count_file()
     if count is None:
         print(f"{name}: {why}", file=sys.stderr, flush=True)
         return EXIT_USAGE
-    from tinysns.domain.supervision import FOR_A_PERSON_SECONDS  # here, because who can start needs not wait for it
+    from tinysns.domain.supervision import FOR_A_PERSON_SECONDS  # imported here to keep a normal start fast
 
     try:
-        before = int(count.read_text() or 0) if count.exists() else 0  # empty: that one was killed while it wrote
+        before = int(count.read_text() or 0) if count.exists() else 0  # empty if the process was killed while it wrote
         count.write_text(str(before + 1))
-    except (OSError, ValueError):  # nobody counts: as if there had been many
+    except (OSError, ValueError):  # the file cannot be used: take the longest wait
         before = len(FOR_A_PERSON_SECONDS)
     pause_seconds = FOR_A_PERSON_SECONDS[min(before, len(FOR_A_PERSON_SECONDS) - 1)]
     print(f"{name}: {why}; the next try is in {pause_seconds:g} s", file=sys.stderr, flush=True)
@@ -40,15 +42,15 @@ def cannot_start(name: str, why: object) -> int:
 
 
 def run_release(name: str, serve: Callable[[], int]) -> int:
-    """Returns what `serve` does. One that cannot import what it needs cannot start."""
+    """Run `serve` and return its exit status. An ImportError counts as a failed start."""
     try:
         return serve()
-    except ImportError as e:  # the release was built for the Python that the host had before an upgrade
+    except ImportError as e:  # the host has another Python than the one that the release was built for
         return cannot_start(name, f"{e}; this release does not fit {sys.executable}: deploy again")
 
 
 def started() -> None:
-    """It serves: tells systemd, and the next problem begins from the shortest wait."""
+    """Tell systemd that this process serves, and reset the count of failures."""
     if (count := _count_file()) is not None:
         count.unlink(missing_ok=True)
     systemd.notify("READY=1\nSTATUS=")

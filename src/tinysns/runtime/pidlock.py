@@ -1,28 +1,34 @@
-"""A lock file that says who holds it: an flock for the life of a process, with the pid as its content.
+"""A lock file with the pid of its holder: an flock that a process keeps until it ends.
 
-An flock belongs to the open file and not to a process. So a parent takes it and its child inherits it across exec:
-there is no moment, not even while the child's interpreter loads, at which somebody else could think that no child runs.
+An flock belongs to the open file, not to the process. So a parent can take it, and its child inherits it across exec.
+The lock is held all the time, even while the child's interpreter loads.
 """
 
 import fcntl
 import os
 import re
+import time
 from dataclasses import dataclass
 from pathlib import Path
 
-_PID = re.compile("[1-9][0-9]{0,6}")  # the kernel counts to 2^22
-# Names the inherited descriptor to the child.
+_PID = re.compile("[1-9][0-9]{0,6}")  # pids are below 2^22
+# The environment variable that gives the child the inherited descriptor.
 ENVIRONMENT = "TINYSNS_LOCK_DESCRIPTOR"
+_FIND_AGAIN_SECONDS = 0.01
+
+
+class HolderUnknown(Exception):
+    """A process holds the lock, but has not written its pid into the file."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """The lock is ours: nobody holds it but this descriptor."""
+    """The lock, held by this process through `descriptor` only."""
 
     descriptor: int
 
     def pass_to(self, pid: int) -> None:
-        """The child `pid` has inherited the descriptor; from now on it is the only holder."""
+        """Leave the lock to the child `pid`, which has inherited the descriptor."""
         _write(self.descriptor, pid)
         os.close(self.descriptor)
 
@@ -32,16 +38,16 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """The process that holds the lock. The pidfd means this process for ever, whatever becomes of its number."""
+    """The process that holds the lock. The pidfd refers to it even if its pid is used again."""
 
     pid: int
     pidfd: int
 
 
 def claim(path: Path) -> Claim | Holder | None:
-    """Takes the lock or finds who holds it. None: somebody does who has not said yet who it is; ask again.
+    """Take the lock, or return its holder. Return None if the holder has not written its pid yet: try again.
 
-    Raises OSError if the file cannot be opened.
+    Raise OSError if the file cannot be opened.
     """
     if (descriptor := _take(path)) is not None:
         return Claim(descriptor)
@@ -52,8 +58,8 @@ def claim(path: Path) -> Claim | Holder | None:
         return None
     if pidfd < 0:
         return None
-    # The number may have been given away before pidfd_open. If the lock is still held, and still by that number, then
-    # the process behind the pidfd is the holder.
+    # The pid may have been used again before pidfd_open. If the lock is still held, and by the same pid, then the pidfd
+    # refers to the holder.
     if (descriptor := _take(path)) is not None:
         os.close(pidfd)
         return Claim(descriptor)
@@ -63,10 +69,23 @@ def claim(path: Path) -> Claim | Holder | None:
     return Holder(pid, pidfd)
 
 
-def hold(path: Path) -> int | None:
-    """Takes the lock for this process, or takes it over from the parent; returns the descriptor to keep for life.
+def claim_or_find(path: Path, deadline_seconds: float) -> Claim | Holder:
+    """Take the lock, or return its holder. Block until the holder has written its pid, which takes microseconds.
 
-    None: somebody else holds it. Raises OSError.
+    Raise HolderUnknown if that takes longer than the deadline. Raise OSError.
+    """
+    deadline = time.monotonic() + deadline_seconds
+    while (found := claim(path)) is None:
+        if time.monotonic() > deadline:
+            raise HolderUnknown(f"the process that holds {path} has not written its pid there; `fuser {path}` finds it")
+        time.sleep(_FIND_AGAIN_SECONDS)  # polling is enough for such a short wait
+    return found
+
+
+def hold(path: Path) -> int | None:
+    """Take the lock for this process, or inherit it from the parent. Return the descriptor, which must stay open.
+
+    Return None if another process holds the lock. Raise OSError.
     """
     descriptor = _inherited(path)
     if descriptor is None:
@@ -77,7 +96,7 @@ def hold(path: Path) -> int | None:
 
 
 def read_pid(path: Path) -> int:
-    """The pid that the file names, 0 if it names none."""
+    """Return the pid in the file, or 0 if there is none."""
     try:
         text = path.read_text().strip()
     except (UnicodeDecodeError, FileNotFoundError):
@@ -94,9 +113,9 @@ def _take(path: Path) -> int | None:
             os.close(descriptor)
             return None
         if _is(descriptor, path):
-            os.ftruncate(descriptor, 0)  # the last holder's pid must not be taken for ours
+            os.ftruncate(descriptor, 0)  # remove the pid of the last holder
             return descriptor
-        os.close(descriptor)  # removed and made again by somebody in between
+        os.close(descriptor)  # another process has replaced the file: try again
 
 
 def _inherited(path: Path) -> int | None:
@@ -107,7 +126,7 @@ def _inherited(path: Path) -> int | None:
     try:
         if not _is(descriptor, path):
             return None
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)  # already ours if it is what it should be
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)  # succeeds if the parent took the lock
     except OSError:
         return None
     os.set_inheritable(descriptor, False)

@@ -1,7 +1,8 @@
-"""How a process of ours begins and ends: arguments, journal, event loop, signals, exit status.
+"""Run a process from start to end: logs, event loop, signals and exit status.
 
-The first SIGTERM or SIGINT asks for an orderly end, a second one ends at once. Exit status: 0 after an orderly end, 2
-for what a person must change first (settings, a port in use, files that it must not use), 70 for a crash.
+The first SIGTERM or SIGINT requests an orderly end, a second one ends the process at once. The exit status is 0 after
+an orderly end, and 70 after a crash. It is 2 if an operator must change something first: settings, a port in use, or
+the permissions of a file.
 """
 
 import asyncio
@@ -16,7 +17,7 @@ from collections.abc import Awaitable, Callable
 
 import uvloop
 
-from tinysns.runtime import diary, systemd
+from tinysns.runtime import recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.patience import cannot_start
 from tinysns.runtime.seldom import Seldom
@@ -26,17 +27,17 @@ log = logging.getLogger(__name__)
 
 
 class CannotStart(Exception):
-    """A person must change something first; str() is one sentence that says what."""
+    """An operator must change something before this process can start. str() is a sentence that says what."""
 
 
 class Process:
-    """Handed to the main coroutine: how it learns that it should end, and how it says that it must."""
+    """The main coroutine's view of its process. `stopping` is set when the process should end."""
 
     def __init__(self) -> None:
         self.stopping = asyncio.Event()
 
     def crash(self, error: BaseException) -> None:
-        """A rule or a disk is broken: end now, without the orderly way out, which could only do more harm."""
+        """End at once after an internal error or a disk error. An orderly end could do more harm."""
         log.critical("ending at once: %r", error)
         logging.shutdown()
         os._exit(EXIT_CRASH)
@@ -56,15 +57,16 @@ class Process:
 
 
 def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
-    """Runs `main` on a fresh event loop; returns the exit status."""
+    """Run `main` on a new event loop, and return the exit status."""
     set_up_logging(name)
-    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)  # shells give 1,024, for programs that use select()
+    # The soft limit is often 1,024, for programs that use select().
+    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
 
     async def supervised() -> None:
         process = Process()
         process.listen_for_signals()
-        gc.freeze()  # what was imported stays for good: collections need not look at it again, which took milliseconds
+        gc.freeze()  # excludes the imported modules from garbage collection, which saves milliseconds each time
         watchdog = asyncio.get_running_loop().create_task(_feed_watchdog(), name="watchdog")
         try:
             await main(process)
@@ -79,7 +81,7 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
         return _cannot_start(name, str(e))
     except ImportError:
         raise  # see patience.run_release
-    except Exception as e:  # whatever it is: `sns why` must know of it, too
+    except Exception as e:  # log every error, because `sns why` reads the recent log
         if isinstance(e, OSError) and (why := no_access(e)):
             return _cannot_start(name, why)
         log.critical("ending at once: %r", e, exc_info=e)
@@ -88,18 +90,18 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
 
 
 def _cannot_start(name: str, why: str) -> int:
-    diary.last_words(why)
+    recent_log.last_words(why)
     return cannot_start(name, why)
 
 
 def set_up_logging(name: str) -> None:
-    """One line per event on standard error, which is the journal; its time stamps are better than ours would be."""
+    """Log one line for each event to standard error, which is the journal. The journal adds the time."""
     logging.basicConfig(
         stream=sys.stderr,
         level=os.environ.get("TINYSNS_LOG", "INFO"),
         format=f"%(levelname)s {name} %(name)s: %(message)s",
     )
-    # It writes a traceback for each call that it cannot read, and for each client that goes in the wrong moment.
+    # gRPC writes a traceback for each call that it cannot read, and for some clients that disconnect.
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
     grpc_log.addFilter(Seldom(grpc_log))
 

@@ -1,8 +1,7 @@
-"""The port for Prometheus, over HTTP. One thread answers one scrape after the other, so that however many connect, they
-cost this process no more.
+"""The HTTP port for Prometheus. One thread answers one request at a time, which limits the load.
 
-It asks the event loop, to which all figures belong. While that stands still, only those of the process itself
-(process_*) are told.
+The values are read on the event loop. If that does not answer in time, the response holds only the metrics of the
+process itself (process_*).
 """
 
 import asyncio
@@ -22,11 +21,11 @@ from tinysns.runtime.seldom import Seldom
 log = logging.getLogger(__name__)
 
 _READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by docs/metrics.md
-_SILENT_SECONDS = 1.0  # who connects and says nothing for so long is let go: others wait
+_SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
 
 
 def answer(address: str, read: Read) -> None:
-    """See metrics.serve."""
+    """Serve metrics at `address` in a new thread. If the port cannot be used, log an error."""
     registry = CollectorRegistry()
     ProcessCollector(registry=registry)
     registry.register(_Collector(asyncio.get_running_loop(), read))
@@ -46,14 +45,14 @@ class _Server(WSGIServer):
         super().__init__(address, handler)
 
     def server_bind(self) -> None:
-        """Without asking the name service what this host is called, for which the event loop would wait."""
+        """Bind the port without a look-up of the host's name, which would block the event loop."""
         TCPServer.server_bind(self)
         address, self.server_port = self.server_address[:2]
         self.server_name = str(address)
         self.setup_environ()
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """Instead of a traceback: whoever can connect may hang up as often as they like."""
+        """Log a warning at a limited rate, not a traceback for each client that disconnects early."""
         self._broken_off.warn(f"a scrape was broken off: {sys.exception()!r}")
 
 
@@ -61,18 +60,18 @@ class _Scrape(WSGIRequestHandler):
     timeout = _SILENT_SECONDS
 
     def log_message(self, format: str, *args: object) -> None:
-        """The journal is for other things."""
+        """Log no requests."""
 
 
 class _Collector:
-    """What the registry asks at each scrape."""
+    """Provides the values for each request."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, read: Read) -> None:
         self._loop, self._read = loop, read
 
     def collect(self) -> Iterator[Metric]:
         async def read() -> tuple[Figure, ...]:
-            return tuple(await self._read())  # all of it on the event loop, also what a generator would compute later
+            return tuple(await self._read())  # runs a generator here, on the event loop
 
         reading = asyncio.run_coroutine_threadsafe(read(), self._loop)
         try:

@@ -1,4 +1,4 @@
-"""Lines in the journal that others can cause as often as they like: they must not fill it."""
+"""A rate limit for log lines that clients or peers can cause as often as they like."""
 
 import logging
 import time
@@ -8,29 +8,29 @@ PAUSE_SECONDS = 10.0
 
 
 class Seldom:
-    """One kind of line: the first at once, then one in PAUSE_SECONDS at most, which says how many it stands for."""
+    """The rate limit for one kind of line: one in PAUSE_SECONDS, with the number of lines that it stands for."""
 
     def __init__(self, log: logging.Logger, clock: Callable[[], float] = time.monotonic) -> None:
         self._log, self._clock = log, clock
         self._said_at: float | None = None
         self._unsaid = 0
         self.count = 0
-        """of all, said or not"""
+        """all lines, logged or not"""
 
     def warn(self, sentence: str) -> None:
-        """Something has happened once more."""
+        """Log a warning, unless there was one in the last PAUSE_SECONDS."""
         if (more := self._more()) is not None:
             self._log.warning("%s%s", sentence, more)
 
     def filter(self, record: logging.LogRecord) -> bool:
-        """For Logger.addFilter: lines that others write, of whatever level, become of this kind."""
+        """Limit the lines of another logger, of any level. For Logger.addFilter."""
         if (more := self._more()) is None:
             return False
         record.msg, record.args = f"{record.getMessage()}{more}", ()
         return True
 
     def _more(self) -> str | None:
-        """What to say behind the sentence; None: it is not to be said now."""
+        """Return the text to add to the line, or None if the line must not be logged."""
         self.count += 1
         now = self._clock()
         if self._said_at is not None and now - self._said_at < PAUSE_SECONDS:

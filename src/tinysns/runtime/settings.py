@@ -1,7 +1,6 @@
-"""Settings of the three processes: read once from a TOML file that Ansible wrote, checked, then frozen.
+"""The settings of the three processes. Each process reads them once, from a TOML file that Ansible writes.
 
-One struct per group; each field has its unit in its name, its default and the reason for it. Unknown keys are
-errors: a misspelt setting that silently keeps its default is worse than a process that does not start.
+Unknown keys are errors. Otherwise, a misspelt setting would silently keep its default.
 """
 
 import tomllib
@@ -13,61 +12,63 @@ import msgspec
 T = TypeVar("T")
 
 DIALECTS = ("spring2019", "spring2020", "fall2022", "fall2023", "hw2")
-"""The names of those in course/texts.py that can be chosen; a test compares the two."""
+"""The dialects of course/texts.py that can be chosen. A test compares the two."""
 
 PROXY, MASTER = "proxy", "master"
-"""Values of RoutingSettings.course_clients."""
+"""The values of RoutingSettings.course_clients."""
 
-_NATIVE_ELECTION_MS = 400.0  # as in native/member/src/timing.rs; a test compares the two
+_NATIVE_ELECTION_MS = 400.0  # the default in native/member/src/timing.rs; a test compares the two
 
 
 class SettingsError(Exception):
-    """The file cannot be used; str() is one sentence that says what to change."""
+    """The file cannot be used. str() is a sentence that says what to change."""
 
 
 class Member(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One master of the consensus group."""
+    """One master of the consensus group. All addresses have the form "10.0.0.1:3011"."""
 
     name: str  # the inventory name of its host
-    node: int  # its id in the group, from 1, never used again for another member
-    address: str  # "10.0.0.1:3011": literal, because a name look-up has no place in a failover
-    slave: str  # "address:port" of the slave on the same host
-    peers: str  # "address:port" where the consensus links of this master listen
-    inner: str = ""  # the same for masters and operators, who show certificates; empty: there are none
-    tls: str = ""  # the same for clients over TLS; empty: there is no such port. `address` names a master also there
+    node: int  # its id in the group, from 1; never used again for another member
+    address: str  # for clients; also identifies the master. Never a host name: a failover must not wait for DNS
+    slave: str  # of the slave on the same host
+    peers: str  # for the consensus links of other masters
+    inner: str = ""  # for processes and operators with certificates; empty: no such port
+    tls: str = ""  # for clients over TLS; empty: no such port
 
 
 class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Limits of the log, and durations of the consensus group; those that are not given are the native member's own
-    (native/member/src/timing.rs, which also says how they must relate). The fast path of a failover uses none of them:
-    they are for hangs and partitions."""
+    """Limits of the log, and durations of the consensus member.
 
-    keep_entries: int = 20_000  # log kept behind the state for members that were away for a moment
+    native/member/src/timing.rs has the default durations and the relations that they must keep. No duration delays the
+    failover after a kill: they are for hangs and partitions.
+    """
+
+    keep_entries: int = 20_000  # kept in the log after a compaction, for members that were away for a moment
     compact_every_entries: int = 50_000
-    election_ms: float | None = None  # silence of a leader before followers campaign
+    election_ms: float | None = None  # followers campaign after so long without a message from the leader
     heartbeat_ms: float | None = None
-    disk_stall_ms: float | None = None  # a log write that does not return for so long means that this disk cannot lead
+    disk_stall_ms: float | None = None  # a leader hands over if a write to its log takes longer
 
     @property
     def durations_ms(self) -> dict[str, float]:
-        """Those that are given, by their names in timing.rs."""
+        """The durations that are set, by their names in timing.rs."""
         given = {"election": self.election_ms, "heartbeat": self.heartbeat_ms, "disk_stall": self.disk_stall_ms}
         return {name: ms for name, ms in given.items() if ms is not None}
 
     @property
     def election_seconds(self) -> float:
-        """The one in force."""
+        """The election timeout in force."""
         return (_NATIVE_ELECTION_MS if self.election_ms is None else self.election_ms) / 1000
 
 
 class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Certificates, PEM: processes of ours speak with each other over TLS only, and each knows who the other one is."""
+    """The PEM files for mutual TLS between the processes of the cluster."""
 
-    ca: Path  # of the authorities that are believed
-    certificate: Path  # this process's own; its name is `certificate_name`
-    key: Path  # may be the same file
-    listen: str = ""  # the inner port: gRPC for those who have a certificate; empty: this process only calls others
-    routers: tuple[str, ...] = ()  # the inner ports of all routers, for those who tell them something
+    ca: Path  # the certificates of the trusted CAs
+    certificate: Path  # the certificate of this process, for the name `certificate_name`
+    key: Path  # the key of this certificate; can be in the same file
+    listen: str = ""  # the address for processes and operators with certificates; empty: no such port
+    routers: tuple[str, ...] = ()  # the `listen` address of each router, to which masters report
 
 
 class MasterSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -75,60 +76,68 @@ class MasterSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     name: str
     listen: str
-    data: Path  # holds the log and the state; its own disk is best
-    runtime: Path  # lock and socket; lives as long as the host is up
+    data: Path  # the folder of the log and the state; best on a disk of its own
+    runtime: Path  # the folder of the lock, the slave's socket and the recent log; lost when the host restarts
     members: tuple[Member, ...]
     routers: tuple[str, ...]
-    tls_routers: tuple[str, ...] = ()  # the same, in the same order, for clients over TLS; empty: there are none
-    plaintext: bool = True  # whether it listens on `listen`; without, clients must use TLS
+    tls_routers: tuple[str, ...] = ()  # the same routers in the same order, for clients over TLS; empty: none
+    plaintext: bool = True  # whether to listen on `listen`; if not, clients must use TLS
     hold_seconds: float = 10.0  # how long a call without a deadline waits for a leader
-    reserve_mb: int = 64  # less free space than this: hand leadership over
-    retention_posts: int = 0  # of all posts so many of the newest are kept, and at most twice as many; 0: all
-    # Python that has not run for so long gives leadership away. Longer than any collection or call; its slave kills it
-    # after the same time (SlaveSettings).
+    reserve_mb: int = 64  # a leader with less free disk space hands over
+    retention_posts: int = 0  # keep so many of the newest posts, and at most twice as many; 0: all
+    # If Python has not run for so long, a leader hands over. This is longer than any garbage collection or call. The
+    # slave kills the process after the same time (SlaveSettings).
     stuck_seconds: float = 30.0
-    dialect: str = "spring2019"  # one of DIALECTS: the texts that clients of csce438.SNSService compare replies with
-    single_login: bool = False  # whether a course client's user who has a timeline open here may not log in again
+    dialect: str = "spring2019"  # one of DIALECTS: the reply texts for clients of csce438.SNSService
+    single_login: bool = False  # refuse the login of a course client's user who has a timeline open here
     consensus: Consensus = Consensus()
-    tls: Tls | None = None  # none: whatever processes of ours say to each other is plain
-    metrics: str = ""  # "address:port" where Prometheus reads them; empty: nowhere, and nothing is loaded for it
+    tls: Tls | None = None  # None: the processes of the cluster do not encrypt their messages
+    metrics: str = ""  # the address for Prometheus; empty: no metrics
 
     @property
     def me(self) -> Member:
-        """This master's own entry."""
+        """The entry of this master in `members`."""
         return next(m for m in self.members if m.name == self.name)
 
     @property
     def node(self) -> int:
-        """This master's own id in the group."""
+        """The node id of this master."""
         return self.me.node
 
     def __post_init__(self) -> None:
         _check_members(self.name, self.members)
         _check_open(self.plaintext, self.tls)
-        if self.dialect not in DIALECTS:
-            raise ValueError(f"dialect is one of {', '.join(DIALECTS)}, not {self.dialect!r}")
+        _check_dialect(self.dialect)
 
 
 class RoutingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """How routers route: the router, and the backup routers in the slaves. The same everywhere, but for `listen`."""
+    """Settings of the router, and of the backup routers in the slaves.
+
+    All hosts have the same values, except for addresses and certificates.
+    """
 
     listen: str
-    plaintext: bool = True  # as in MasterSettings
-    policy: str = "available"  # or "balanced"
-    # A master that says nothing for so long is not offered to clients. It speaks each second (master/reporting.py); one
-    # that is only slow is not worth a detour, and one that hangs is told of by the other masters long before.
+    plaintext: bool = True  # see MasterSettings
+    # "available": clients go to the leader. "balanced": clients go to the master with the fewest streams.
+    policy: str = "available"
+    # A master that has not reported for so long is not offered to clients. Masters report each second
+    # (master/reporting.py). The limit is long, because a slow master still serves, and the other masters report one
+    # that hangs much earlier.
     silence_seconds: float = 3.0
-    # Where GetAvailable and its kin (routing/course_routes.py) send clients of the course: to the proxy of the router
-    # that was asked, whose streams outlive masters, or "master": to the Available master, one hop less, until it dies.
+    # Where GetAvailable and similar calls (routing/course_routes.py) send course clients. "proxy": to the gateway of
+    # the same router, whose streams stay open when a master fails. "master": to the leader, which saves a hop, until
+    # the leader fails.
     course_clients: str = PROXY
-    hold_seconds: float = 10.0  # how long a call without a deadline, passed on by the proxy, waits for a master
-    single_login: bool = False  # as the masters have it: clients that are gone without a word are let go soon
-    seed: int | None = None  # of the choice between masters that are equally loaded; none: another one at each start
+    hold_seconds: float = 10.0  # how long a call without a deadline waits for a master
+    dialect: str = "spring2019"  # the same value as in MasterSettings
+    # the same value as in MasterSettings. It also ends the streams of vanished clients sooner.
+    single_login: bool = False
+    seed: int | None = None  # for the choice between equally loaded masters; None: random
     tls: Tls | None = None
 
     def __post_init__(self) -> None:
         _check_open(self.plaintext, self.tls)
+        _check_dialect(self.dialect)
         if self.policy not in ("available", "balanced"):
             raise ValueError(f"policy is 'available' or 'balanced', not {self.policy!r}")
         if self.course_clients not in (PROXY, MASTER):
@@ -143,15 +152,16 @@ class SlaveSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     runtime: Path
     members: tuple[Member, ...]
     routers: tuple[str, ...]
-    master_command: tuple[str, ...]  # what it executes to start its master
-    tls_routers: tuple[str, ...] = ()  # as in MasterSettings
-    restart_delay_seconds: float = 0.0  # the original assignment used 25
-    silence_seconds: float = 3.0  # a master that says nothing for so long is killed and replaced
-    stuck_seconds: float = 30.0  # the same for one whose heartbeats go on, but whose event loop does not run
-    start_seconds: float = 60.0  # the same for one that has not said anything yet: replaying a long log takes time
-    stop_seconds: float = 8.0  # between SIGTERM and SIGKILL when both are stopped in order
-    backup_router: RoutingSettings | None = None  # none on the router's host
-    metrics: str = ""  # as in MasterSettings
+    master_command: tuple[str, ...]  # starts the master
+    tls_routers: tuple[str, ...] = ()  # see MasterSettings
+    restart_delay_seconds: float = 0.0  # the assignment uses 25
+    silence_seconds: float = 3.0  # a master without heartbeats for so long is killed
+    # A master whose event loop has not run for so long is killed, even if it sends heartbeats.
+    stuck_seconds: float = 30.0
+    start_seconds: float = 60.0  # a new master must send its first heartbeat within this time, or it is killed
+    stop_seconds: float = 8.0  # between SIGTERM and SIGKILL in an orderly end
+    backup_router: RoutingSettings | None = None  # None on the router's host
+    metrics: str = ""  # see MasterSettings
 
     def __post_init__(self) -> None:
         _check_members(self.name, self.members)
@@ -163,8 +173,8 @@ class RouterSettings(RoutingSettings, frozen=True, kw_only=True):
     name: str
     members: tuple[Member, ...]
     routers: tuple[str, ...]
-    tls_routers: tuple[str, ...] = ()  # as in MasterSettings
-    metrics: str = ""  # as in MasterSettings
+    tls_routers: tuple[str, ...] = ()  # see MasterSettings
+    metrics: str = ""  # see MasterSettings
 
 
 def _check_members(name: str, members: tuple[Member, ...]) -> None:
@@ -175,18 +185,23 @@ def _check_members(name: str, members: tuple[Member, ...]) -> None:
         raise ValueError(f"members must hold {name!r}, the name of this host; they are {', '.join(names) or 'empty'}")
 
 
+def _check_dialect(dialect: str) -> None:
+    if dialect not in DIALECTS:
+        raise ValueError(f"dialect is one of {', '.join(DIALECTS)}, not {dialect!r}")
+
+
 def _check_open(plaintext: bool, tls: Tls | None) -> None:
     if not plaintext and tls is None:
         raise ValueError("plaintext = false needs [tls], or no client could come in")
 
 
 def certificate_name(host: str, role: str) -> str:
-    """What the certificate of a process says: its host's inventory name and what it is (scripts/make_certificates)."""
+    """Return the name in a process's certificate (scripts/make_certificates). `host` is an inventory name."""
     return f"{host}.{role}.tinysns"
 
 
 def load(path: Path, kind: type[T]) -> T:
-    """Reads `path` as `kind`. Raises SettingsError."""
+    """Read the settings of type `kind` from `path`. Raise SettingsError."""
     try:
         return msgspec.convert(tomllib.loads(path.read_text()), kind, dec_hook=_path)
     except OSError as e:
@@ -198,7 +213,7 @@ def load(path: Path, kind: type[T]) -> T:
 
 
 def _path(kind: type[Any], value: Any) -> Any:
-    """Paths are the one type here that msgspec does not know."""
+    """Convert a path, the only type here that msgspec does not know."""
     if kind is Path and isinstance(value, str):
         return Path(value)
     raise TypeError(f"Expected `{kind.__name__}`")

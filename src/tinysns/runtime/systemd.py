@@ -1,4 +1,4 @@
-"""What systemd wants to hear from a Type=notify unit (sd_notify(3)). Says nothing when no one listens."""
+"""Notify systemd of the state of a Type=notify unit (sd_notify(3)). Without systemd, do nothing."""
 
 import logging
 import os
@@ -8,7 +8,7 @@ log = logging.getLogger(__name__)
 
 
 def notify(state: str) -> None:
-    """Sends e.g. "READY=1", "WATCHDOG=1", "STATUS=..." to the service manager. Never fails."""
+    """Send a state to systemd, such as "READY=1", "WATCHDOG=1" or "STATUS=...". Log a failure, and do not raise it."""
     path = os.environ.get("NOTIFY_SOCKET")
     if not path:
         return
@@ -16,11 +16,11 @@ def notify(state: str) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as s:
         try:
             s.sendto(state.encode(), address)
-        except OSError as e:  # a manager that is being replaced is no reason to leave the master unwatched
+        except OSError as e:  # the process must go on while systemd restarts
             log.warning("cannot tell systemd %s: %s", state, e.strerror)
 
 
 def watchdog_interval_seconds() -> float | None:
-    """How often to send WATCHDOG=1: half of what the unit allows; None if it has no WatchdogSec."""
+    """Return the interval for WATCHDOG=1, which is half of WatchdogSec. None if the unit has no WatchdogSec."""
     usec = os.environ.get("WATCHDOG_USEC")
     return int(usec) / 2e6 if usec else None

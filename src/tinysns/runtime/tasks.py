@@ -1,5 +1,4 @@
-"""Background tasks: each has a name and an owner, and a crash of one is a crash of the process (ARCHITECTURE.md,
-G7)."""
+"""Background tasks with a name and an owner. If one crashes, the process crashes (ARCHITECTURE.md, G7)."""
 
 import asyncio
 import logging
@@ -9,18 +8,19 @@ from typing import Any
 log = logging.getLogger(__name__)
 
 CANCEL_AGAIN_SECONDS = 0.05
-EXIT_CRASH = 70  # sysexits.h EX_SOFTWARE: a broken rule or a broken disk; whoever supervises starts a new process
+# EX_SOFTWARE in sysexits.h. The process ended after an internal error or a disk error, and must be started again.
+EXIT_CRASH = 70
 
 
 class Tasks:
-    """The background tasks of one process. `on_crash` gets the first error that a task let through."""
+    """The background tasks of one process. `on_crash` gets each exception that a task does not handle."""
 
     def __init__(self, on_crash: Callable[[BaseException], None]) -> None:
         self._on_crash = on_crash
         self._running: set[asyncio.Task[Any]] = set()
 
     def start(self, name: str, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-        """Runs `work` until it ends, fails or `stop` is called."""
+        """Run `work` in a task until it ends, fails or is cancelled by `stop`."""
         task = asyncio.get_running_loop().create_task(work, name=name)
         self._running.add(task)
         task.add_done_callback(self._ended)
@@ -33,10 +33,10 @@ class Tasks:
             self._on_crash(error)
 
     async def stop(self) -> None:
-        """Cancels what still runs and waits for its end.
+        """Cancel all running tasks, and wait until they have ended.
 
-        More than once: a cancellation that meets an expiring `asyncio.wait_for` in the same turn of the loop is lost in
-        Python 3.11 (bpo-37658).
+        Cancel more than once. Python 3.11 loses a cancellation that coincides with the timeout of an `asyncio.wait_for`
+        (bpo-37658).
         """
         while self._running:
             running = list(self._running)

@@ -1,1 +1,1 @@
-"""The slave process: it spawns, watches and restarts the master of its host."""
+"""The slave process: starts, watches and restarts the master of its host."""

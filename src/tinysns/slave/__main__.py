@@ -1,4 +1,5 @@
-"""python -m tinysns.slave CONFIG: watches the master. announce-stop CONFIG, stop-master CONFIG: for the unit only."""
+"""python -m tinysns.slave CONFIG: run the slave, which starts and watches the master. Only the systemd unit uses the
+modes announce-stop and stop-master."""
 
 import argparse
 import sys
@@ -11,7 +12,7 @@ _MODES = {"announce-stop": stopping.announce_stop, "stop-master": stopping.stop_
 
 
 def _serve(config: Path) -> int:
-    # Not above, here and below: the unit's two small commands need none of it, and they run while a new slave waits.
+    # Imported here and below, to keep announce-stop and stop-master fast: a new slave has to wait for them.
     from tinysns.runtime.patience import run_release
 
     return run_release("slave", partial(_watch, config))
@@ -35,7 +36,7 @@ def _watch(config: Path) -> int:
 
 
 def main() -> int:
-    """Returns the exit status."""
+    """Run the given mode, and return the exit status."""
     parser = argparse.ArgumentParser(prog="python -m tinysns.slave", description=__doc__)
     parser.add_argument("mode", nargs="?", choices=("serve", *_MODES), default="serve")
     parser.add_argument("config", type=Path)

@@ -1,11 +1,11 @@
-"""The slave process, put together: listen, adopt or start the master, watch it, and take it along in an orderly end."""
+"""Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped."""
 
 import time
 from collections.abc import Iterable
 
 from tinysns.domain.supervision import Rules
 from tinysns.rpc.server import PortInUse, Server
-from tinysns.runtime import diary, metrics, patience, systemd
+from tinysns.runtime import metrics, patience, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart, Process
@@ -13,7 +13,6 @@ from tinysns.runtime.settings import SlaveSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave.backup_router import BackupRouter
 from tinysns.slave.heartbeats import HeartbeatSocket, somebody_listens
-from tinysns.slave.metrics import figures
 from tinysns.slave.service import SlaveService
 from tinysns.slave.stopping import MARK_NAME
 from tinysns.slave.watcher import Watcher
@@ -21,13 +20,13 @@ from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 SOCKET_NAME = "slave.sock"
 _DRAIN_SECONDS = 0.1
-# "At once" leaves the other masters a moment: the new one computes for half a second while it imports, and on a machine
-# with few cores that would be taken from the very milliseconds in which the others elect and clients move over.
+# Shortest delay before a restart. A new master needs half a second of processor time for imports. On a machine with few
+# cores, the delay first leaves that time to the election, and to clients that move to other masters.
 _STAND_ASIDE_SECONDS = 0.05
 
 
 async def run_slave(settings: SlaveSettings, process: Process) -> None:
-    """Until the process is asked to stop and the master has gone. Raises CannotStart."""
+    """Run until the process is asked to stop and the master has ended. Raise CannotStart."""
     tasks = Tasks(process.crash)
     watcher = Watcher(_rules(settings), settings.master_command, settings.runtime, tasks)
     backup_router = None
@@ -39,14 +38,21 @@ async def run_slave(settings: SlaveSettings, process: Process) -> None:
 
     async def all_figures() -> Iterable[Figure]:
         routing = await backup_router.figures() if backup_router is not None else ()
-        return (*figures(service.status()), *routing)
+        status = service.status()
+        return (
+            Figure("tinysns_slave_master_running", status.master_pid != 0, "1 if its master's process lives"),
+            Figure(
+                "tinysns_slave_master_restarts_total", status.restarts, "Masters that it started after the first one"
+            ),
+            *routing,
+        )
 
     try:
         heartbeats = await _listen(server, settings, watcher)
         watcher.begin()
         await watcher.begun.wait()
         await server.set_serving(True)
-        if backup_router is not None:  # the master comes first
+        if backup_router is not None:  # after the master, which is more urgent
             tasks.start("backup router", backup_router.run())
         metrics.serve(settings.metrics, all_figures)
         patience.started()
@@ -81,11 +87,11 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
         raise CannotStart(f"another slave runs on this host already: it listens on {local}")
     name = slave_pb2.DESCRIPTOR.services_by_name["Slave"].full_name
     try:
-        # The port first: whoever has it is alone. Only then is a stale socket replaced.
+        # Take the port first. Only one slave can have it, so a remaining socket is stale and can be replaced.
         await server.start([settings.listen], [name])
         heartbeats = HeartbeatSocket(local, watcher.heartbeat)
         (runtime / MARK_NAME).unlink(missing_ok=True)
-        diary.keep(runtime, "slave")
+        recent_log.keep(runtime, "slave")
     except PortInUse as e:
         raise CannotStart(str(e)) from e
     except OSError as e:

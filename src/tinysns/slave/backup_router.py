@@ -1,10 +1,11 @@
-"""The backup router of this host: clients get in through it when the router is dead.
+"""The backup router of this host: clients use it when the router is down.
 
-Why it lives in the slave and is no process of its own: four hosts would then have twelve, and ten is the most. It has
-its own server and its own tasks, and whatever happens to it, the supervision of the master goes on: a port that is
-taken, or a bug, closes the backup router, is said in the journal, and is tried again. It computes nothing for long and
-never touches a disk; masters are judged as before, since a loop that is late never blames the master
-(domain/supervision.py).
+It runs in the slave, because a process of its own would also need supervision, on every host. It has its own server and
+tasks. If it fails, for example because its port is taken, the slave closes it, logs the problem and starts it again.
+The slave watches the master all the time.
+
+The backup router never computes for long, and never uses the disk. If it delays the event loop, the slave does not
+blame the master (domain/supervision.py).
 """
 
 import asyncio
@@ -25,40 +26,40 @@ AGAIN_SECONDS = 1.0
 
 
 class BackupRouter:
-    """Kept up for as long as the slave runs. `slave`: the settings of that; `settings`: its own."""
+    """A backup router that runs until `close`. `slave`: the settings of the slave. `settings`: its own."""
 
     def __init__(self, slave: SlaveSettings, settings: RoutingSettings) -> None:
         self._slave, self._settings = slave, settings
-        self._server: RoutingServer | None = None  # none while it is closed
+        self._server: RoutingServer | None = None  # None while it is closed
         self._problem = ""
         self._closing = False
-        self._wake = asyncio.Event()  # it has failed, or is to be closed
+        self._wake = asyncio.Event()  # it has failed, or must close
         self._closed = asyncio.Event()
 
     async def run(self) -> None:
-        """Until `close`."""
+        """Serve until `close` is called. Start again after a failure."""
         while not self._closing:
             await self._serve()
             if self._closing:
                 break
             self._wake.clear()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(AGAIN_SECONDS):  # whoever has the port does not tell us when it leaves
+                async with asyncio.timeout(AGAIN_SECONDS):  # nothing reports when a port becomes free
                     await self._wake.wait()
         self._closed.set()
 
     async def close(self) -> None:
-        """Returns once its clients have been let go; `run` must have been started."""
+        """Stop the backup router, and return once its server has stopped. Call this only after starting `run`."""
         self._closing = True
         self._wake.set()
         await self._closed.wait()
 
     async def figures(self) -> Iterable[Figure]:
-        """For Prometheus; none while it is closed."""
+        """Return the Prometheus metrics; none while it is closed."""
         return await self._server.figures() if self._server is not None else ()
 
     async def _serve(self) -> None:
-        tasks = Tasks(lambda _: self._wake.set())  # Tasks has logged it
+        tasks = Tasks(lambda _: self._wake.set())  # `Tasks` has logged the error
         try:
             server = self._make_server(tasks)
             try:
@@ -74,7 +75,7 @@ class BackupRouter:
                     await tasks.stop()
         except (PortInUse, CannotStart) as e:
             self._say(str(e))
-        except Exception as e:  # whatever it is, the master stays watched
+        except Exception as e:  # no error here may stop the watch over the master
             self._say(repr(e), e)
 
     def _make_server(self, tasks: Tasks) -> RoutingServer:

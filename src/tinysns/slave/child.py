@@ -1,58 +1,61 @@
-"""One master process as its slave sees it: spawned or adopted, signalled, and its end noticed within milliseconds."""
+"""Start or adopt a master process, send it signals, and notice its end within milliseconds."""
 
 import asyncio
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Callable, Sequence
 
-from tinysns.domain.supervision import Ending
+from tinysns.domain.events import Ended
 from tinysns.runtime import pidlock
 
-# What systemd told the slave about itself, which is none of the master's business.
+# Variables that systemd sets for the slave only. The master must not inherit them.
 _SLAVE_ONLY = ("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "RUNTIME_DIRECTORY")
 
 
 class Child:
-    """A living master. A pidfd names it, so that no signal can hit another process that got its number later."""
+    """A running master. Signals use its pidfd, so they cannot reach another process that gets the same pid later."""
 
     def __init__(self, pid: int, pidfd: int, process: "subprocess.Popen[bytes] | None") -> None:
         self.pid = pid
         self._pidfd = pidfd
         self._process = process  # None: adopted
 
-    def when_ended(self, tell: Callable[[Ending], None]) -> None:
-        """Calls `tell` on the event loop, once, when the process has ended."""
+    def when_ended(self, tell: Callable[[Ended], None]) -> None:
+        """Call `tell` once, on the event loop, when the process has ended."""
         loop = asyncio.get_running_loop()
 
         def ended() -> None:
             loop.remove_reader(self._pidfd)
             os.close(self._pidfd)
             self._pidfd = -1
-            tell(self._ending())
+            tell(self._how())
 
         loop.add_reader(self._pidfd, ended)
 
     def signal(self, number: signal.Signals) -> None:
-        """Does nothing if the process has just ended: its end will be told."""
+        """Send a signal. Do nothing if the process has just ended: `when_ended` reports that."""
         if self._pidfd >= 0:
             try:
                 signal.pidfd_send_signal(self._pidfd, number)
             except ProcessLookupError:
                 return
 
-    def _ending(self) -> Ending:
+    def _how(self) -> Ended:
         if self._process is None:
-            return Ending()
-        status = self._process.wait()  # at once: the pidfd said that it is over
-        return Ending(signal=_signal_name(-status)) if status < 0 else Ending(status=status)
+            return Ended(kind="master", pid=self.pid)
+        status = self._process.wait()  # returns at once, because the process has ended
+        if status < 0:
+            return Ended(kind="master", pid=self.pid, signal=_signal_name(-status))
+        return Ended(kind="master", pid=self.pid, status=status)
 
 
 def spawn(command: Sequence[str], lock: pidlock.Claim) -> Child:
-    """Executes the master, which inherits the lock and this process's standard output: the journal, never a pipe.
+    """Start the master. It inherits the lock and the standard output of the slave, which is the journal, never a pipe.
 
-    A real exec: gRPC does not survive a fork. In a session of its own, because what is meant for the slave's group
-    must not hit the master. Raises OSError, with the lock given up.
+    This executes a new program, because gRPC does not survive a fork. It has its own session, so signals for the
+    slave's process group do not reach it. Raise OSError, after releasing the lock, if it cannot start.
     """
     environment = {k: v for k, v in os.environ.items() if k not in _SLAVE_ONLY}
     environment[pidlock.ENVIRONMENT] = str(lock.descriptor)
@@ -72,8 +75,19 @@ def spawn(command: Sequence[str], lock: pidlock.Claim) -> Child:
 
 
 def adopt(holder: pidlock.Holder) -> Child:
-    """The master of an earlier slave."""
+    """Return the running master of an earlier slave."""
     return Child(holder.pid, holder.pidfd, None)
+
+
+def age_seconds(pid: int) -> float:
+    """Return how long this process has run, or 0.0 if it has just ended. See proc_pid_stat(5), field 22."""
+    try:
+        with open(f"/proc/{pid}/stat") as file:
+            fields = file.read().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return 0.0
+    started = int(fields[19]) / os.sysconf("SC_CLK_TCK")
+    return max(0.0, time.clock_gettime(time.CLOCK_BOOTTIME) - started)
 
 
 def _signal_name(number: int) -> str:

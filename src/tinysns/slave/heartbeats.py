@@ -1,6 +1,6 @@
-"""The local socket on which the master of this host says that it lives: a datagram for each heartbeat.
+"""Receive the heartbeats of this host's master, as datagrams on a local socket.
 
-No other host can reach it, and no other user may: it lies in the runtime folder.
+Other hosts cannot reach the socket, and the permissions of its file exclude other users.
 """
 
 import asyncio
@@ -17,13 +17,13 @@ MAX_BEAT_BYTES = 4096
 
 
 class HeartbeatSocket:
-    """Calls `heard` for each heartbeat, until `close`. Raises OSError if the socket cannot be made."""
+    """The socket. It calls `heard` for each heartbeat until `close`. Raise OSError if it cannot be created."""
 
     def __init__(self, path: Path, heard: Callable[[slave_pb2.Heartbeat], None]) -> None:
         self._heard = heard
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
-            path.unlink(missing_ok=True)  # what a killed slave left; a living one has the port, and was found by that
+            path.unlink(missing_ok=True)  # left by a killed slave: this slave has the port, so no other one runs
             self._socket.bind(str(path))
         except OSError:
             self._socket.close()
@@ -35,12 +35,12 @@ class HeartbeatSocket:
         self._socket.close()
 
     def _read(self) -> None:
-        with contextlib.suppress(BlockingIOError, DecodeError):  # read already; not from a master of ours
+        with contextlib.suppress(BlockingIOError, DecodeError):  # already read; not a heartbeat
             self._heard(slave_pb2.Heartbeat.FromString(self._socket.recv(MAX_BEAT_BYTES)))
 
 
 def somebody_listens(path: Path) -> bool:
-    """Whether a process has this socket; one that a killed slave left behind does not count."""
+    """Return whether a process listens on this socket. The file that a killed slave left does not count."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(str(path))

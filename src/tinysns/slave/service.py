@@ -1,4 +1,4 @@
-"""tinysns.v1.Slave: status and diary for operators."""
+"""tinysns.v1.Slave: status and recent log, for operators."""
 
 import asyncio
 import os
@@ -7,7 +7,7 @@ from dataclasses import asdict
 import grpc
 
 from tinysns import __version__
-from tinysns.runtime import diary
+from tinysns.runtime import recent_log
 from tinysns.runtime.settings import SlaveSettings
 from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2 as pb
@@ -15,7 +15,7 @@ from tinysns.wire.v1 import slave_pb2_grpc
 
 
 class SlaveService(slave_pb2_grpc.SlaveServicer):
-    """Serves tinysns.v1.Slave."""
+    """The handlers of tinysns.v1.Slave."""
 
     def __init__(self, settings: SlaveSettings, started_unix_ns: int, watcher: Watcher) -> None:
         self._settings, self._started_unix_ns, self._watcher = settings, started_unix_ns, watcher
@@ -28,11 +28,11 @@ class SlaveService(slave_pb2_grpc.SlaveServicer):
     async def GetDiary(
         self, request: pb.DiaryRequest, context: "grpc.aio.ServicerContext[pb.DiaryRequest, pb.Diary]"
     ) -> pb.Diary:
-        entries = await asyncio.to_thread(diary.read, self._settings.runtime)
+        entries = await asyncio.to_thread(recent_log.read, self._settings.runtime)
         return pb.Diary(entries=[pb.DiaryEntry(**asdict(entry)) for entry in entries])
 
     def status(self) -> pb.SlaveStatus:
-        """How it and its master are now."""
+        """Return the status of the slave and of its master."""
         watch = self._watcher.watch
         return pb.SlaveStatus(
             name=self._settings.name,

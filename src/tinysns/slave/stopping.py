@@ -1,13 +1,14 @@
-"""Telling a real stop of the unit from a crash of the slave, and ending the master that a stop left behind.
+"""Stop the master when the slave's unit is stopped, but not when the slave crashes.
 
-The master outlives its slave (KillMode=process), so that a crash of the slave costs nothing. But after a real stop it
-must be gone, even if the slave was killed before it could do anything. systemd runs ExecStopPost after both, and
-ExecStop before a real stop or restart only. So the unit says:
+The master outlives its slave (KillMode=process), so clients do not notice a crash of the slave. But after a real stop
+the master must end, even if the slave was killed before it could stop it. systemd runs ExecStopPost in both cases, but
+ExecStop only before a real stop or restart. So the unit contains:
 
     ExecStop=... -m tinysns.slave announce-stop CONFIG        leaves a mark
-    ExecStopPost=... -m tinysns.slave stop-master CONFIG      with the mark: ends the master if it still runs
+    ExecStopPost=... -m tinysns.slave stop-master CONFIG      with the mark: stops the master if it still runs
 
-The next slave removes the mark. Imports little: this runs at each restart of the slave, before the new one.
+The next slave removes the mark. This module imports little, because it runs at each restart of the slave, before the
+new one.
 """
 
 import contextlib
@@ -20,11 +21,11 @@ import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
-from tinysns.runtime.pidlock import Claim, Holder, claim
+from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
 
 MARK_NAME = "stopping"
-_SAY_WHO_SECONDS = 2.0
-_ASK_AGAIN_SECONDS = 0.01
+LOCK_NAME = "master.lock"  # a master holds it as long as it runs
+FIND_SECONDS = 5.0  # a holder that has not written its pid by then is suspended, or not a master
 _KILL_SECONDS = 1.0
 _DEFAULT_STOP_SECONDS = 8.0
 
@@ -36,9 +37,9 @@ class _Settings:
 
 
 def _load(config: Path) -> _Settings:
-    """The two that matter here, without the full check, which costs a tenth of a second.
+    """Read the two settings needed here, without the full check, which takes a tenth of a second.
 
-    A file that cannot be read is for the slave to complain about: a stop has to work all the same.
+    Use defaults if the file cannot be read: a stop must work anyway, and the slave reports the error.
     """
     try:
         table = tomllib.loads(config.read_text())
@@ -48,15 +49,15 @@ def _load(config: Path) -> _Settings:
 
 
 def announce_stop(config: Path) -> int:
-    """ExecStop. Returns the exit status."""
-    # Without MAINPID the slave has ended by itself, and systemd is only tidying up: that is no stop.
+    """Mark a real stop, for ExecStop. Return the exit status."""
+    # Without MAINPID, the slave has ended by itself: that is not a real stop.
     if os.environ.get("MAINPID"):
         (_load(config).runtime / MARK_NAME).touch()
     return 0
 
 
 def stop_master(config: Path) -> int:
-    """ExecStopPost. Returns the exit status."""
+    """Stop the master after a real stop, for ExecStopPost. Return the exit status."""
     settings = _load(config)
     _say_how_it_ended(settings.runtime)
     if (settings.runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
@@ -65,26 +66,36 @@ def stop_master(config: Path) -> int:
 
 
 def _say_how_it_ended(runtime: Path) -> None:
-    """What systemd knows of the slave's end goes into the diary, for `sns why`."""
+    """Log how the slave ended, according to systemd, for `sns why`."""
     code, status = os.environ.get("EXIT_CODE", ""), os.environ.get("EXIT_STATUS", "")
     if not code or (code, status) == ("exited", "0"):
         return
-    from tinysns.runtime import diary  # not above: an orderly stop has no use for it
+    from tinysns.domain.events import Ended  # here, because an orderly stop does not need these
+    from tinysns.runtime import recent_log
 
-    how = f"exit status {status}" if code == "exited" else f"killed by SIG{status}"
-    text = f"the slave (pid {os.environ.get('MAINPID', '?')}) has ended: {how}"
-    with contextlib.suppress(OSError):  # no runtime folder: nothing has run here that could be told of
-        diary.write(runtime, diary.Entry(time.time(), "slave", os.getpid(), "WARNING", text))
+    exited = code == "exited"
+    ended = Ended(
+        kind="slave",
+        pid=int(os.environ.get("MAINPID") or 0),
+        status=int(status) if exited else None,
+        signal="" if exited else f"SIG{status}",
+    )
+    with contextlib.suppress(OSError):  # no runtime folder: there is no recent log
+        recent_log.write(runtime, recent_log.Entry(time.time(), "slave", os.getpid(), "WARNING", str(ended)))
 
 
 def _slave_died_of_a_stop() -> bool:
-    """A slave that was told to stop before it could listen for that (in its first moments ExecStop does not run)."""
+    """Return whether a stop killed the slave while it was starting. systemd does not run ExecStop in this case."""
     return os.environ.get("EXIT_CODE") == "killed" and os.environ.get("EXIT_STATUS") in ("TERM", "INT")
 
 
 def _end(settings: _Settings) -> int:
-    holder = _find(settings.runtime / "master.lock")
-    if holder is None:
+    try:
+        holder = claim_or_find(settings.runtime / LOCK_NAME, FIND_SECONDS)
+    except HolderUnknown as e:
+        print(e, file=sys.stderr)
+        return 0
+    if isinstance(holder, Claim):  # no master runs
         return 0
     print(f"the slave is gone; stopping its master, pid {holder.pid}", file=sys.stderr)
     for number, seconds in ((signal.SIGTERM, settings.stop_seconds), (signal.SIGKILL, _KILL_SECONDS)):
@@ -96,18 +107,3 @@ def _end(settings: _Settings) -> int:
             return 0
     print(f"the master, pid {holder.pid}, survived SIGKILL: it waits for its disk and ends with that", file=sys.stderr)
     return 1
-
-
-def _find(lock: Path) -> Holder | None:
-    """Who holds the lock; None: nobody, or nobody who says so."""
-    deadline = time.monotonic() + _SAY_WHO_SECONDS
-    while time.monotonic() < deadline:
-        found = claim(lock)
-        if isinstance(found, Claim):
-            found.give_up()
-            return None
-        if found is not None:
-            return found
-        time.sleep(_ASK_AGAIN_SECONDS)  # a file's content makes no event that is worth waiting for here
-    print(f"{lock} is held by a process that does not say which one it is; `fuser {lock}` does", file=sys.stderr)
-    return None

@@ -1,6 +1,6 @@
-"""The watch over the master, in the real world: feeds what happens to the rules and does what they say.
+"""Watch the master: pass events to the rules in domain/supervision.py, and execute the actions that they return.
 
-All rules are in domain/supervision.py; here are only the clock, the process and the journal.
+This module adds only the clock, the process and the log.
 """
 
 import asyncio
@@ -11,42 +11,43 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.domain import supervision as rules
-from tinysns.runtime import diary, pidlock, systemd
+from tinysns.domain.events import USAGE_STATUS, Ended
+from tinysns.runtime import pidlock, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave import child
-from tinysns.slave.adopt import LOCK_NAME, NobodyKnown, age_seconds, claim_or_find
+from tinysns.slave.stopping import FIND_SECONDS, LOCK_NAME
 from tinysns.wire.v1 import slave_pb2
 
 log = logging.getLogger(__name__)
 
-# The event loop's clock counts milliseconds: a timer may be early by one.
+# Timers of the event loop have a resolution of 1 ms, and can be early by that much.
 _TIMER_SECONDS = 0.001
 
 
 class Watcher:
-    """Keeps one master running."""
+    """The watch over one master."""
 
     def __init__(self, limits: rules.Rules, command: Sequence[str], runtime: Path, tasks: Tasks) -> None:
         self.watch = rules.Watch()
-        self.begun = asyncio.Event()  # the first start came to something, be it good or bad
+        self.begun = asyncio.Event()  # the first start has succeeded or failed
         self.finished = asyncio.Event()
         self._limits, self._command, self._runtime = limits, tuple(command), runtime
         self._tasks = tasks
         self._child: child.Child | None = None
-        self._said = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of one that could not start
+        self._said = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of a failed start
         self._timer: asyncio.TimerHandle | None = None
 
     def begin(self) -> None:
-        """Adopts the master that runs, or starts one."""
+        """Adopt the running master, or start one."""
         self._feed(rules.Tick(time.monotonic()))
 
     def stop(self) -> None:
-        """Asks for the orderly end of the master; `finished` follows."""
+        """Start to stop the master. `finished` is set when the watch is over."""
         self._feed(rules.StopRequested(time.monotonic()))
 
     def heartbeat(self, beat: slave_pb2.Heartbeat) -> None:
-        """The master has said that it lives, and if it does not serve, why."""
+        """Process a heartbeat of the master."""
         now = time.monotonic()
         self._feed(rules.Heartbeat(now, beat.pid, beat.incarnation, beat.serving, beat.stuck_seconds))
         if beat.pid == self.watch.pid:
@@ -54,16 +55,16 @@ class Watcher:
 
     @property
     def problem(self) -> str:
-        """Why the master does not serve, in its own words; empty if it has not said.
+        """Why the master does not serve, as it reported; empty if it reported nothing.
 
-        The reason of one that could not start stands until the next one sends a heartbeat.
+        The reason of a failed start remains until the next master sends a heartbeat.
         """
         pid, problem = self._said
         return problem if pid in (0, self.watch.pid) else ""
 
     @property
     def next_start_in_seconds(self) -> float:
-        """0.0 unless the next start waits for its time."""
+        """The remaining back-off before the next start; 0.0 if there is none."""
         if self.watch.phase is not rules.Phase.WAITING:
             return 0.0
         return max(0.0, self.watch.next_start_at - time.monotonic())
@@ -97,7 +98,7 @@ class Watcher:
             case rules.Kill():
                 self._signal(signal.SIGKILL)
             case rules.Say():
-                log.log(logging.WARNING if action.bad else logging.INFO, "%s", action.sentence)
+                log.log(logging.WARNING if action.bad else logging.INFO, action.what)
             case rules.Finish():
                 self.finished.set()
 
@@ -107,9 +108,9 @@ class Watcher:
 
     async def _start(self) -> None:
         try:
-            found = await claim_or_find(self._runtime / LOCK_NAME)
+            found = await asyncio.to_thread(pidlock.claim_or_find, self._runtime / LOCK_NAME, FIND_SECONDS)
             event = self._spawn(found) if isinstance(found, pidlock.Claim) else self._adopt(found)
-        except (OSError, NobodyKnown) as e:
+        except (OSError, pidlock.HolderUnknown) as e:
             why = (no_access(e) if isinstance(e, OSError) else "") or str(e)
             self._said = 0, why
             event = rules.StartFailed(time.monotonic(), why)
@@ -122,7 +123,7 @@ class Watcher:
 
     def _adopt(self, holder: pidlock.Holder) -> rules.Event:
         self._keep(child.adopt(holder))
-        return rules.Adopted(time.monotonic(), holder.pid, age_seconds(holder.pid))
+        return rules.Adopted(time.monotonic(), holder.pid, child.age_seconds(holder.pid))
 
     @property
     def _kept(self) -> child.Child:
@@ -131,9 +132,9 @@ class Watcher:
 
     def _keep(self, process: child.Child) -> None:
         self._child = process
-        process.when_ended(lambda ending: self._ended(process.pid, ending))
+        process.when_ended(self._ended)
 
-    def _ended(self, pid: int, ending: rules.Ending) -> None:
-        if ending.status == rules.USAGE_STATUS:
-            self._said = 0, diary.last_of(self._runtime, "master", pid)
-        self._feed(rules.Exited(time.monotonic(), pid, ending))
+    def _ended(self, ended: Ended) -> None:
+        if ended.status == USAGE_STATUS:
+            self._said = 0, recent_log.last_of(self._runtime, "master", ended.pid)
+        self._feed(rules.Exited(time.monotonic(), ended))

@@ -1,1 +1,1 @@
-"""The service itself: accounts, follows, posts, timelines, and the interfaces they are offered by."""
+"""The service: accounts, follows, posts and timelines, and the gRPC interfaces to them."""

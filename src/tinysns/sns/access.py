@@ -1,4 +1,4 @@
-"""Registered names: who may read in one. Who may write is decided when a write is applied (domain/writes.py)."""
+"""Check the tokens of readers. The tokens of writers are checked when a write is applied (domain/writes.py)."""
 
 from hashlib import sha256
 
@@ -14,8 +14,8 @@ _BEARER = "Bearer "
 
 
 def proof_of(context: Context) -> bytes:
-    """The SHA-256 of the token that came with a call; empty: none did. Raises CallFailed for one that others could
-    read."""
+    """Return the SHA-256 of the caller's token; empty if it sent none. Raise CallFailed if the token came without TLS,
+    because others could read it."""
     for key, value in context.invocation_metadata() or ():
         if key == "authorization" and isinstance(value, str) and value.startswith(_BEARER):
             if not came_over_tls(context):
@@ -29,8 +29,10 @@ def proof_of(context: Context) -> bytes:
 
 
 async def admit(reads: Reads, user: str, proof: bytes) -> int:
-    """Returns the log index at which whoever showed this may read in that name. Call it behind Reads.barrier. Raises
-    CallFailed."""
+    """Check that `proof`, the hash of the reader's token, permits reading as `user`. Return the log index of the check.
+
+    Call Reads.barrier first. Raise CallFailed if the user is unknown or the token is wrong.
+    """
     index, token = await reads.token_of(user)
     if token is None:
         raise unknown_user(user)

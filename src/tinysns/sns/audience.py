@@ -1,9 +1,11 @@
-"""Who reads an author here: whom each user with an open timeline follows, once for all of that user's timelines.
+"""The readers of each author: the followers who have a timeline open on this master.
 
-Most follow few. For each author they are found by an index, which costs a few microseconds for each that one follows
-when the first of the timelines opens, and again when the last one closes. Of those who follow thousands that would keep
-the event loop from everything else for too long, so they are asked at each post whether they follow its author. Their
-sets are made in the thread that reads them.
+All timelines of a user share one set of followed authors. An index finds the readers of an author. It changes when a
+user's first timeline opens, and when the last one closes. Each change takes a few microseconds for each followed
+author.
+
+For users who follow thousands of authors, this would block the event loop for too long. They are not indexed. Instead,
+each post checks whether their sets contain its author. These sets are built in the thread that reads them from SQLite.
 """
 
 from collections.abc import Iterator
@@ -12,35 +14,38 @@ from dataclasses import dataclass, field
 from tinysns.domain.writes import Effect, Follow, Unfollow
 
 MOST_INDEXED = 2_000
-"""authors followed by one user"""
+"""Users who follow more authors are not indexed."""
 
 
 @dataclass(slots=True, eq=False)
 class Following:
-    """Whom one user follows. `authors` is complete once it is `known`, and kept so by what is heard."""
+    """The authors that one user follows. `authors` is complete and up to date once `known` is true."""
 
     user: str
-    since_index: int  # effects beyond it were heard; a view of whom the user follows must not be older
+    since_index: int  # `hear` gets all later follows, so `authors` must not be read at an older index
     known: bool = False
     authors: set[str] = field(default_factory=set)
-    index: int = 0  # of the view that `authors` began with
-    early: list[Effect] = field(default_factory=list)  # follows and unfollows heard before it was known
+    index: int = 0  # log index at which `authors` was read
+    early: list[Effect] = field(default_factory=list)  # follows and unfollows received before `known`
 
 
 class Audience:
-    """All of them. A follow or an unfollow counts from `hear` on."""
+    """The followed authors of all users with open timelines."""
 
     def __init__(self) -> None:
         self._by_author: dict[str, set[Following]] = {}
         self._not_indexed: set[Following] = set()
 
     def of(self, author: str) -> Iterator[Following]:
-        """Who is to get a post of this author."""
+        """Yield the readers who get a post by this author."""
         yield from self._by_author.get(author, ())
         yield from (following for following in self._not_indexed if author in following.authors)
 
     def learn(self, following: Following, index: int, authors: set[str]) -> None:
-        """A view at `index` (not before its `since_index`) shows these. The set is this one's own from now on."""
+        """Set the followed authors, as read at log index `index`. It must not be before `since_index`.
+
+        The audience changes the set `authors` afterwards: do not use it again.
+        """
         following.known, following.index, following.authors = True, index, authors
         if len(authors) > MOST_INDEXED:
             self._not_indexed.add(following)
@@ -52,19 +57,19 @@ class Audience:
             self.hear(following, effect)
 
     def forget(self, following: Following) -> None:
-        """Nobody reads for this user any more."""
+        """Remove a user whose last timeline has closed."""
         if following in self._not_indexed:
             self._not_indexed.remove(following)
         else:
             self._leave_index(following)
 
     def hear(self, following: Following, effect: Effect) -> None:
-        """The user has followed or left somebody."""
+        """Apply a follow or unfollow of this user."""
         if not following.known:
             following.early.append(effect)
             return
         match effect.command.write:
-            # Never the user itself: nobody can follow himself in the log, so an author gets no echo.
+            # Users cannot follow themselves, so authors never get their own posts.
             case Follow(_, author):
                 following.authors.add(author)
                 if following not in self._not_indexed:

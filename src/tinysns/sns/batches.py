@@ -1,4 +1,4 @@
-"""Posts on their way to readers: serialised at most once for each interface, however many timelines they go to."""
+"""Batches of posts. All timelines share them, so each batch is serialised at most once for each interface."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
@@ -6,19 +6,19 @@ from functools import cached_property
 from tinysns.storage.reader import StoredPost
 from tinysns.wire.v1 import sns_pb2
 
-# The most that goes in one message, and so what a slow reader has to take at once.
+# Approximate limit for the posts in one message. A slow reader must accept a message as a whole.
 BATCH_BYTES = 256 * 1024
-# What a post costs beside its text, roughly: the objects that hold it.
+# Approximate memory for a post without its text.
 _OVERHEAD_BYTES = 96
 
 
 def weight_bytes(text: str) -> int:
-    """About what a post of this text occupies in a queue."""
+    """Return the approximate memory that a post with this text needs in a queue."""
     return _OVERHEAD_BYTES + len(text)
 
 
 class Batch:
-    """Some posts in log order, never none; shared by all timelines that send them, so no post changes."""
+    """One or more posts in log order. Do not change them: many timelines share a batch."""
 
     def __init__(self, posts: Sequence[StoredPost]) -> None:
         self.posts = posts
@@ -28,7 +28,7 @@ class Batch:
         self._serialised: dict[Callable[[StoredPost], bytes], tuple[bytes, ...]] = {}
 
     def after(self, position: int) -> "Batch | None":
-        """What lies behind `position`; None if that is nothing."""
+        """Return the posts after `position`, or None if there are none."""
         if position < self.first_position:
             return self
         if position >= self.last_position:
@@ -37,7 +37,7 @@ class Batch:
 
     @cached_property
     def native(self) -> bytes:
-        """A serialised tinysns.v1.Posts. Several of them, joined, are one message with the posts of all."""
+        """The posts as a serialised tinysns.v1.Posts. You can concatenate several of these into one message."""
         return sns_pb2.Posts(
             posts=[
                 sns_pb2.TimelinePost(
@@ -48,14 +48,14 @@ class Batch:
         ).SerializeToString()
 
     def serialised(self, message_of: Callable[[StoredPost], bytes]) -> tuple[bytes, ...]:
-        """A message for each post, made at most once for each function that makes them."""
+        """Return a serialised message for each post. The batch caches them by `message_of`."""
         if (messages := self._serialised.get(message_of)) is None:
             messages = self._serialised[message_of] = tuple(map(message_of, self.posts))
         return messages
 
 
 def split(posts: Iterable[StoredPost]) -> Iterator[Batch]:
-    """Batches of about BATCH_BYTES at most."""
+    """Yield the posts in batches of about BATCH_BYTES at most."""
     chunk: list[StoredPost] = []
     size = 0
     for post in posts:

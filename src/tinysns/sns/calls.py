@@ -1,43 +1,48 @@
-"""What every call of the service does the same way: wait no longer than it may, and fail with a clear error."""
+"""Time limits and errors that all calls of the service share."""
 
 import asyncio
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any
 
 import grpc
 
 from tinysns.domain.names import Refused
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.errors import CallFailed, abort
+from tinysns.rpc.errors import CallFailed
 from tinysns.rpc.raw import Context
 
-# What waits at a master that is full needs about so long to get to the disks of a quorum.
+# A full master needs about this time to commit the writes that wait there.
 OVERLOADED_RETRY_SECONDS = 0.2
+
+
+def failed(error: NotServing | Overloaded | Refused, *, definite: bool | None = None) -> CallFailed:
+    """Return the error that ends the call. `definite` applies to NotServing only; see CallFailed."""
+    match error:
+        case NotServing():
+            return CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_SERVING", str(error), definite=definite)
+        case Overloaded():  # for calls with one write; streams use `overloaded`
+            return overloaded(error, definite=True)
+        case _:
+            return CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(error))
 
 
 @asynccontextmanager
 async def errors_answered(context: Context, *, definite: bool) -> AsyncIterator[None]:
-    """Ends the call with the right status for whatever is raised inside. `definite`: it had no effect then."""
+    """End the call with the matching status if the block fails. `definite` is the default for errors without a value of
+    their own."""
     try:
         yield
-    except NotServing as e:
-        await abort(context, grpc.StatusCode.UNAVAILABLE, "NOT_SERVING", str(e), definite=definite)
-    except Overloaded as e:  # of a call's only write; a stream may have others under way, see `overloaded`
-        await abort(
-            context, grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", str(e), retry_seconds=OVERLOADED_RETRY_SECONDS
-        )
-    except Refused as e:
-        await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(e), definite=definite)
+    except (NotServing, Overloaded, Refused) as e:
+        await failed(e).end(context, definite=definite)
     except CallFailed as e:
-        await abort(context, e.code, e.reason, str(e), definite=definite, retry_seconds=e.retry_seconds)
+        await e.end(context, definite=definite)
 
 
 @asynccontextmanager
-async def held(context: Context, hold_seconds: float) -> AsyncIterator[None]:
-    """What waits inside may do so until the call's deadline, or for `hold_seconds` if it has none; then NotServing."""
-    limit = hold_seconds if context.time_remaining() is None else None
+async def held(context: "Context | None", hold_seconds: float) -> AsyncIterator[None]:
+    """Raise NotServing if the block takes longer than `hold_seconds`. If the call has a deadline, only that applies."""
+    limit = hold_seconds if context is None or context.time_remaining() is None else None
     try:
         async with asyncio.timeout(limit):
             yield
@@ -45,18 +50,18 @@ async def held(context: Context, hold_seconds: float) -> AsyncIterator[None]:
         raise held_for(hold_seconds) from None
 
 
-def overloaded(error: Overloaded) -> CallFailed:
-    """For a stream: one of its writes was refused, but what it brought before or behind that may have an effect."""
-    return CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", str(error), OVERLOADED_RETRY_SECONDS)
+def overloaded(error: Overloaded, *, definite: bool) -> CallFailed:
+    """Return the error for a refused write. Set `definite` to False if the call has other writes in flight."""
+    return CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", str(error), OVERLOADED_RETRY_SECONDS, definite)
 
 
 def held_for(seconds: float) -> NotServing:
-    """A call has waited for as long as it may."""
+    """Return the error for a call that was not done within its time limit."""
     return NotServing(f"this call was not done within {seconds:g} s; try again, on another master if you know one")
 
 
 def joined_if_fitting(*parts: bytes | None) -> bytes:
-    """The message of these parts. Raises CallFailed if one is None, or if they are longer than a message may be."""
+    """Join serialised parts into one message. Raise CallFailed if a part is None or the message is too long."""
     fitting = [part for part in parts if part is not None]
     if len(fitting) < len(parts) or sum(map(len, fitting)) > MAX_MESSAGE_BYTES:
         raise CallFailed(
@@ -66,13 +71,3 @@ def joined_if_fitting(*parts: bytes | None) -> bytes:
             " for this call; read them from the state of a master",
         )
     return b"".join(fitting)
-
-
-async def until_first_fails(*work: Coroutine[Any, Any, None]) -> None:
-    """Runs all of these at once to their ends, or until one of them raises; the others have ended then, too."""
-    try:
-        async with asyncio.TaskGroup() as group:
-            for coroutine in work:
-                group.create_task(coroutine)
-    except ExceptionGroup as errors:
-        raise errors.exceptions[0] from None

@@ -1,9 +1,12 @@
-"""The hub: hears in log order what was applied at this master, and hands each post to the timelines that show it.
+"""The hub: passes each applied post to the open timelines of the author's followers.
 
-A follow or an unfollow counts for open timelines exactly at its place in the log, because posts and follows come
-through here in one order. Whom a user follows when a timeline opens is read from SQLite, which is ahead of what the hub
-has heard (it commits first). To hear again what that view knows already does no harm: once all of it was heard, the set
-is the view's again, and posts from up to there come from SQLite, never from here (timelines.py).
+The hub receives posts, follows and unfollows in log order. So a follow or unfollow affects open timelines exactly at
+its place in the log.
+
+When a timeline opens, its user's follows are read from SQLite. SQLite commits before the hub is notified, so this read
+can be ahead of the hub. The hub then applies some follows and unfollows a second time. This does no harm: after the
+last of them, the followed authors are again those that were read. Posts up to that log index come from SQLite, not from
+the hub (timelines.py).
 """
 
 import asyncio
@@ -19,31 +22,31 @@ from tinysns.sns.batches import BATCH_BYTES, Batch, split
 from tinysns.storage.reader import StoredPost
 from tinysns.storage.schema import FOREVER
 
-# Of one timeline. A reader that is further behind reads from SQLite again.
+# The limit for one timeline. A slower reader goes back to reading from SQLite.
 MAX_QUEUED_BYTES = 2 * 1024 * 1024
 
 
 class Subscription:
-    """What one open timeline has to hear. The hub fills it, the timeline empties it; both on the event loop.
+    """The queue between the hub and one open timeline. Both use it on the event loop.
 
-    Whoever uses it goes through: join (`joined`), `collect`, page from SQLite what is older, then `take`. Either of the
-    first two has to be done again when `joined` or `collecting` turn false.
+    Usage: join (see `joined`), `collect`, read older posts from SQLite, then `take`. If `joined` or `collecting`
+    becomes false, start again from that step.
     """
 
     def __init__(self, following: Following) -> None:
-        self.following = following  # shared by all that are open for this user
+        self.following = following  # shared by all subscriptions of this user
         self.collecting = False
         self._queue: deque[Batch] = deque()
         self._queued_bytes = 0
         self._news = asyncio.Event()
         self._ended: str | None = None
-        self._proof, self._admitted_index = b"", FOREVER  # not admitted yet
-        self._token, self._token_index = b"", 0  # the last one that was heard of, perhaps behind the view that admits
+        self._proof, self._admitted_index = b"", FOREVER  # FOREVER: not admitted
+        self._token, self._token_index = b"", 0  # newest token change in the log; can be after `_admitted_index`
 
-    # -- by the hub ----------------------------------------------------------------------------------------------------
+    # -- called by the hub ---------------------------------------------------------------------------------------------
 
     def offer(self, batch: Batch) -> None:
-        """Queues a post, or forgets the queue if the reader is too slow for it."""
+        """Queue posts. If the queue gets too long, drop it, and let the timeline read from SQLite again."""
         if not self.collecting:
             return
         self._queue.append(batch)
@@ -53,50 +56,51 @@ class Subscription:
         self._news.set()
 
     def restart(self, following: Following) -> None:
-        """The state was replaced by another one: nothing that was heard before counts any more."""
+        """Drop the queue, the follows and the admission, because the whole state was replaced."""
         self._drop()
         self.following = following
         self._admitted_index = FOREVER
         self._news.set()
 
     def end(self, sentence: str) -> None:
-        """The timeline gets NotServing(sentence) next."""
+        """Make `check` and `wait` raise NotServing(sentence)."""
         self._ended = sentence
         self._news.set()
 
     def registered(self, token_sha256: bytes, entry_index: int) -> None:
-        """The name has this token from that entry on."""
+        """Record the token that this log entry sets for the name. End the timeline if its reader has another one."""
         self._token, self._token_index = token_sha256, entry_index
         self._compare()
 
-    # -- by the timeline -----------------------------------------------------------------------------------------------
+    # -- called by the timeline ----------------------------------------------------------------------------------------
 
     @property
     def joined(self) -> bool:
-        """Whether it is known whom the user follows."""
+        """Whether the user's follows are known."""
         return self.following.known
 
     @property
     def admitted(self) -> bool:
-        """Whether it is known that its reader may read in this name."""
+        """Whether the reader's token was checked."""
         return self._admitted_index < FOREVER
 
     def admit(self, proof: bytes, index: int) -> None:
-        """Who reads has shown this, and it was enough at that index of the log."""
+        """Record that the reader's token, with the hash `proof`, was valid at log index `index`."""
         self._proof, self._admitted_index = proof, index
         self._compare()
 
     def collect(self) -> None:
-        """From now on posts are queued."""
+        """Start to queue posts."""
         self.collecting = True
 
     def check(self) -> None:
-        """Raises NotServing if this master stopped serving since the subscription began."""
+        """Raise NotServing if the subscription was ended: this master stopped serving, or the token changed."""
         if self._ended is not None:
             raise NotServing(self._ended)
 
     async def wait(self, silence_seconds: float | None) -> bool:
-        """Returns once there is something to `take` or to do again. False: nothing came for so long."""
+        """Return True once there is something to `take`, or a step to repeat. Return False after `silence_seconds`
+        without either. Raise NotServing."""
         self.check()
         try:
             async with asyncio.timeout(silence_seconds):
@@ -107,7 +111,7 @@ class Subscription:
         return True
 
     def take(self) -> list[Batch]:
-        """What waits, up to about BATCH_BYTES."""
+        """Remove and return queued batches, up to about BATCH_BYTES."""
         taken: list[Batch] = []
         size = 0
         while self._queue and (not taken or size + self._queue[0].weight_bytes <= BATCH_BYTES):
@@ -134,16 +138,16 @@ class Subscription:
 
 
 class Hub:
-    """Satisfies replication.interface.Listener."""
+    """The hub of a master; implements replication.interface.Listener."""
 
     def __init__(self) -> None:
         self.index = 0
-        """Effects up to this log index were heard; 0 before the first."""
+        """The hub has received all effects up to this log index; 0 before the first."""
         self._by_user: dict[str, set[Subscription]] = {}
         self._audience = Audience()
         self._refusals: set[Callable[[NotServing], None]] = set()
 
-    # -- as Listener ---------------------------------------------------------------------------------------------------
+    # -- methods of Listener -------------------------------------------------------------------------------------------
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
         for effect in effects:
@@ -155,7 +159,7 @@ class Hub:
                         subscriptions = [s for reader in readers for s in self._by_user[reader.user]]
                         _hand_out(split(_posts(effect, author, texts)), subscriptions)
                 case Follow(user) | Unfollow(user):
-                    for subscription in islice(self._by_user.get(user, ()), 1):  # the others share what it knows
+                    for subscription in islice(self._by_user.get(user, ()), 1):  # all of them share one `following`
                         self._audience.hear(subscription.following, effect)
                 case Register(user, token_sha256):
                     for subscription in self._by_user.get(user, ()):
@@ -176,10 +180,10 @@ class Hub:
         for tell in list(self._refusals):
             tell(NotServing(sentence))
 
-    # -- for timelines and other streams -------------------------------------------------------------------------------
+    # -- called by timelines and other streams -------------------------------------------------------------------------
 
     def open(self, user: str) -> Subscription:
-        """Hears for this user from now on; must be closed."""
+        """Subscribe to the posts for this user. Pass the result to `close` in the end."""
         others = self._by_user.setdefault(user, set())
         following = next(iter(others)).following if others else Following(user, self.index)
         subscription = Subscription(following)
@@ -187,7 +191,6 @@ class Hub:
         return subscription
 
     def close(self, subscription: Subscription) -> None:
-        """Ends what `open` began."""
         following = subscription.following
         subscriptions = self._by_user[following.user]
         subscriptions.discard(subscription)
@@ -196,13 +199,13 @@ class Hub:
             self._audience.forget(following)
 
     def join(self, subscription: Subscription, index: int, authors: set[str]) -> None:
-        """The user of this subscription follows these, as a view at `index` (not before its `since_index`) shows it."""
-        if not subscription.joined:  # else another timeline of the same user was faster
+        """Set the authors that the user follows, as read at log index `index`. It must not be before `since_index`."""
+        if not subscription.joined:  # otherwise another timeline of this user joined first
             self._audience.learn(subscription.following, index, authors)
 
     @contextmanager
     def refusal(self, tell: Callable[[NotServing], None]) -> Iterator[None]:
-        """Inside, `tell` is called when this master stops serving."""
+        """Call `tell` if this master stops serving during the block."""
         self._refusals.add(tell)
         try:
             yield
@@ -210,7 +213,7 @@ class Hub:
             self._refusals.discard(tell)
 
     def hears_for(self, user: str) -> bool:
-        """Whether anything is open for this user."""
+        """Return whether this user has an open subscription."""
         return user in self._by_user
 
     @property

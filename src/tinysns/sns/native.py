@@ -1,6 +1,6 @@
-"""tinysns.v1.Sns: writes that take effect exactly once, timelines from a cursor, lists.
+"""tinysns.v1.Sns: writes that take effect exactly once, timelines from a cursor, and lists.
 
-Messages come and go as bytes: posts are serialised once for all readers and joined here, never parsed again.
+The handlers work with raw bytes. Posts are serialised once for all readers, and concatenated here without parsing them.
 """
 
 import asyncio
@@ -26,18 +26,18 @@ from tinysns.sns.timelines import Timeline, Timelines
 from tinysns.storage.reader import Lists, StoredPost
 from tinysns.wire.v1 import sns_pb2
 
-# Hundreds of streams with shorter ones would cost a master most of its time.
+# With shorter intervals, hundreds of streams would take most of a master's time.
 _LEAST_HEARTBEAT_MS = 20
-# Of one Write stream, in flight. Beyond it nothing is read, and gRPC's flow control stops the client.
+# Limit for the unanswered writes of one stream. A full stream is not read, and gRPC's flow control stops the client.
 MOST_STREAM_BYTES = 2 * 1024 * 1024
-# They come in one message, however long they are.
+# A backlog is one message, however long its posts are.
 MOST_BACKLOG_POSTS = 50
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
 
 
 class NativeService:
-    """Handlers of the service, for raw messages."""
+    """Handlers of tinysns.v1.Sns."""
 
     def __init__(
         self,
@@ -56,7 +56,6 @@ class NativeService:
         self._hold_seconds = hold_seconds
 
     def handlers(self) -> grpc.GenericRpcHandler:
-        """To be added to a server."""
         return grpc.method_handlers_generic_handler(
             SERVICE,
             {
@@ -64,6 +63,7 @@ class NativeService:
                 "Timeline": grpc.unary_stream_rpc_method_handler(self.timeline),
                 "Timelines": grpc.stream_stream_rpc_method_handler(self.timelines),
                 "List": grpc.unary_unary_rpc_method_handler(self.list),
+                "HasTimeline": grpc.unary_unary_rpc_method_handler(self.has_timeline),
             },
         )
 
@@ -82,7 +82,7 @@ class NativeService:
                     backlog = await _backlog(timeline, request) if request.backlog else None
                     if backlog is None and request.newest:
                         await timeline.skip_to_newest(request.newest)
-                # Tells the client that it is in: what is posted from now on is behind the beginning that it asked for.
+                # The headers confirm that the timeline has its starting point: all later posts come after it.
                 await context.send_initial_metadata(())
                 if backlog is not None:
                     await self._send_backlog(timeline, backlog, context)
@@ -110,20 +110,27 @@ class NativeService:
             return joined_if_fitting(await self._reads.users(), lists)
         raise AssertionError("errors_answered ends the call")
 
+    async def has_timeline(self, raw: bytes, context: Context) -> bytes:
+        async with errors_answered(context, definite=True):
+            user = parse(sns_pb2.HasTimelineRequest, raw).user
+            return sns_pb2.HasTimelineReply(is_open=self._timelines.is_open(user)).SerializeToString()
+        raise AssertionError("errors_answered ends the call")
+
 
 class _Submitted(NamedTuple):
-    """A write that is not answered yet."""
+    """An unanswered write."""
 
     number: int
     answer: "asyncio.Future[Answer]"
-    at: float  # loop time
+    at: float  # when it was submitted, in loop time
     size_bytes: int
 
 
 class _WriteStream:
-    """The writes of one session: submitted as they come, answered in that order, at most SESSION_WINDOW in flight.
+    """The writes of one session. They are submitted as they arrive, and answered in the same order. At most
+    SESSION_WINDOW writes are in flight.
 
-    Two tasks for a stream, none for a write: one reads and submits, and the call's own is woken by answers.
+    A stream has two tasks: one reads and submits, the other sends the answers. A write has no task of its own.
     """
 
     def __init__(self, context: Context, submitter: Submitter, hold_seconds: float) -> None:
@@ -134,15 +141,15 @@ class _WriteStream:
         self._session = 0
         self._proof = proof_of(context)
         self._room = asyncio.Semaphore(SESSION_WINDOW)
-        self._waiting: deque[_Submitted] = deque()  # in the order in which they are answered
-        self._size_bytes = 0  # of those
+        self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
+        self._size_bytes = 0  # of `_waiting`
         self._answered = asyncio.Event()
-        self._news = asyncio.Event()  # something was answered, or the stream is to end
+        self._news = asyncio.Event()  # an answer is there, or the stream must end
         self._failure: NotServing | None = None
         self._holding: asyncio.TimerHandle | None = None
 
     async def serve(self, hub: Hub) -> None:
-        """Returns when the client has ended its side and got all answers. Raises NotServing, Overloaded, CallFailed."""
+        """Return when the client has ended its side and has all answers. Raise NotServing, Overloaded or CallFailed."""
         reading = self._loop.create_task(self._read(), name="read writes")
         reading.add_done_callback(self._wake)
         try:
@@ -155,17 +162,18 @@ class _WriteStream:
         finally:
             if self._holding is not None:
                 self._holding.cancel()
-            # This gives up waiting and takes nothing back: what was submitted goes its way.
+            # This only stops waiting: submitted writes can still take effect.
             for submitted in self._waiting:
                 if not submitted.answer.cancel():
-                    submitted.answer.exception()  # nobody waits for it any more
+                    submitted.answer.exception()  # otherwise asyncio logs it as never retrieved
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
 
     async def _read(self) -> None:
-        """Until the client has ended its side. What was wrong with a message is told behind the answers before it."""
+        """Submit writes until the client ends its side. Raise CallFailed for a bad message; `serve` first sends the
+        answers to the writes before it."""
         while True:
-            await self._room.acquire()  # no room, no reading: gRPC's flow control then stops the client
+            await self._room.acquire()  # while nothing is read, flow control stops the client
             while self._size_bytes >= MOST_STREAM_BYTES:
                 self._answered.clear()
                 await self._answered.wait()
@@ -202,7 +210,7 @@ class _WriteStream:
         self._news.set()
 
     def _hold(self) -> None:
-        """Without a deadline of its own no write waits for longer than this: the first one has waited longest."""
+        """Fail the stream if its oldest write has waited for `_hold_seconds`. Otherwise, check again when it has."""
         self._holding = None
         if self._waiting and self._hold_seconds is not None:
             left_seconds = self._waiting[0].at + self._hold_seconds - self._loop.time()
@@ -212,7 +220,7 @@ class _WriteStream:
                 self._holding = self._loop.call_later(left_seconds, self._hold)
 
     async def _answer(self) -> None:
-        """Those that are there at once go in one message. Raises what the first of the others has failed with."""
+        """Send all ready answers as one message. Then raise the error of the next write or of the stream, if any."""
         answers: list[sns_pb2.Answer] = []
         error: BaseException | None = None
         while error is None and self._waiting and self._waiting[0].answer.done():
@@ -231,13 +239,13 @@ class _WriteStream:
             for _ in answers:
                 self._room.release()
         if isinstance(error, Overloaded) and len(self._waiting) > 1:
-            raise overloaded(error)
+            raise overloaded(error, definite=False)
         if (failure := error or self._failure) is not None:
             raise failure
 
 
 async def _backlog(timeline: Timeline, request: sns_pb2.TimelineRequest) -> list[StoredPost]:
-    """Raises CallFailed if it would be too long."""
+    """Return the newest posts that the request asks for, in log order. Raise CallFailed if it asks for too many."""
     if request.newest > MOST_BACKLOG_POSTS:
         sentence = f"a backlog has {MOST_BACKLOG_POSTS} posts at most, not {request.newest}; more come without it"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)

@@ -1,4 +1,4 @@
-"""Reads from this master's own state: never stale, and never on the event loop."""
+"""Reads from this master's own state, in threads. After Reads.barrier, they are linearizable."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -16,20 +16,21 @@ from tinysns.wire.v1 import sns_pb2
 
 T = TypeVar("T")
 
-# Readers of SQLite hold the GIL for most of their time: more threads would only take turns.
+# SQLite reads hold the GIL most of the time, so more threads would not be faster.
 _THREADS = 4
-# Serialised at a time: meanwhile no other thread runs.
+# Users in one piece. While a piece is serialised, no other thread runs.
 _PIECE_USERS = 5_000
 
 
 def in_pieces(make: Callable[[Sequence[T]], Message], items: Sequence[T]) -> bytes:
-    """A serialised message with all of these in its repeated field. `make` gets some of them at a time."""
+    """Return a serialised message with all `items` in its repeated field. `make` gets a part of them at a time, so that
+    other threads can run in between."""
     pieces = (items[first : first + _PIECE_USERS] for first in range(0, len(items), _PIECE_USERS))
     return b"".join(make(piece).SerializeToString() for piece in pieces)
 
 
 class Reads:
-    """The Reader, for coroutines."""
+    """The methods of storage.reader.Reader, for coroutines."""
 
     def __init__(self, reader: Reader, submitter: Submitter, counters: Counters) -> None:
         self._reader = reader
@@ -39,32 +40,33 @@ class Reads:
         self._users = Shared(lambda: self._run(self._serialised_users))
 
     async def barrier(self) -> None:
-        """What is read from now on is not older than what was answered anywhere before. Raises NotServing."""
+        """Wait until this master has applied everything that any master answered before this call. Raise NotServing."""
         await self._submitter.read_barrier()
         self._counters.local_reads += 1
 
     async def serving(self) -> None:
-        """Returns once `barrier` may be tried again. Raises NotServing if this master is stopping."""
+        """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
         await self._submitter.serving()
 
     async def timeline(self, user: str, after_position: int, limit: int) -> Page:
-        """The next posts for `user`, oldest first."""
+        """Return the next posts for `user` after a position, oldest first."""
         return await self._run(lambda: self._reader.timeline(user, after_position, limit))
 
     async def newest(self, user: str, limit: int) -> Page:
-        """The newest posts for `user`."""
+        """Return the newest posts for `user`, oldest first."""
         return await self._run(lambda: self._reader.newest(user, limit))
 
     async def start_of_newest(self, user: str, count: int) -> int:
-        """The position of the oldest of the newest `count` posts for `user`; 0: there is none."""
+        """Return the position of the oldest of the newest `count` posts for `user`, or 0 if there are none."""
         return await self._run(lambda: self._reader.start_of_newest(user, count))
 
     async def following(self, user: str) -> tuple[int, set[str]]:
-        """(applied index of the view, whom `user` follows)."""
+        """Return the applied index, and the authors that `user` follows at that index."""
         return await self._run(lambda: self._reader.following(user))
 
     async def lists(self, user: str, serialised: Callable[[Lists], bytes]) -> bytes | None:
-        """Who has to do with `user`, as `serialised` puts it into a part of an answer. None: too many."""
+        """Return the followers of `user` and the authors that `user` follows, serialised by `serialised`. Return None
+        if they are too long for a message."""
 
         def read() -> bytes | None:
             lists = self._reader.lists(user, MAX_MESSAGE_BYTES)
@@ -73,19 +75,20 @@ class Reads:
         return await self._run(read)
 
     async def users(self) -> bytes | None:
-        """All users, as the first part of an answer to List: field 1 of it in each interface. None: too many."""
+        """Return all users, serialised as the first part of a reply to List: they are field 1 in each interface. Return
+        None if they are too long for a message."""
         return await self._users.get()
 
     async def token_of(self, user: str) -> tuple[int, bytes | None]:
-        """(applied index of the view, SHA-256 of the token of that name); see Reader.token_of."""
+        """Return the applied index and the SHA-256 of the user's token; see Reader.token_of."""
         return await self._run(lambda: self._reader.token_of(user))
 
     async def neighbours(self, most_bytes: int) -> dict[str, Neighbours] | None:
-        """Of all users; None if that is more than so many bytes of names."""
+        """Return the followers and followed authors of all users, or None if their names exceed `most_bytes`."""
         return await self._run(lambda: self._reader.neighbours(most_bytes))
 
     def close(self) -> None:
-        """Reads under way end in their threads; nobody gets their results."""
+        """Cancel waiting reads. Running reads end in their threads."""
         self._executor.shutdown(wait=False, cancel_futures=True)
 
     def _serialised_users(self) -> bytes | None:

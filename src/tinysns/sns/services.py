@@ -1,21 +1,20 @@
-"""Puts the service on a server: what the wiring of a master calls."""
+"""Add the service to the server of a master."""
 
-import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import grpc
 
-from tinysns.course.interfaces import interfaces
+from tinysns.course.gateway import Gateway
 from tinysns.course.texts import SPRING2019, Dialect
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns import course, native
+from tinysns.sns import native
 from tinysns.sns.counters import Counters
-from tinysns.sns.course_writes import CourseWrites
 from tinysns.sns.fanout import Hub
-from tinysns.sns.own_session import OwnSession
+from tinysns.sns.local import LocalService
+from tinysns.sns.older_routers import MasterGateway
 from tinysns.sns.reads import Reads
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Reader
@@ -23,21 +22,21 @@ from tinysns.storage.reader import Reader
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """What `add_services` made."""
+    """The parts that `add_services` created."""
 
     names: tuple[str, ...]
-    """of the gRPC services, for reflection"""
+    """full names of the gRPC services, for reflection"""
     counters: Counters
     reads: Reads
-    courses: Sequence[course.CourseService]
+    gateway: Gateway
 
     async def stop_streams(self) -> None:
-        """Ends the timelines of course clients, which never try a post again, once what was read from them is stored.
-        Before this master refuses everything."""
-        await asyncio.gather(*(c.stop_streams() for c in self.courses))
+        """End the timelines of course clients, once all posts received from them are stored. Call this while the master
+        still accepts writes, because course clients never send a post again."""
+        await self.gateway.streams.close()
 
     def close(self) -> None:
-        """After the server has stopped."""
+        """Close the reads. Call this after the server has stopped."""
         self.reads.close()
 
 
@@ -53,21 +52,19 @@ def add_services(
     dialect: Dialect = SPRING2019,
     single_login: bool = False,
 ) -> Services:
-    """Adds all interfaces to a server that has not started yet, and makes `hub` a listener of `submitter`.
+    """Add all interfaces to a server that has not started, and add `hub` as a listener to `submitter`.
 
-    `new_session` gives random session ids (for course clients' writes). `hold_seconds`: how long a call without a
-    deadline may wait for a leader. `dialect`: the texts of csce438.SNSService. `single_login`: nobody may log in (over
-    an interface of the course) who has a timeline open here.
+    `new_session`: returns random session ids, for the writes of course clients.
+    `hold_seconds`: how long a call without a deadline can wait for a leader.
+    `dialect`: the reply texts of csce438.SNSService.
+    `single_login`: reject logins over a course interface while the user has a timeline open here.
     """
     counters = Counters()
     reads = Reads(reader, submitter, counters)
     timelines = Timelines(hub, reads, counters)
     submitter.add_listener(hub)
-    writes = CourseWrites(submitter, OwnSession(submitter, new_session), new_session, hold_seconds)
     own = native.NativeService(submitter, hub, reads, timelines, counters, hold_seconds)
-    served = interfaces(dialect)
-    courses = [
-        course.CourseService(i, writes, reads, timelines, counters, tasks, hold_seconds, single_login) for i in served
-    ]
-    server.add_generic_rpc_handlers((own.handlers(), *(c.handlers() for c in courses)))
-    return Services((native.SERVICE, *(i.service for i in served)), counters, reads, courses)
+    service = LocalService(submitter, reads, timelines, counters, new_session, hold_seconds)
+    gateway = MasterGateway(submitter, service, tasks, dialect, hold_seconds, single_login=single_login)
+    server.add_generic_rpc_handlers((own.handlers(), *gateway.handlers()))
+    return Services((native.SERVICE, *gateway.names), counters, reads, gateway)

@@ -1,4 +1,4 @@
-"""One answer for all who ask at a moment, where an answer is large and the same for everybody."""
+"""Share one result between concurrent callers, if it is large and the same for all."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -8,7 +8,8 @@ T = TypeVar("T")
 
 
 class Shared(Generic[T]):
-    """`make` runs once at a time. Who comes meanwhile gets the next answer, which is not older than the question."""
+    """The results of `make`, which runs once at a time. Callers that arrive while it runs share the next result. So a
+    result is never older than the call."""
 
     def __init__(self, make: Callable[[], Awaitable[T]]) -> None:
         self._make = make
@@ -16,7 +17,7 @@ class Shared(Generic[T]):
         self._next: asyncio.Future[T] | None = None
 
     async def get(self) -> T:
-        """Raises what `make` raises."""
+        """Return the next result. Raise what `make` raises."""
         if self._next is None:
             self._next = asyncio.ensure_future(self._make_next())
         return await asyncio.shield(self._next)

@@ -1,7 +1,7 @@
-"""Many timelines on one stream, each served as if it had a call of its own (Timelines in
-proto/tinysns/wire/v1/sns.proto).
+"""Many timelines on one stream, each served like one with its own call.
 
-For a router's proxy: gRPC needs 20 KiB for a call that is open and silent, at both of its ends.
+See `Timelines` in proto/tinysns/wire/v1/sns.proto. Routers use this for course clients, because an idle gRPC call needs
+20 KiB at each end.
 """
 
 import asyncio
@@ -25,16 +25,16 @@ Serve = Callable[[bytes, Context], Awaitable[None]]
 
 
 class SharedStream:
-    """`serve` is the handler of a timeline that has a call of its own."""
+    """One stream and its timelines. `serve`: the handler of a timeline with its own call."""
 
     def __init__(self, context: Context, serve: Serve) -> None:
         self.context = context
         self._serve = serve
         self._open: dict[int, _Call] = {}
-        self._writing = asyncio.Lock()  # gRPC takes one message of a stream at a time
+        self._writing = asyncio.Lock()  # gRPC accepts one write at a time on a stream
 
     async def carry(self) -> None:
-        """Until the client ends its side, or has gone. Raises CallFailed."""
+        """Open and close timelines until the client ends its side or disconnects. Raise CallFailed."""
         try:
             raw = await receive_first(self.context)
             while raw is not None:
@@ -51,12 +51,12 @@ class SharedStream:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def send(self, news: TimelineNews) -> None:
-        """One after the other. Raises _Ended if the client has gone."""
+        """Send a message after those of earlier calls. Raise _Ended if the client has disconnected."""
         message = news.SerializeToString()
         async with self._writing:
             try:
                 await self.context.write(message)
-            except Exception as e:  # gRPC has no common one for this; `carry` hears of the end as well
+            except Exception as e:  # gRPC has no common class for this; `carry` notices the end as well
                 raise _Ended from e
 
     async def _start(self, number: int, request: bytes) -> None:
@@ -64,7 +64,7 @@ class SharedStream:
             sentence = f"timeline {number} is open already, or its request is longer than {MAX_REQUEST_BYTES} bytes"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
         call = _Call(self, number)
-        if len(self._open) >= MOST_SHARED_TIMELINES:  # told from here: who does not read that is not read from
+        if len(self._open) >= MOST_SHARED_TIMELINES:  # awaited, so that a client must read this before we read on
             with contextlib.suppress(_Ended):
                 await call.end(grpc.StatusCode.RESOURCE_EXHAUSTED, "this stream has too many timelines; open another")
             return
@@ -78,21 +78,21 @@ class SharedStream:
             await call.end(grpc.StatusCode.OK)
         except _Ended:
             pass
-        except Exception:  # as gRPC does it for a call
+        except Exception:  # gRPC does the same for a call
             log.exception("a timeline failed")
             with contextlib.suppress(_Ended):
                 await call.end(grpc.StatusCode.UNKNOWN, "this timeline failed; open it again")
 
 
 class _Ended(Exception):
-    """The timeline has ended with words, or there is nobody to hear them."""
+    """The timeline is over: its status was sent, or the client has disconnected."""
 
 
 class _Call:
-    """What the handler of a timeline uses of its call."""
+    """The part of grpc.aio.ServicerContext that the handler of a timeline uses."""
 
     task: asyncio.Task[None]
-    """of the handler"""
+    """runs the handler"""
 
     def __init__(self, stream: SharedStream, number: int) -> None:
         self._stream = stream
@@ -101,25 +101,24 @@ class _Call:
         self._closed = False
 
     def close(self) -> None:
-        """Ends the handler, but not in the middle of a message: gRPC would still be at it when the next one comes, and
-        then end the stream of all."""
+        """Cancel the handler, but not while it writes a message. Otherwise, gRPC would still be sending it when the
+        next message follows, and would end the whole stream."""
         self._closed = True
         if not self._writes:
             self.task.cancel()
 
     def time_remaining(self) -> None:
-        """It has no deadline."""
+        """Return None: the timeline has no deadline."""
 
     def invocation_metadata(self) -> Any:
-        """Whoever opened the stream speaks for all of its timelines."""
+        """Return the metadata of the stream, which applies to all of its timelines."""
         return self._stream.context.invocation_metadata()
 
     def auth_context(self) -> Any:
-        """The same."""
         return self._stream.context.auth_context()
 
     async def send_initial_metadata(self, _: Sequence[Any]) -> None:
-        """What comes first, comes first."""
+        """Do nothing: a timeline on a shared stream has no headers of its own."""
 
     async def write(self, posts: bytes) -> None:
         await self._send(TimelineNews(timeline=self._number, posts=posts))

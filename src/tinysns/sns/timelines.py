@@ -1,9 +1,10 @@
-"""Timelines: all posts of those whom a user follows, from a cursor on, in log order, without a gap or a double.
+"""Timelines: all posts by the authors that a user follows, after a cursor, in log order, without gaps or duplicates.
 
-History and live are one path. A timeline pages through SQLite from its cursor while the hub queues what is new, then
-goes on from the queue; whatever it finds at or below its cursor, per post, it has sent or must not send. If the queue
-ran over (a slow reader), or the state was replaced, it pages again. The same rule serves a client that comes from
-another master with a cursor that is ahead of this one.
+A timeline first reads pages from SQLite, starting at its cursor. Meanwhile, the hub queues new posts. The timeline then
+continues from the queue, and skips posts at or below the cursor.
+
+If the queue overflows because the reader is slow, or if the state is replaced, the timeline reads from SQLite again.
+This also works for a client that comes from another master with a cursor that is ahead of this one.
 """
 
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -21,16 +22,16 @@ from tinysns.sns.fanout import Hub
 from tinysns.sns.reads import Reads
 from tinysns.storage.reader import StoredPost
 
-MOST_TIMELINES = 100_000  # open at once, on all streams of all ports; a silent one takes 10 KiB
-# The next page may have twice as many as the last one had: short posts cost few queries, and of long ones, with which a
-# page ends early, few are read in vain.
+MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
+# A page can have twice as many posts as the one before. So short posts need few queries. Long posts end a page early.
+# The next page is then small, and reads few posts in vain.
 _FIRST_PAGE_POSTS = 64
 _MOST_PAGE_POSTS = 512
 _LEAST_PAGE_POSTS = 8
 
 
 class Timelines:
-    """Opens timelines."""
+    """The timelines of a master."""
 
     def __init__(self, hub: Hub, reads: Reads, counters: Counters) -> None:
         self._hub = hub
@@ -38,13 +39,13 @@ class Timelines:
         self._counters = counters
 
     def is_open(self, user: str) -> bool:
-        """Whether this user has a timeline open on this master."""
+        """Return whether this user has a timeline open on this master."""
         return self._hub.hears_for(user)
 
     @contextmanager
     def timeline(self, user: str, after_position: int = 0, proof: bytes = b"") -> Iterator["Timeline"]:
-        """A timeline for as long as the context lasts; `open` it first. `proof`: what its reader has shown. Raises
-        CallFailed if there are too many."""
+        """Return a timeline that is closed at the end of the block. Call its `open` first. `proof`: the SHA-256 of the
+        reader's token. Raise CallFailed if too many timelines are open."""
         if self._counters.open_streams >= MOST_TIMELINES:
             sentence = f"{MOST_TIMELINES} timelines are open on this master; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
@@ -58,8 +59,7 @@ class Timelines:
 
 
 class Timeline:
-    """One reader's timeline. Each method raises NotServing when this master stops serving; see `serve_again` for what
-    then."""
+    """A reader's timeline. If this master stops serving, its methods raise NotServing; `serve_again` reopens it."""
 
     def __init__(self, hub: Hub, user: str, reads: Reads, cursor: int, proof: bytes) -> None:
         self._hub = hub
@@ -67,24 +67,23 @@ class Timeline:
         self._subscription = hub.open(user)
         self._reads = reads
         self._user = user
-        self._cursor = cursor  # all up to it was sent, or is not for this reader
+        self._cursor = cursor  # last position handled, whether sent or filtered out
         self._page_posts = _FIRST_PAGE_POSTS
 
     @property
     def cursor(self) -> int:
-        """Where another timeline of this user goes on behind what this one gave out."""
+        """The position after which another timeline of this user can continue."""
         return self._cursor
 
     async def open(self) -> None:
-        """Makes sure that nothing older than the call is missed.
+        """Open the timeline. It includes all posts that were acknowledged before this call.
 
-        Raises CallFailed if nobody has that name, if it belongs to somebody else, or if the cursor is ahead of all
-        there is.
+        Raise CallFailed if the user is unknown, if the token is wrong, or if the cursor is ahead of the log.
         """
         await self._reads.barrier()
         await self._admit()
         await self._join()
-        # Both are newer than the call, so what this cluster has ever shown to anybody is before that.
+        # The known index is newer than the call, so it covers every position that this cluster has sent to a client.
         if self._cursor > end_of(self._known_index):
             raise CallFailed(
                 grpc.StatusCode.OUT_OF_RANGE,
@@ -97,9 +96,10 @@ class Timeline:
         self._hub.close(self._subscription)
 
     async def serve_again(self) -> None:
-        """Behind NotServing: returns once this master serves again; `groups` goes on from the cursor.
+        """Reopen the timeline after NotServing, as soon as this master serves again. Then call `groups` again: it
+        continues from the cursor.
 
-        Raises NotServing if the master is stopping.
+        Raise NotServing if the master is stopping.
         """
         while True:
             await self._reads.serving()
@@ -109,24 +109,25 @@ class Timeline:
                 return await self.open()
 
     async def skip_to_newest(self, count: int) -> None:
-        """Moves the cursor forward to where only the newest `count` posts of those followed now are behind it."""
+        """Skip ahead so that only the newest `count` posts by currently followed authors are still to be sent."""
         known = end_of(self._known_index)
         start = await self._reads.start_of_newest(self._user, count)
         self._cursor = max(self._cursor, start - 1 if start else known)
 
     async def history(self) -> AsyncIterator[list[Batch]]:
-        """What there was when it was opened, and perhaps a little of what came later."""
+        """Yield the posts that existed when the timeline was opened, and possibly a few later ones."""
         async for batch in self._older(self._known_index):
             yield [batch]
 
     async def newest(self, limit: int) -> Sequence[StoredPost]:
-        """The newest posts, newest first; `groups` goes on behind them."""
+        """Return the newest posts, newest first. `groups` continues after them."""
         page = await self._reads.newest(self._user, limit)
         self._cursor = max(self._cursor, end_of(page.applied_index))
         return sorted(page.posts, key=lambda post: post.position, reverse=True)
 
     async def groups(self, heartbeat_seconds: float | None = None) -> AsyncIterator[list[Batch]]:
-        """What to send, each group about BATCH_BYTES at most; an empty one after so long a silence. Never ends."""
+        """Yield posts to send, in groups of about BATCH_BYTES at most, without end. Yield an empty group after each
+        `heartbeat_seconds` without posts."""
         subscription = self._subscription
         while True:
             if not subscription.admitted:
@@ -135,8 +136,8 @@ class Timeline:
                 await self._join()
             if not subscription.collecting:
                 subscription.collect()
-                # The queue holds what is heard from now on. What is heard up to following.index went through a set of
-                # authors that is newer than it, so it must come from SQLite, too.
+                # The queue gets all posts from here on. But up to following.index, the hub matches posts with newer
+                # follows. So read the posts up to that index from SQLite.
                 async for batch in self._older(self._known_index):
                     yield [batch]
             if not await subscription.wait(heartbeat_seconds):
@@ -146,11 +147,11 @@ class Timeline:
 
     @property
     def _known_index(self) -> int:
-        """Up to here it is known whom the user follows: from a view, or from what was heard since."""
+        """The log index up to which the user's follows are known, from SQLite or from the hub."""
         return max(self._hub.index, self._subscription.following.index)
 
     async def _admit(self) -> None:
-        """Learns whose name it is, in the same way as `_join` whom the user follows. Raises CallFailed."""
+        """Check the reader's token. Repeat if the state is replaced during the check. Raise CallFailed."""
         subscription, index = self._subscription, -1
         while index < subscription.following.since_index:
             index = await admit(self._reads, self._user, self._proof)
@@ -158,7 +159,7 @@ class Timeline:
         subscription.check()
 
     async def _join(self) -> None:
-        """Learns whom the user follows; a state that is installed meanwhile makes the view useless."""
+        """Read the authors that the user follows. Repeat if the state is replaced during the read."""
         subscription = self._subscription
         while not subscription.joined:
             subscription.check()
@@ -167,7 +168,7 @@ class Timeline:
                 self._hub.join(subscription, index, following)
 
     async def _older(self, index: int) -> AsyncIterator[Batch]:
-        """Pages from SQLite, up to this index of the log at least."""
+        """Yield unsent posts from SQLite, at least up to this log index."""
         while True:
             self._subscription.check()
             page = await self._reads.timeline(self._user, self._cursor, self._page_posts)
@@ -180,7 +181,7 @@ class Timeline:
             self._page_posts = min(max(_LEAST_PAGE_POSTS, 2 * len(page.posts)), _MOST_PAGE_POSTS)
 
     def _not_sent(self, batches: Iterator[Batch] | list[Batch]) -> list[Batch]:
-        """The posts behind the cursor, which moves to the last of them."""
+        """Return the posts after the cursor, and move the cursor to the last of them."""
         found: list[Batch] = []
         for batch in batches:
             if rest := batch.after(self._cursor):

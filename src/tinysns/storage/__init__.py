@@ -1,1 +1,1 @@
-"""State on disk: what the log has made of users, follows, posts and sessions, in one SQLite file."""
+"""The replicated state on disk: users, follows, posts and sessions, in one SQLite file."""

@@ -1,11 +1,12 @@
-"""Backups: a copy of the state at one position leaves the cluster, and can be what another cluster begins with.
+"""Create backups of the state, and prepare one to be restored into a new cluster.
 
-A backup is one SQLite file, complete in itself. To begin with it, each member of the new cluster holds
+A backup is one SQLite file, complete in itself. From the preparation until the new cluster serves, each of its members
+holds two files:
 
-    <data>/restoring/sns.db      the backup, given to the new cluster
-    <data>/restoring/plan.json   written last: whose it is, and which backup it was
+    <data>/restoring/sns.db      the backup, with the id of the new cluster
+    <data>/restoring/plan.json   the id of the new cluster and the checksum of the backup; written last
 
-until that cluster serves. The file in force is a hard link to it, so that an interrupted founding finds it again.
+The database in force is a hard link to sns.db. So an interrupted restore still finds that file, and can continue.
 """
 
 import hashlib
@@ -28,7 +29,7 @@ _LOOK_SECONDS = 0.02
 
 @dataclass(frozen=True, slots=True)
 class Contents:
-    """What is in a state."""
+    """A summary of a state."""
 
     cluster_id: str
     applied_index: int
@@ -38,16 +39,16 @@ class Contents:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
-    """A cluster that is to begin with a backup."""
+class RestorePlan:
+    """A backup that is prepared for a new cluster."""
 
     cluster_id: str
-    backup: str  # its SHA-256
-    applied_index: int  # where the log begins
+    backup: str  # the SHA-256 of its file
+    applied_index: int  # the index at which the new log begins
 
 
 class _InForce:
-    """The state of a master that may run beside us, in another process."""
+    """The database in force of a master that may be running in another process."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -60,15 +61,15 @@ class _InForce:
 
 
 def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: float) -> Contents:
-    """Copies the state in `folder` to a new file, once it has reached this index, while its master goes on; checks it.
+    """Copy the state in `folder` to the new file `target`, and check the copy. Its master can keep running.
 
-    Raises StateError, OSError, sqlite3.Error.
+    Wait until the state has reached `at_least_index`. Raise StateError, OSError or sqlite3.Error.
     """
     source, deadline = _InForce(folder), time.monotonic() + deadline_seconds
     while (index := _applied_index(source.database())) < at_least_index:
         if time.monotonic() > deadline:
             raise StateError(f"the state in {folder} is at {index}, behind {at_least_index}; back up another host")
-        time.sleep(_LOOK_SECONDS)  # another process applies
+        time.sleep(_LOOK_SECONDS)  # the master applies its log in another process
     copy_state(source, target)
     found = check(target)
     sync_file(target)
@@ -76,11 +77,11 @@ def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: floa
 
 
 def check(path: Path) -> Contents:
-    """Reads a copy from end to end. Raises StateError unless it is whole and ours."""
+    """Read the whole file. Raise StateError if it is damaged, or not a state of Tiny SNS."""
     try:
         database = connect(path, read_only=False)
         try:
-            database.execute("PRAGMA journal_mode = DELETE")  # one file, to be read from anywhere
+            database.execute("PRAGMA journal_mode = DELETE")  # WAL mode needs more files, and write access
             cluster_id = read_cluster_id(database)
             (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
@@ -95,10 +96,10 @@ def check(path: Path) -> Contents:
 
 
 def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Contents:
-    """Takes the file `backup` (on the same disk) for the cluster that is to begin with it. Raises StateError.
+    """Move `backup`, a file on the same disk, into the data folder and assign it to the new cluster. Raise StateError.
 
-    The log will begin at `begin_index`, or where the backup stands if that is later: positions that clients have seen
-    in the cluster before must not come again for other posts.
+    The new log begins at `begin_index`, or at the index of the backup if that is later. Clients may hold positions of
+    the old cluster, and new posts must not get these again.
     """
     folder = data / _FOLDER
     sha256 = _sha256(backup)
@@ -107,7 +108,7 @@ def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Cont
     folder.mkdir()
     database = connect(backup, read_only=False)
     try:
-        # as if it were the copy of another member's state, behind which a log may begin
+        # A log may begin only after an installed snapshot, so mark the state as one.
         index = max(begin_index, found.applied_index)
         database.execute(
             "UPDATE meta SET cluster_id = ?, applied_index = ?, installed_index = ?", (cluster_id, index, index)
@@ -116,20 +117,20 @@ def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Cont
         database.close()
     backup.rename(folder / DATABASE)
     sync_file(folder / DATABASE)
-    replace_durably(folder / _PLAN, json.dumps(asdict(Plan(cluster_id, sha256, index))))
+    replace_durably(folder / _PLAN, json.dumps(asdict(RestorePlan(cluster_id, sha256, index))))
     return found
 
 
-def plan(data: Path) -> Plan | None:
-    """The one that was prepared and has not been ended."""
+def plan(data: Path) -> RestorePlan | None:
+    """Return the prepared restore, or None."""
     try:
-        return Plan(**json.loads((data / _FOLDER / _PLAN).read_text()))
+        return RestorePlan(**json.loads((data / _FOLDER / _PLAN).read_text()))
     except FileNotFoundError:
         return None
 
 
 def begin(data: Path, folder: Path) -> None:
-    """Puts the prepared state in force in `folder`, where there is none; goes on where it was interrupted."""
+    """Put the prepared state in force in `folder`, which holds no other one. Continue after an interruption."""
     prepared = plan(data)
     assert prepared is not None
     folder.mkdir(exist_ok=True)
@@ -142,7 +143,7 @@ def begin(data: Path, folder: Path) -> None:
 
 
 def end(data: Path) -> None:
-    """The cluster serves: what was prepared is not needed any more."""
+    """Remove the prepared backup. Call this when the new cluster serves."""
     shutil.rmtree(data / _FOLDER, ignore_errors=True)
 
 

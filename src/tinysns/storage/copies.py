@@ -1,4 +1,4 @@
-"""Copies of the whole state: made here for a member that is too far behind, and received there, checked and synced."""
+"""Create snapshots of the state, and receive those of other members."""
 
 import shutil
 import sqlite3
@@ -12,23 +12,23 @@ from tinysns.storage.views import Source, Views
 
 
 class BadCopy(StateError):
-    """A received copy is not what was announced; it was dropped. Ask for another one."""
+    """A received snapshot was damaged or not the announced one, and was removed. Request another one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Staged:
-    """A complete, checked and synced copy that is not in force yet."""
+    """A complete, checked and durable snapshot that is not in force yet."""
 
     folder: Path
     applied_index: int
 
 
 def copy_state(source: Source, target: Path) -> int:
-    """Copies the database in force to a new file, at one position, and syncs it; returns its applied index.
+    """Write a snapshot of the database in force to a new file, and sync it. Return its applied index.
 
-    For any thread, while others write: one step of SQLite's backup is one read transaction
-    (https://www.sqlite.org/c3ref/backup_finish.html), and the GIL is free meanwhile. The write-ahead log of the source
-    cannot be emptied until it is done.
+    Call this from any thread, while others write. A backup in one step is one read transaction
+    (https://www.sqlite.org/c3ref/backup_finish.html), and releases the GIL. Until it ends, the write-ahead log of the
+    source cannot be reset.
     """
     if target.exists():
         raise FileExistsError(f"{target} exists already; copy the state to a new file")
@@ -37,13 +37,14 @@ def copy_state(source: Source, target: Path) -> int:
         with views.view() as view:
             copy = sqlite3.connect(target, isolation_level=None)
             try:
-                # Nobody else knows the file yet, and it is synced below: no journal and no syncs in between.
+                # No other process uses the file yet, and it is synced below. So it needs no journal, and no earlier
+                # syncs.
                 copy.execute("PRAGMA journal_mode = OFF")
                 copy.execute("PRAGMA synchronous = OFF")
                 view.database.backup(copy, pages=-1)
             finally:
                 copy.close()
-    except BaseException:  # whatever it is: half a copy is of no use to anybody
+    except BaseException:  # after any error, the file is incomplete and useless
         target.unlink(missing_ok=True)
         raise
     finally:
@@ -54,7 +55,7 @@ def copy_state(source: Source, target: Path) -> int:
 
 
 class Staging:
-    """Receives a copy in chunks. One at a time for each folder; a new one drops what an unfinished one had received."""
+    """Receives a snapshot in chunks. Each folder holds one at a time: a new Staging removes an unfinished snapshot."""
 
     def __init__(self, folder: Path, cluster_id: str) -> None:
         self._cluster_id = cluster_id
@@ -65,11 +66,10 @@ class Staging:
         self._file = self._path.open("xb")
 
     def write(self, data: bytes) -> None:
-        """Adds the next bytes of the file."""
         self._file.write(data)
 
     def finish(self, applied_index: int) -> Staged:
-        """Checks the file, marks it as installed at its index, and syncs it. Raises BadCopy."""
+        """Check the snapshot, mark it as installed at its index, and sync it. Raise BadCopy."""
         self._file.close()
         try:
             self._check_and_mark(applied_index)
@@ -81,14 +81,14 @@ class Staging:
         return Staged(self._folder, applied_index)
 
     def discard(self) -> None:
-        """Drops what was received."""
+        """Remove the received files."""
         self._file.close()
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _check_and_mark(self, applied_index: int) -> None:
         database = connect(self._path, read_only=False)
         try:
-            # One file, complete in itself: it is renamed before it is opened for use.
+            # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
             database.execute("PRAGMA journal_mode = DELETE")
             check_belongs(database, self._cluster_id)
             (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()

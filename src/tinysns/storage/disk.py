@@ -1,7 +1,7 @@
-"""The few steps that make a change to files survive a power cut.
+"""Make changes to files durable, so that they survive a power cut.
 
-Never call `sync_file` on a database that a connection of this process has open: closing any descriptor of a file drops
-all POSIX locks that the process holds on it, SQLite's included (https://www.sqlite.org/howtocorrupt.html, 2.2).
+Never call `sync_file` on a database that this process has open. If a process closes any descriptor of a file, it loses
+all its POSIX locks on that file. These include SQLite's locks (https://www.sqlite.org/howtocorrupt.html, 2.2).
 """
 
 import contextlib
@@ -12,9 +12,9 @@ from pathlib import Path
 
 
 def check_access(folder: Path) -> None:
-    """Raises OSError, with the name, unless this process may read and change this folder and each file in it.
+    """Raise OSError, with the path, unless this process can read and change the folder and each file in it.
 
-    Opens none of them: see the module.
+    This opens no file, because closing it could release locks of SQLite.
     """
     for path in (folder, *folder.iterdir()):
         if not os.access(path, os.R_OK | os.W_OK | (os.X_OK if os.path.isdir(path) else 0)):
@@ -23,17 +23,17 @@ def check_access(folder: Path) -> None:
 
 
 def sync_file(path: Path) -> None:
-    """Returns once the content of this file is on the disk."""
+    """Return once the content of the file is durable."""
     _sync(path, os.O_RDONLY)
 
 
 def sync_folder(path: Path) -> None:
-    """Returns once the names in this folder (created, renamed, removed) are on the disk."""
+    """Return once all changes of names in the folder are durable: created, renamed and removed files."""
     _sync(path, os.O_RDONLY | os.O_DIRECTORY)
 
 
 def replace_durably(path: Path, content: str) -> None:
-    """Sets the content of a small file: after a crash it has the old content or the new one, nothing between."""
+    """Replace the content of a small file. After a crash, it has either the old content or the new one."""
     draft = path.with_name(path.name + ".new")
     with _named(draft), draft.open("w", encoding="utf-8") as file:
         file.write(content)
@@ -54,7 +54,7 @@ def _sync(path: Path, flags: int) -> None:
 
 @contextlib.contextmanager
 def _named(path: Path) -> Iterator[None]:
-    """Errors of calls that know a descriptor only get the name of its file."""
+    """Add the path to errors of system calls that get only a descriptor."""
     try:
         yield
     except OSError as e:

@@ -1,15 +1,12 @@
-"""What the bytes mean that the log holds.
+"""Encode the commands in the log, and decode its entries.
 
-A command enters the log as the bytes of `encode_command`. The native member packs them into entries, as items of which
-it knows only who took them, and stamps the leader's time on each entry (log.proto). Entries of release 0.1.0, which a
-log may still hold, have the commands themselves.
+The native member packs encoded commands into entries, and adds the leader's time to each entry (log.proto). Entries of
+release 0.1.0 hold their commands in another field.
 
-What is committed is never an obstacle: a command, or a whole entry, that cannot be read is no write, on no member, and
-the log goes on behind it. Members decide the same because they read the same. So a release that lets
-a command say something new raises FORMAT (native/node/src/link/greeting.rs), without which members do not speak with
-each other, and SCHEMA_VERSION (schema.py), without which a state is not opened: none that understands it ever shares a
-log with one that does not. The two are one number, by which a deploy sees that it cannot replace masters one by one
-(scripts/preflight/hosts.py).
+Every member skips the same commands and entries that it cannot decode, so bad data cannot stop the cluster. If you
+extend what a command can express, raise FORMAT (native/node/src/link/greeting.rs) and SCHEMA_VERSION (schema.py) to the
+same number. Members with different values do not connect, and do not open each other's state. A deployment uses the
+number to decide whether it can replace masters one by one (scripts/preflight/hosts.py).
 """
 
 from typing import NamedTuple
@@ -22,20 +19,19 @@ from tinysns.wire.v1 import log_pb2, sns_pb2
 
 
 class Decoded(NamedTuple):
-    """An entry of the log, as every member reads it."""
+    """A decoded log entry."""
 
     time_unix_ns: int  # the leader's clock
-    commands: list[Command]  # unchecked
-    unreadable: int = 0  # commands, or 1 for a whole entry, that are no writes
+    commands: list[Command]  # not validated
+    unreadable: int = 0  # the number of skipped commands; 1 if the whole entry was skipped
 
 
 def encode_command(command: Command) -> bytes:
-    """The command as it is proposed."""
     return command_to_wire(command).SerializeToString()
 
 
 def decode_entry(data: bytes) -> Decoded:
-    """Any bytes are an entry: what cannot be read is left out."""
+    """Decode a log entry. Skip commands that cannot be decoded, and count them in `unreadable`. Never raise."""
     try:
         entry = log_pb2.Entry.FromString(data)
     except DecodeError:

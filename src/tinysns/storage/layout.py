@@ -1,14 +1,14 @@
-"""Which folder holds the state in force, and how another one takes its place.
+"""Track which folder holds the state in force, and replace that state atomically.
 
-    <folder>/current          a small file; holds the name of the folder in force
+    <folder>/current          a small file with the name of the folder in force
     <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open
-    <folder>/incoming/sns.db  a copy being received, or one that was never put in force
-    <folder>/outgoing-*/      a copy being made for another member
+    <folder>/incoming/sns.db  a new state that is not in force yet
+    <folder>/outgoing-*/      a snapshot that is being made for another member
 
-A database is never renamed over another: SQLite would apply the old write-ahead log to the new file
-(https://www.sqlite.org/howtocorrupt.html, 2.4). The new folder is complete and synced before the pointer names it, and
-the pointer is replaced by one rename, so after a crash at any point either the old or the new state is in force. What
-the pointer does not name is left over from a crash and removed at the next start.
+A database is never renamed over another one: SQLite would apply the old write-ahead log to the new file
+(https://www.sqlite.org/howtocorrupt.html, 2.4). The new folder is complete and durable before `current` names it. A
+single rename replaces `current`. So after a crash at any point, either the old state or the new one is in force. The
+next start removes all other folders.
 """
 
 import shutil
@@ -23,15 +23,15 @@ INCOMING = "incoming"
 _POINTER = "current"
 
 Step = Callable[[str], None]
-"""Called with the name of each step once it is done; tests crash there."""
+"""Called after each step with its name. Tests simulate a crash there."""
 
 
 def no_step(_name: str) -> None:
-    """Nothing to do between steps."""
+    """Ignore a step."""
 
 
 def database_in_force(folder: Path) -> Path | None:
-    """The database that the pointer names; None if there is no state here. Raises StateError for a broken pointer."""
+    """Return the database in force, or None if there is none. Raise StateError if `current` names no database."""
     try:
         name = (folder / _POINTER).read_text(encoding="utf-8", errors="replace").strip()
     except FileNotFoundError:
@@ -45,9 +45,10 @@ def database_in_force(folder: Path) -> Path | None:
 
 
 def put_in_force(folder: Path, complete: Path, index: int, step: Step = no_step) -> Path:
-    """Gives `complete` (a folder inside `folder`, its file synced) its name and points to it; returns its database.
+    """Put a new state in force, and return its database.
 
-    The folder in force before stays; remove it when nobody uses it any more.
+    `complete` is the folder of the new state, inside `folder`. Its file must be synced. The previous state stays on
+    disk: remove it when no connection uses it.
     """
     placed = folder / _free_name(folder, index)
     complete.rename(placed)
@@ -61,7 +62,7 @@ def put_in_force(folder: Path, complete: Path, index: int, step: Step = no_step)
 
 
 def remove_leftovers(folder: Path) -> None:
-    """Removes what a crash left: all but the pointer and the folder in force."""
+    """Remove everything except `current` and the folder in force."""
     database = database_in_force(folder)
     keep = {_POINTER} if database is None else {_POINTER, database.parent.name}
     for path in folder.iterdir():
@@ -74,5 +75,5 @@ def remove_leftovers(folder: Path) -> None:
 
 
 def _free_name(folder: Path, index: int) -> str:
-    """The index at which the state begins; with a letter behind it in case such a state is in force already."""
+    """Return the name of a new folder: the index, with a "b" if that name is taken."""
     return str(index) if not (folder / str(index)).exists() else f"{index}b"

@@ -1,12 +1,14 @@
-"""The rules of the service: what each command of the log does, decided in memory, and the rows to write as a result.
+"""The rules of the service: execute the commands of the log in memory, and return the rows to write.
 
-A pure function of the log: no IO, no clock, no chance, so that all members decide the same. Nothing here raises for a
-command that could be decoded, however odd: one such entry would stop every member for ever.
+The result depends on the log alone, not on IO, clocks or randomness. So all members make the same decisions. No decoded
+command may raise an exception, because that would stop every member.
 
-Numbers within an entry (domain/positions.py): each command that is executed takes one, a post one for each of its
-texts, whatever its outcome. Retries, gaps and expired sessions take none. A command that finds no room, and all behind
-it that would be executed, are INVALID and use up no number of their session; proposers keep entries far smaller. A post
-without a text is INVALID too.
+Each executed command takes a number within its entry (domain/positions.py), whatever its outcome. A post takes one for
+each of its texts. Retries, gaps and expired sessions take none.
+
+If an entry has not enough numbers for a command, that command is INVALID. So are all later ones that would be executed.
+They do not use up a number of their session. Proposers avoid this, because they keep entries far smaller. A post
+without a text is INVALID as well.
 """
 
 from collections.abc import Iterable
@@ -34,24 +36,24 @@ _FORGET_AT_MOST = 64
 
 @dataclass(slots=True)
 class Changes:
-    """Rows that follow from some entries. They may be written kind by kind, `begun` before `ended`."""
+    """The rows to write after some entries. Write `begun` before `ended`; the order of the others does not matter."""
 
     users: list[tuple[str, int]] = field(default_factory=list)
-    """name, since"""
+    """(name, since)"""
     begun: list[tuple[str, str, int]] = field(default_factory=list)
-    """user, target, since"""
+    """(user, target, since)"""
     ended: list[tuple[int, str, str, int]] = field(default_factory=list)
-    """until, user, target, since"""
+    """(until, user, target, since)"""
     tokens: dict[str, bytes] = field(default_factory=dict)
-    """of names that were registered; empty: given back"""
+    """the SHA-256 of each name's new token; empty if the name was released"""
     posts: list[tuple[str, int, int, str]] = field(default_factory=list)
-    """author, position, time_unix_ns, text"""
+    """(author, position, time_unix_ns, text)"""
     sessions: set[int] = field(default_factory=set)
-    """used; their content is in Ledger.sessions"""
+    """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
 
     def use(self, session: int) -> None:
-        """It may have been forgotten by an entry before, and begin again."""
+        """Mark a session as used, even if an earlier entry dropped it."""
         self.sessions.add(session)
         self.forgotten.discard(session)
 
@@ -61,21 +63,21 @@ class Changes:
 
 
 class Ledger:
-    """What the rules need to know of the state: everything but the posts."""
+    """The part of the state that the rules need, in memory: everything but the posts."""
 
     def __init__(self) -> None:
         self.users: set[str] = set()
         self.follows: dict[tuple[str, str], int] = {}
-        """(user, target) of each follow in force, and the position since which it is"""
+        """the (user, target) of each follow in force, and the position at which it began"""
         self.tokens: dict[str, bytes] = {}
-        """SHA-256 of the token of each registered name"""
+        """the SHA-256 of the token of each registered name"""
         self.sessions = Sessions()
         self.retention = Retention()
 
     def execute(
         self, entry_index: int, time_unix_ns: int, commands: Iterable[Command], changes: Changes
     ) -> list[Effect]:
-        """Executes the commands of one entry; adds to `changes`."""
+        """Execute the commands of one entry. Return their effects, and add the rows to write to `changes`."""
         effects = []
         taken = 0
         for command in commands:
@@ -86,7 +88,7 @@ class Ledger:
                 size = _numbers_taken(command.write)
                 if size == 0 or taken + size > MAX_NUMBER + 1:
                     if size != 0:
-                        taken = MAX_NUMBER + 1  # what comes behind must not overtake it, however small
+                        taken = MAX_NUMBER + 1  # no later command may overtake this one, even if it is small enough
                     answer, fresh = Answer(Outcome.INVALID), False
                 else:
                     position = position_at(entry_index, taken)
@@ -100,18 +102,20 @@ class Ledger:
                     self.sessions.remember(command.session, command.number, entry_index, answer, proof)
                     changes.use(command.session)
             effects.append(Effect(entry_index, command, answer, fresh, time_unix_ns))
-        # Entries of earlier releases do not say `since`, and are executed as those did it: with any number of sessions.
+        # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
         if any(effect.command.since for effect in effects):
             changes.forget(self.sessions.make_room())
         return effects
 
     def forget_expired(self, entry_index: int, changes: Changes) -> None:
-        """Drops some of the sessions that are expired at this index."""
+        """Drop up to _FORGET_AT_MOST sessions that are expired at this index."""
         changes.forget(self.sessions.forget_expired(entry_index, _FORGET_AT_MOST))
 
     def _may(self, write: Write, proof: bytes) -> bool:
-        """Whether who showed this may write in that name. To register it with the token that it has already is no
-        change, and allowed: so who got no answer may try again."""
+        """Return whether this write may take effect with the token hash `proof`.
+
+        Everyone may register a name again with its current token. So a client can repeat a call that got no answer.
+        """
         token = self.tokens.get(user_of(write), proof)
         return token == proof or (isinstance(write, Register) and token == write.token_sha256)
 

@@ -1,4 +1,5 @@
-"""Who else has the state open: a person's sqlite3, mostly, which can keep it from changing or its log from ending."""
+"""Find other processes that have the state open, such as an operator's sqlite3. They can block writes and
+checkpoints."""
 
 import os
 from collections.abc import Iterator
@@ -8,9 +9,9 @@ _LOCKS = Path("/proc/locks")
 
 
 def other_lockers(database: Path) -> str:
-    """Those processes that hold a lock on this database, for people: "sqlite3 (pid 77)". Empty: none that can be seen.
+    """Return the other processes that hold a lock on this database, as in "sqlite3 (pid 77)"; empty if none is visible.
 
-    In WAL mode SQLite locks bytes of the file beside it, readers as well as writers
+    In WAL mode, readers and writers lock bytes of the -shm file beside it
     (https://www.sqlite.org/walformat.html#the_wal_index_file_format).
     """
     files = [path for path in (database, database.with_name(database.name + "-shm")) if path.exists()]
@@ -20,14 +21,14 @@ def other_lockers(database: Path) -> str:
 
 
 def _locks() -> Iterator[tuple[int, int]]:
-    """pid and inode of each; see proc_locks(5)."""
+    """Yield the pid and inode of each file lock on this host; see proc_locks(5)."""
     for line in _LOCKS.read_text().splitlines():
-        fields = line.replace("->", "").split()  # an arrow: somebody who waits
+        fields = line.replace("->", "").split()  # "->" marks a process that waits for a lock
         yield int(fields[4]), int(fields[5].rpartition(":")[2])
 
 
 def _name(pid: int) -> str:
     try:
         return Path(f"/proc/{pid}/comm").read_text().strip()
-    except OSError:  # it has just ended
+    except OSError:  # the process has just ended
         return "a process"

@@ -1,12 +1,12 @@
-"""Questions to the state, for any thread: each answer is one consistent view and says at which log index it was taken.
+"""Read the state from any thread. Each answer comes from one consistent view.
 
-A user sees a post if its position lies inside an interval in which they followed its author (schema.py, follows).
-Their own posts never come that way: nobody has an interval for themselves.
+A user sees a post if they followed its author at its position (schema.py, table follows). Nobody follows themselves, so
+their own posts are left out.
 
-A timeline is merged here from the authors' own sequences, each read by the index (author, position) and in pieces,
-because SQL has no way to stop early: one join with ORDER BY and LIMIT reads all posts behind the cursor and sorts them.
-So a page costs by its own length and the number of authors followed, never by the number of posts there are, nor by the
-follows that ended before its cursor. Of the authors only those are read whose first post can be on the page.
+A timeline is merged here from one sequence of posts for each author. Each sequence is read in pieces, by the index
+(author, position), and only if its first post can be on the page. So the cost of a page depends on its length and on
+the number of followed authors. It does not depend on the number of posts, or on follows that ended before the cursor. A
+single join with ORDER BY and LIMIT would read and sort all posts after the cursor.
 """
 
 import hashlib
@@ -21,14 +21,14 @@ from typing import Any, NamedTuple
 
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage.schema import FOREVER, read_retention
-from tinysns.storage.views import Source, View, Views
+from tinysns.storage.views import ReadView, Source, Views
 
 Row = tuple[Any, ...]
-"""of a post: its position comes first"""
+"""a row of a post, which begins with the position"""
 
 
 class StoredPost(NamedTuple):
-    """A post. A tuple, not a dataclass: thousands of them are made for each page."""
+    """A post. It is a tuple and not a dataclass, because each page needs thousands."""
 
     position: int
     author: str
@@ -38,7 +38,7 @@ class StoredPost(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """`posts` by ascending position. `complete`: there are no more up to `applied_index`."""
+    """Posts by ascending position. If `complete`, there are no more up to `applied_index`."""
 
     applied_index: int
     posts: tuple[StoredPost, ...]
@@ -47,7 +47,7 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class Lists:
-    """Sorted names. `followers` has the user itself, `following` has not."""
+    """Sorted names. `followers` includes the user, `following` does not."""
 
     applied_index: int
     followers: tuple[str, ...]
@@ -56,18 +56,18 @@ class Lists:
 
 @dataclass(frozen=True, slots=True)
 class Neighbours:
-    """Of one user: sorted names, its own in both."""
+    """The followers and followed of one user, as sorted names. Both include the user."""
 
     followers: tuple[str, ...]
     following: tuple[str, ...]
 
 
-# Of a page, which is in memory for as long as its reader takes: one that is full of long posts ends early.
+# The limit of a page. A page stays in memory until its reader has taken it, so one with long posts ends early.
 _PAGE_CHARACTERS = 256 * 1024
-_MOST_PIECE_POSTS = 1024  # of one author, read at once
+_MOST_PIECE_POSTS = 1024  # the most posts that one query reads of an author
 
-# What a user sees of an author from a position on, in order, however many intervals there are: those that end before it
-# are skipped by index, and the others are read only as far as the limit asks.
+# The posts of one author that a user sees from a position on, in order. The index skips follows that ended before that
+# position, and the query reads no further than the limit.
 _VISIBLE = """
 SELECT {columns} FROM follows CROSS JOIN posts
 WHERE user = ?1 AND target = {author} AND posts.author = {author}
@@ -76,9 +76,9 @@ WHERE user = ?1 AND target = {author} AND posts.author = {author}
   AND position >= max(since + 1, {start}) AND position < until
 ORDER BY since, position LIMIT {limit}
 """
-# Each author whom the user followed after the cursor, with the first post to see, if there is one. A reader who is up
-# to date pays for this statement only, some microseconds for each author. (The plus makes SQLite use the index
-# `followed`. The primary key is sorted by target, but holds all intervals that the user ever had.)
+# Each author whom the user followed after the cursor, with the first visible post, if there is one. For a reader who is
+# up to date, this is the only query. It takes some microseconds for each author. (The plus sign makes SQLite use the
+# index `followed`. The primary key is sorted by target, but would read all follows that the user ever had.)
 _AUTHORS = f"""
 WITH authors(name, next) AS MATERIALIZED (
   SELECT target, (SELECT min(position) FROM posts WHERE author = target AND position > ?2)
@@ -87,20 +87,21 @@ WITH authors(name, next) AS MATERIALIZED (
 SELECT ({_VISIBLE.format(columns="position", author="name", start="next", limit=1)}), name
 FROM authors WHERE next IS NOT NULL
 """
-# Each author whom the user follows now, with the last post to see, and after which position they begin.
+# Each author whom the user follows now, with the last visible post, and the position after which posts are visible.
 _AUTHORS_NOW = f"""
 SELECT (
   SELECT position FROM posts WHERE author = target AND position > max(since, ?2) ORDER BY position DESC LIMIT 1
 ) AS nearest, target, max(since, ?2)
 FROM follows WHERE user = ?1 AND until = {FOREVER} AND nearest IS NOT NULL
 """
-# A name stands thrice for itself, and each follow is two names; names are ASCII.
+# The size of what `neighbours` returns: three times the name of each user, and two names for each follow. Names are
+# ASCII.
 _NEIGHBOURS_BYTES = f"""
 SELECT coalesce((SELECT 3 * sum(length(name)) FROM users), 0)
   + coalesce((SELECT sum(length(user) + length(target)) FROM follows WHERE until = {FOREVER}), 0)
 """
 _FOLLOWERS, _FOLLOWED = (f"follows WHERE {side} = ? AND until = {FOREVER}" for side in ("target", "user"))
-# A digest reads everything, and anybody may ask for one. After so many rows other threads get their turn; otherwise the
+# A digest reads the whole state, and any client can request one. After so many rows it releases the GIL. Otherwise, the
 # event loop would wait for 5 ms each time.
 _POLITE_ROWS = 100
 _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
@@ -111,18 +112,20 @@ _RUN_DESCENDING, _POSITIONS_DESCENDING = _RUN.format(_POST), _RUN.format("positi
 
 
 class Reader:
-    """Safe for any number of threads at once. All methods block and may raise sqlite3.Error."""
+    """The queries on the state. All methods are thread-safe, block, and can raise sqlite3.Error."""
 
     def __init__(self, source: Source) -> None:
         self._views = Views(source)
 
     def close(self) -> None:
-        """Closes what is not in use."""
+        """Close the idle connections."""
         self._views.close()
 
     def timeline(self, user: str, after_position: int, limit: int) -> Page:
-        """The next posts behind a cursor that the user sees, also those of authors whom they have left since. Fewer
-        than `limit` if they are long."""
+        """Return the next posts after a cursor that the user sees, including those from follows that have ended.
+
+        Return fewer than `limit` if the posts are long.
+        """
         with self._views.view() as view:
             after_position = max(min(after_position, FOREVER), _gone_position(view))
             authors = view.database.execute(_AUTHORS, (user, after_position))
@@ -138,39 +141,43 @@ class Reader:
             return Page(view.applied_index, tuple(posts))
 
     def newest(self, user: str, limit: int) -> Page:
-        """The last posts of those whom the user follows now, none from before the follow."""
+        """Return the newest posts of the authors whom the user follows now, without those from before the follow."""
         with self._views.view() as view:
             last = list(map(StoredPost._make, _newest(view, _RUN_DESCENDING, user, limit)))
             return Page(view.applied_index, tuple(reversed(last)), complete=len(last) < limit)
 
     def start_of_newest(self, user: str, count: int) -> int:
-        """The position of the oldest of the last `count` posts of those whom the user follows now; 0: there is none."""
+        """Return the position of the oldest post that `newest` finds with the limit `count`; 0 if there is none."""
         with self._views.view() as view:
             oldest = deque(_newest(view, _POSITIONS_DESCENDING, user, count), maxlen=1)
             return oldest[0][0] if oldest else 0
 
     def following(self, user: str) -> tuple[int, set[str]]:
-        """The applied index, and whom the user follows at it (not itself)."""
+        """Return the applied index, and the authors whom the user follows at that index."""
         with self._views.view() as view:
             return view.applied_index, set(_names(view.database, "target", _FOLLOWED, user))
 
     def token_of(self, user: str) -> tuple[int, bytes | None]:
-        """The applied index, and the SHA-256 of the token of that name at it: empty if it is anybody's, None if nobody
-        has ever logged in with it."""
+        """Return the applied index, and the SHA-256 of the name's token at that index.
+
+        The hash is empty if the name is not registered, and None if no user has that name.
+        """
         with self._views.view() as view:
             found = view.database.execute(_TOKEN, (user,)).fetchone()
             return view.applied_index, found[0] if found else None
 
     def users(self, most_bytes: int) -> tuple[str, ...] | None:
-        """All of them, by name. None if that is more than so many bytes of names: then nothing of it was read."""
+        """Return all user names, sorted. Return None, without reading them, if they take more than `most_bytes`."""
         with self._views.view() as view:
             if _size_bytes(view.database, "name", "users") > most_bytes:
                 return None
             return tuple(sorted(_names(view.database, "name", "users")))
 
     def lists(self, user: str, most_bytes: int) -> Lists | None:
-        """The followers and followed of somebody who has logged in. None if either is more than so many bytes of names:
-        then nothing of it was read."""
+        """Return the followers and followed of a user who exists.
+
+        Return None, without reading the names, if either list takes more than `most_bytes`.
+        """
         with self._views.view() as view:
             lists = ("user", _FOLLOWERS), ("target", _FOLLOWED)
             if any(_size_bytes(view.database, *names, user) > most_bytes for names in lists):
@@ -179,7 +186,10 @@ class Reader:
             return Lists(view.applied_index, tuple(sorted((*followers, user))), tuple(sorted(following)))
 
     def neighbours(self, most_bytes: int) -> dict[str, Neighbours] | None:
-        """Of all users, by name. None if that is more than so many bytes of names: then nothing of it was read."""
+        """Return the followers and followed of all users.
+
+        Return None, without reading the names, if they take more than `most_bytes`.
+        """
         with self._views.view() as view:
             ((size,),) = view.database.execute(_NEIGHBOURS_BYTES)
             if size > most_bytes:
@@ -194,18 +204,18 @@ class Reader:
             return {u: Neighbours(tuple(sorted(followers[u])), tuple(sorted(following[u]))) for u in users}
 
     def digest(self) -> tuple[int, str]:
-        """The applied index and the SHA-256 (hex) of all of the state: members at the same index must agree."""
+        """Return the applied index, and a SHA-256 (hex) of the state. It is equal for members at the same index."""
         with self._views.view() as view:
             return view.applied_index, _digest(view)
 
 
-def _gone_position(view: View) -> int:
+def _gone_position(view: ReadView) -> int:
     gone_position, *_ = read_retention(view.database)
     return gone_position
 
 
 def _piece_posts(limit: int, authors: int) -> int:
-    """Of each, to begin with: twice the even share. One rarely fills the page alone, and then the pieces grow."""
+    """Return how many posts to read of each author at first: twice an even share of the page."""
     return min(limit, 2 * limit // max(1, authors), _MOST_PIECE_POSTS)
 
 
@@ -219,8 +229,8 @@ def _ascending(database: Connection, user: str, author: str, start: int, size: i
         size = min(2 * size, _MOST_PIECE_POSTS)
 
 
-def _newest(view: View, query: str, user: str, limit: int) -> Iterator[Row]:
-    """Of those whom the user follows now, newest first."""
+def _newest(view: ReadView, query: str, user: str, limit: int) -> Iterator[Row]:
+    """Yield posts of the authors whom the user follows now, newest first."""
     nearest = heapq.nlargest(limit, view.database.execute(_AUTHORS_NOW, (user, _gone_position(view))))
     size = _piece_posts(limit, len(nearest))
     runs = [_descending(view.database, query, author, low, size) for _, author, low in nearest]
@@ -239,19 +249,19 @@ def _descending(database: Connection, query: str, author: str, low: int, size: i
 
 
 def _size_bytes(database: Connection, column: str, source: str, *parameters: str) -> int:
-    """Of the names that `_names` would read."""
+    """Return the size of the names that `_names` would return."""
     ((size,),) = database.execute(f"SELECT coalesce(sum(length({column})), 0) FROM {source}", parameters)
     return int(size)
 
 
 def _names(database: Connection, column: str, source: str, *parameters: str) -> list[str]:
-    # As one value: to make a row of each would keep other threads waiting ten times as long.
+    # As one value: a row for each name would hold the GIL ten times as long.
     ((names,),) = database.execute(f"SELECT group_concat({column}) FROM {source}", parameters)
     return names.split(",") if names else []
 
 
-def _digest(view: View) -> str:
-    """Over every row but those of expired sessions and posts that are gone, which members drop at different times."""
+def _digest(view: ReadView) -> str:
+    """Hash all rows except expired sessions and dropped posts, which members delete at different times."""
     first_alive = view.applied_index - SESSION_LIFETIME_ENTRIES
     tables: list[Iterable[tuple[str | int | bytes, ...]]] = [
         view.database.execute("SELECT name, since FROM users ORDER BY name"),
@@ -274,6 +284,6 @@ def _digest(view: View) -> str:
                 time.sleep(0)
             for value in row:
                 data = value if isinstance(value, bytes) else str(value).encode()
-                digest.update(b"%d:" % len(data))  # lengths, as a text may hold any separator
+                digest.update(b"%d:" % len(data))  # the length, because a text can hold any separator
                 digest.update(data)
     return digest.hexdigest()

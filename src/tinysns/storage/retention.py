@@ -1,16 +1,17 @@
-"""How many posts are kept, if not all: at least so many of the newest, and at most twice as many.
+"""Keep only the newest posts: at least as many as the settings say, and at most twice as many.
 
-Each post says how many its master wants to be kept (`Command.keep_posts`). Behind so many a mark is set, and what lies
-before the mark before that one is gone. This takes three numbers, and no order of all posts.
+Each post carries the number of posts that its master wants to keep (`Command.keep_posts`). After that many posts, a
+mark is set, and all posts up to the previous mark are dropped. This takes only three numbers, and no list of all posts.
 
-What is gone, is so for all members at the same place in the log, and nobody reads it any more. Its rows are removed
-behind that, a few with each transaction, and their room in the file is used again.
+All members drop posts at the same log entry, and no reader sees them from there on. Their rows are deleted later, a few
+with each transaction, and SQLite uses the space again.
 """
 
 from dataclasses import dataclass
 from sqlite3 import Connection
 
-# With each transaction, and once more for so many posts that it writes: enough to keep up, too little to be noticed.
+# Each transaction deletes up to _ROWS_PER_STEP rows, and as many again for every _POSTS_PER_STEP posts that it writes.
+# This keeps up with new posts, and adds little to any transaction.
 _POSTS_PER_STEP = 4
 _ROWS_PER_STEP = 16
 
@@ -23,29 +24,29 @@ DELETE FROM posts WHERE author = ?1 AND position IN
 
 @dataclass(slots=True)
 class Retention:
-    """All numbers as in the table meta (schema.py)."""
+    """The retention numbers of the table meta (schema.py)."""
 
     gone_position: int = 0
     mark_position: int = 0
     marked_posts: int = 0
 
     def count(self, posts: int, last_position: int, keep_posts: int) -> None:
-        """So many more were written, up to this position."""
+        """Count new posts, of which the last one has `last_position`. Drop old ones if a mark is due."""
         self.marked_posts += posts
         if self.marked_posts >= keep_posts:
             self.gone_position, self.mark_position, self.marked_posts = self.mark_position, last_position, 0
 
 
 class Sweeper:
-    """Removes the rows of posts that are gone, author by author, round and round."""
+    """Deletes the rows of dropped posts, one author after the other, in rounds."""
 
     def __init__(self) -> None:
-        self._swept_position = 0  # there are no rows up to here
+        self._swept_position = 0  # all rows up to here are deleted
         self._sweeping_position = 0
-        self._author = ""  # the last one who has none of those that are being removed
+        self._author = ""  # the last author who is finished in this round
 
     def sweep(self, database: Connection, gone_position: int, written_posts: int) -> None:
-        """Removes some, inside a transaction."""
+        """Delete some rows, inside the caller's transaction."""
         for _ in range(1 + written_posts // _POSTS_PER_STEP):
             if self._swept_position == gone_position:
                 return

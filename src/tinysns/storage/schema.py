@@ -1,14 +1,14 @@
-"""The tables, and how a database file is opened: plain enough to be read with the sqlite3 shell while debugging."""
+"""The tables of the state, and how to open its file. The sqlite3 shell can read them for debugging."""
 
 import sqlite3
 from pathlib import Path
 
 FOREVER = 1 << 62
-"""`until` of a follow that is in force: above every position."""
+"""`until` of a follow in force: greater than every position"""
 
 SCHEMA_VERSION = 3
-_FIRST_VERSION = 1  # the oldest that `complete_schema` can bring up to date
-_APPLICATION_ID = 0x534E5321  # "SNS!"; with it `file sns.db` and we ourselves tell our file from another's
+_FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
+_APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
 
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
@@ -19,8 +19,8 @@ CREATE TABLE IF NOT EXISTS accounts(
   token_sha256 BLOB NOT NULL
 ) WITHOUT ROWID
 """
-# Timelines look for follows that end after a cursor; all earlier ones must cost them nothing. Earlier releases open a
-# state with this index as well, so it needs no new schema version.
+# Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
+# state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
 _TABLES = f"""
 -- One row. applied_index: the log entry up to which all of this file was made; it changes in the same transaction.
@@ -84,13 +84,13 @@ PRAGMA user_version = {SCHEMA_VERSION};
 
 
 class StateError(Exception):
-    """The state on disk cannot be used as it is; str() is one sentence that says why and what to do."""
+    """The state on disk cannot be used. str() is a sentence that says why, and what to do."""
 
 
 class StateLocked(StateError):
-    """Somebody else keeps the state from changing; it will be possible once they let go.
+    """Another process holds a lock on the state. Try again: the lock may be released.
 
-    `by`: which processes, for people; empty for a checkpoint of our own, or one that cannot be seen.
+    `by` names the processes, for users. It is empty for our own checkpoint, and for processes that are not visible.
     """
 
     def __init__(self, database: Path, by: str) -> None:
@@ -102,15 +102,15 @@ class StateLocked(StateError):
 
 
 class ForeignState(StateError):
-    """The file belongs to another cluster."""
+    """The state belongs to another cluster."""
 
 
 class UnknownSchema(StateError):
-    """The file was not made by a version of the program that this one understands."""
+    """The file is not a state of Tiny SNS, or this release does not know its schema version."""
 
 
 def write_empty(path: Path, cluster_id: str) -> None:
-    """Makes a new database file, complete in itself (no write-ahead log) and not yet synced."""
+    """Create an empty state in a single file, without a write-ahead log. The caller must sync it."""
     database = sqlite3.connect(path, isolation_level=None)
     try:
         database.executescript(f"BEGIN; {_TABLES}")
@@ -121,7 +121,7 @@ def write_empty(path: Path, cluster_id: str) -> None:
 
 
 def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite3.Connection:
-    """A connection without implicit transactions, for use by one thread at a time; the file must exist."""
+    """Open an existing file. The connection starts no implicit transactions, and serves one thread at a time."""
     mode = "ro" if read_only else "rw"
     return sqlite3.connect(
         f"{path.absolute().as_uri()}?mode={mode}",
@@ -134,7 +134,7 @@ def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite
 
 
 def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
-    """Raises UnknownSchema or ForeignState unless this is a state of this cluster in our schema."""
+    """Raise UnknownSchema or ForeignState, unless this is a state of the given cluster."""
     found = read_cluster_id(database)
     if found != cluster_id:
         raise ForeignState(
@@ -143,7 +143,7 @@ def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
 
 
 def read_cluster_id(database: sqlite3.Connection) -> str:
-    """Whose state this is. Raises UnknownSchema unless it is one in our schema."""
+    """Return the id of the cluster that the state belongs to. Raise UnknownSchema."""
     application = _number(database, "PRAGMA application_id")
     version = _number(database, "PRAGMA user_version")
     if application != _APPLICATION_ID:
@@ -160,7 +160,7 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 
 
 def complete_schema(database: sqlite3.Connection) -> None:
-    """Adds what states of earlier versions do not have."""
+    """Add the columns, the table and the index that states of earlier versions lack."""
     for table, column in (*(("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION)), ("sessions", _OWNER)):
         if column.split()[0] not in {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}:
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
@@ -171,33 +171,31 @@ def complete_schema(database: sqlite3.Connection) -> None:
 
 
 def read_applied_index(database: sqlite3.Connection) -> int:
-    """Inside a transaction: where the view of this transaction stands."""
+    """Return the log index of the state, as the current transaction sees it."""
     return _number(database, "SELECT applied_index FROM meta")
 
 
 def read_installed_index(database: sqlite3.Connection) -> int:
-    """See the table meta."""
     return _number(database, "SELECT installed_index FROM meta")
 
 
 def read_forgotten_index(database: sqlite3.Connection) -> int:
-    """See the table meta."""
     return _number(database, "SELECT forgotten_index FROM meta")
 
 
 def read_retention(database: sqlite3.Connection) -> tuple[int, int, int]:
-    """(gone_position, mark_position, marked_posts); see the table meta."""
+    """Return (gone_position, mark_position, marked_posts) of the table meta."""
     found = database.execute("SELECT gone_position, mark_position, marked_posts FROM meta").fetchone()
     return found[0], found[1], found[2]
 
 
 def signed(session: int) -> int:
-    """A session id as SQLite can hold it."""
+    """Convert a session id to the signed integer that SQLite stores."""
     return session - (1 << 64) if session >> 63 else session
 
 
 def unsigned(stored: int) -> int:
-    """The reverse of `signed`."""
+    """Convert a stored integer to the session id."""
     return stored & ((1 << 64) - 1)
 
 

@@ -1,7 +1,7 @@
-"""Sessions in memory: which write comes next on each, and what was answered to the last ones (domain/writes.py).
+"""The session table: the next number of each session, and its last answers (domain/writes.py).
 
-What is forgotten, and when, must not be seen by who looks at the answers: members that went through the log in other
-batches, or were started in between, give the same ones.
+No answer may depend on when a session is dropped. Members must give the same answers even if they apply the log in
+other batches, or restart in between.
 """
 
 import struct
@@ -17,9 +17,12 @@ _ANSWER = struct.Struct("<Q")
 
 
 @dataclass(slots=True)
-class Session:
-    """`answers`: of the last numbers up to `last`, oldest first, each `position << 4 | outcome` in 8 bytes,
-    little-endian. `owner`: the proof that its first write came with."""
+class SessionRecord:
+    """The state of one session. Log entry `used_index` made its last executed write, with the number `last`.
+
+    `answers` holds the last answers, oldest first: `position << 4 | outcome` in 8 bytes each, little-endian. `owner` is
+    the token hash of the first write.
+    """
 
     last: int
     used_index: int
@@ -28,25 +31,25 @@ class Session:
 
 
 class Sessions:
-    """All sessions, least recently used first. Uses log positions as its only clock."""
+    """All sessions, least recently used first. Their age is counted in log entries."""
 
     def __init__(self) -> None:
-        self._sessions: OrderedDict[int, Session] = OrderedDict()
+        self._sessions: OrderedDict[int, SessionRecord] = OrderedDict()
         self.forgotten_index = 0
-        """Sessions that were last used up to this entry may have been forgotten for their number."""
+        """Sessions that were last used up to this entry may have been dropped, because there were too many."""
 
-    def __getitem__(self, session: int) -> Session:
+    def __getitem__(self, session: int) -> SessionRecord:
         return self._sessions[session]
 
     def __len__(self) -> int:
         return len(self._sessions)
 
-    def load(self, session: int, record: Session) -> None:
-        """Adds what was stored; call in the order of `used_index`."""
+    def load(self, session: int, record: SessionRecord) -> None:
+        """Add a session from disk. Call this in the order of `used_index`."""
         self._sessions[session] = record
 
     def recall(self, session: int, number: int, entry_index: int, since: int = 0, proof: bytes = b"") -> Answer | None:
-        """What to answer without executing; None when this write is the one to be executed now."""
+        """Return the answer to a write that must not be executed, or None if it is the next one to execute."""
         record = self._sessions.get(session)
         if record is None or is_expired(record.used_index, entry_index):
             return self._recall_unknown(number, entry_index, since)
@@ -63,11 +66,11 @@ class Sessions:
         return Answer(Outcome(packed & _OUTCOME_MASK), packed >> _OUTCOME_BITS)
 
     def remember(self, session: int, number: int, entry_index: int, answer: Answer, proof: bytes = b"") -> None:
-        """The write was executed: its number is used up. Number 1 begins the session (again, if it had expired)."""
+        """Store the answer to an executed write. Number 1 begins a session, or an expired one again."""
         packed = _ANSWER.pack(answer.position << _OUTCOME_BITS | answer.outcome)
         record = self._sessions.get(session)
         if number == 1 or record is None:
-            self._sessions[session] = Session(number, entry_index, packed, proof)
+            self._sessions[session] = SessionRecord(number, entry_index, packed, proof)
         else:
             record.last = number
             record.used_index = entry_index
@@ -75,9 +78,9 @@ class Sessions:
         self._sessions.move_to_end(session)
 
     def make_room(self) -> list[int]:
-        """Drops the least recently used ones beyond MOST_SESSIONS; returns them. To be called behind an entry.
+        """Drop the least recently used sessions beyond MOST_SESSIONS, and return them. Call this after each entry.
 
-        All that were last used by one entry go together: their order among each other is not stored.
+        Sessions that the same entry used last are dropped together, because their order is not stored.
         """
         forgotten: list[int] = []
         left = len(self._sessions)
@@ -91,7 +94,7 @@ class Sessions:
         return forgotten
 
     def forget_expired(self, entry_index: int, at_most: int) -> list[int]:
-        """Drops sessions that no entry from here on can use; returns them. When it is called changes no answer."""
+        """Drop up to `at_most` expired sessions, and return them. No answer depends on when this is called."""
         forgotten: list[int] = []
         for session, record in self._sessions.items():
             if len(forgotten) == at_most or not is_expired(record.used_index, entry_index):
@@ -101,9 +104,9 @@ class Sessions:
         return forgotten
 
     def _recall_unknown(self, number: int, entry_index: int, since: int) -> Answer | None:
-        if not since:  # written by an earlier release, by whose rules it has to be read
+        if not since:  # written by an earlier release, whose rule applies
             return None if number == 1 else Answer(Outcome.SESSION_EXPIRED)
-        # Whatever session was used behind that entry is known.
+        # Every session that was used after this entry is known.
         complete_since = max(self.forgotten_index, entry_index - SESSION_LIFETIME_ENTRIES - 1)
         never_executed = since >= complete_since
         if never_executed and number == 1:
@@ -116,5 +119,5 @@ class Sessions:
 
 
 def is_expired(used_index: int, entry_index: int) -> bool:
-    """Whether a session last used by entry `used_index` is unknown to entry `entry_index`."""
+    """Return whether a session that was last used by entry `used_index` has expired at entry `entry_index`."""
     return used_index + SESSION_LIFETIME_ENTRIES < entry_index

@@ -1,8 +1,8 @@
-"""The durable state machine: applies the log to SQLite, checkpoints it, and can be replaced by another member's copy.
+"""The durable state machine: apply the log to SQLite, write checkpoints, and install snapshots of other members.
 
-Durability. Commits do not wait for the disk (WAL, synchronous=NORMAL): a kill loses nothing that was committed, a power
-cut takes the file back to some earlier transaction, and in either case the replicated log is replayed from
-`applied_index`, which is part of every transaction. So the log may be cut only behind what `checkpoint` returned.
+Commits do not wait for the disk (WAL, synchronous=NORMAL). A kill loses nothing that was committed. A power cut takes
+the file back to an earlier transaction. In both cases, the log is replayed from `applied_index`, which is part of every
+transaction. So the log may be compacted only up to the index that `checkpoint` returned.
 """
 
 import contextlib
@@ -49,19 +49,19 @@ from tinysns.storage.schema import (
     unsigned,
     write_empty,
 )
-from tinysns.storage.sessions import Session
+from tinysns.storage.sessions import SessionRecord
 
 log = logging.getLogger(__name__)
 
-# Above this the write-ahead log is emptied, which makes writers wait for some milliseconds.
+# A longer write-ahead log is reset, which makes writers wait for some milliseconds.
 WAL_LIMIT_BYTES = 64 * 1024 * 1024
-# How long emptying it may wait for readers, while it keeps writers waiting: it is tried again with the next checkpoint.
+# How long the reset may wait for readers. Writers wait as well, so this is short; the next checkpoint tries again.
 _TRUNCATE_WAIT_SECONDS = 0.02
 
-# How long a write waits for the lock of somebody else before it says so.
+# How long a write waits for the lock of another process before it raises StateLocked.
 _LOCKED_WAIT_MS = 20
 
-# What SQLite says when the operating system refuses something.
+# SQLite's codes for what the operating system refuses.
 _REFUSED = {
     sqlite3.SQLITE_IOERR: errno.EIO,
     sqlite3.SQLITE_CANTOPEN: errno.EIO,
@@ -76,19 +76,19 @@ _MAX_TIME = (1 << 63) - 1
 class StateMachine:
     """The state of one master.
 
-    `apply` and `install` are called from one thread at a time; `checkpoint`, `copy_to` and the properties from any.
-    sqlite3.Error and OSError from any of them mean that the disk cannot be trusted: stop the process (ARCHITECTURE.md,
+    Call `apply` and `install` from one thread at a time. `checkpoint`, `copy_to` and the properties are thread-safe.
+    After an sqlite3.Error or OSError from any of them, the disk cannot be trusted: stop the process (ARCHITECTURE.md,
     rule 8).
     """
 
     def __init__(self, folder: Path, cluster_id: str) -> None:
-        """Use `open` or `create`."""
+        """Use `open` or `create` instead."""
         self._folder = folder
         self._cluster_id = cluster_id
         self._applied_index = self._installed_index = 0
         self._broken = self._told_unreadable = False
         self._long_log = Seldom(log)
-        # Held by `checkpoint` and while `install` exchanges the connections.
+        # Held during a checkpoint, and while `install` replaces the connections.
         self._switching = threading.Lock()
         database = database_in_force(folder)
         if database is None:
@@ -99,7 +99,7 @@ class StateMachine:
 
     @classmethod
     def create(cls, folder: Path, cluster_id: str, step: Step = no_step) -> Self:
-        """Makes an empty state and opens it. Raises StateError if there is one already."""
+        """Create an empty state and open it. Raise StateError if there is one already."""
         folder.mkdir(parents=True, exist_ok=True)
         if database_in_force(folder) is not None:
             raise StateError(f"there is a state in {folder} already; it is not replaced by an empty one")
@@ -114,12 +114,12 @@ class StateMachine:
 
     @classmethod
     def open(cls, folder: Path, cluster_id: str) -> Self:
-        """Opens the state in force. Raises StateError, StateLocked, ForeignState or UnknownSchema.
+        """Open the state in force. Raise StateError, StateLocked, ForeignState or UnknownSchema.
 
-        Raises OSError if the operating system refuses a file; its content can be good. SQLite by itself opens a file
-        that it must not change, fails at the first write, and does not pass the system's reason on.
+        Raise OSError if the operating system refuses access to a file; its content can be good. SQLite alone would open
+        a file that it cannot change, fail at the first write, and hide the system's reason.
         """
-        with contextlib.suppress(FileNotFoundError):  # told below
+        with contextlib.suppress(FileNotFoundError):  # reported below
             check_access(folder)
         if (database := database_in_force(folder)) is not None:
             check_access(database.parent)
@@ -127,14 +127,14 @@ class StateMachine:
             return cls(folder, cluster_id)
         except sqlite3.OperationalError as e:
             code = getattr(e, "sqlite_errorcode", None)
-            if code is None:  # Python's own: a text is no UTF-8
+            if code is None:  # raised by Python: a text is not UTF-8
                 raise StateError(f"{database} is damaged ({e})") from e
             if code & 0xFF not in _REFUSED:
                 raise
             raise OSError(_REFUSED[code & 0xFF], str(e), str(database)) from e
 
     def check(self) -> None:
-        """Reads all of the file. Raises StateError if it is damaged."""
+        """Read the whole file. Raise StateError if it is damaged."""
         database = self._opened.path
         with _damage_told(database):
             (verdict,) = self._opened.writer.execute("PRAGMA quick_check(1)").fetchone()
@@ -142,35 +142,34 @@ class StateMachine:
             raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
 
     def close(self) -> None:
-        """Ends the use of the file; what was applied stays."""
         with self._switching:
             self._opened.close()
 
     def database(self) -> Path:
-        """The file in force now; another one after `install`. What a Reader follows."""
+        """Return the file in force. It changes with `install`, and readers follow it."""
         return self._opened.path
 
     @property
     def applied_index(self) -> int:
-        """The log index up to which everything is committed."""
+        """The log index up to which all entries are committed in SQLite."""
         return self._applied_index
 
     @property
     def users(self) -> int:
-        """How many there are."""
+        """The number of users."""
         return len(self._ledger.users)
 
     @property
     def installed_index(self) -> int:
-        """Where the copy stood from which this state began; 0 if it began empty."""
+        """The log index of the snapshot that this state began with; 0 if it began empty."""
         return self._installed_index
 
     def apply(self, entries: Sequence[tuple[int, bytes]], applied_index: int) -> list[Effect]:
-        """Applies entries (index, bytes) in log order, in one transaction; returns what came of each of their commands.
+        """Apply entries (index, bytes) in log order, in one transaction. Return the effects of their commands.
 
-        Entries at or below `applied_index` of the state are skipped. The state stands at the argument `applied_index`
-        afterwards: it may be beyond the last entry, as raft has entries of its own. Raises StateLocked, with nothing
-        changed: try again.
+        Skip entries that are in the state already. Afterwards the state is at the argument `applied_index`. This can be
+        after the last entry, because raft has entries of its own. Raise StateLocked if another process holds a lock.
+        Then nothing has changed, and you can try again.
         """
         if self._broken:
             raise StateError("an earlier write to the state failed; restart this master, it replays the log")
@@ -180,7 +179,7 @@ class StateMachine:
         self._begin()
         changes = Changes()
         effects: list[Effect] = []
-        # From here on an exception leaves the ledger ahead of the file.
+        # If an exception follows, the ledger is ahead of the file.
         self._broken = True
         for index, entry in decoded:
             effects += self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
@@ -194,21 +193,23 @@ class StateMachine:
         return effects
 
     def checkpoint(self) -> int:
-        """Flushes to disk; returns the applied index that survives a power cut from now on.
+        """Make the state durable. Return the log index up to which it survives a power cut.
 
-        The write-ahead log itself is synced first. A passive checkpoint would do that too, but only if there is a page
-        that no reader is in the way of (walCheckpoint in SQLite's wal.c), and says "not busy" all the same; and readers
-        must not keep the replicated log from being cut. A commit is a run of frames with checksums from the head of the
-        log (https://www.sqlite.org/fileformat2.html#walformat), and the log is begun anew only once all of it was moved
-        to the database and synced there (https://www.sqlite.org/wal.html#ckpt). So what was committed before the sync
-        is found again, in one file or the other.
+        This syncs the write-ahead log first. A passive checkpoint does not always do so: if readers are in the way of
+        every page, it syncs nothing, and still reports success (walCheckpoint in SQLite's wal.c). Readers must not
+        prevent the compaction of the replicated log.
+
+        SQLite finds everything that was committed before this sync, in one file or the other. It recovers all complete
+        commits from the beginning of the write-ahead log (https://www.sqlite.org/fileformat2.html#walformat). It
+        overwrites that log only after all of it was copied to the database and synced there
+        (https://www.sqlite.org/wal.html#ckpt).
         """
         with self._switching:
             applied_index = self._applied_index
             opened = self._opened
             sync_file(opened.write_ahead_log)
             if self._applied_index > opened.copied_index:
-                # While writers never pause and readers never leave, only TRUNCATE makes the file begin anew.
+                # If writers and readers never pause, only TRUNCATE resets the file.
                 is_long = opened.write_ahead_log.stat().st_size > WAL_LIMIT_BYTES
                 opened.copy_to_database("TRUNCATE" if is_long else "PASSIVE")
                 if is_long:
@@ -216,15 +217,15 @@ class StateMachine:
             return applied_index
 
     def copy_to(self, target: Path) -> int:
-        """Writes a consistent, synced copy to a new file while applying goes on; returns its applied index."""
+        """Write a synced snapshot to a new file, while entries are still applied. Return its applied index."""
         return copy_state(self, target)
 
     def stage(self) -> Staging:
-        """Begins to receive another member's copy; an unfinished earlier one is dropped."""
+        """Start to receive a snapshot of another member. Remove an unfinished earlier one."""
         return Staging(self._folder, self._cluster_id)
 
     def install(self, file: Staged, step: Step = no_step) -> None:
-        """Replaces the state by a staged copy: durable before it returns, all or nothing across a crash."""
+        """Replace the state with a staged snapshot. This is atomic, also across a crash, and durable on return."""
         old = self._opened
         database = put_in_force(self._folder, file.folder, file.applied_index, step)
         new = _Opened(database, self._cluster_id)
@@ -232,7 +233,7 @@ class StateMachine:
         with self._switching:
             self._use(new)
             old.close()
-        # Only now: a reader that opens the old file while it goes must find that it is not in force any more.
+        # Remove the old file last: a reader that opens it during the removal must find that another file is in force.
         shutil.rmtree(old.path.parent)
         step("removed")
 
@@ -244,7 +245,7 @@ class StateMachine:
         self._opened = opened
 
     def _tell_readers(self, opened: "_Opened") -> None:
-        """Says who keeps the write-ahead log from beginning anew, if it is none of ours."""
+        """Log which other processes prevent the reset of the write-ahead log."""
         size_bytes = opened.write_ahead_log.stat().st_size
         if size_bytes > WAL_LIMIT_BYTES and (who := other_lockers(opened.path)):
             self._long_log.warn(
@@ -252,7 +253,7 @@ class StateMachine:
             )
 
     def _tell_unreadable(self, index: int) -> None:
-        if not self._told_unreadable:  # once in a life: whoever can bring in one can bring in a million
+        if not self._told_unreadable:  # once per process: a peer that causes one such entry can cause a million
             self._told_unreadable = True
             log.warning(
                 "entry %d of the log holds something that is no write; every master passes over it, and over all others"
@@ -310,43 +311,44 @@ class _Opened:
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
             self.writer.execute("PRAGMA wal_autocheckpoint = 0")
-            self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite what they delete, at a cost
+            self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
             self.writer.execute("PRAGMA cache_size = -32768")  # KiB
             self.checkpointer = connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)
-            self.copied_index = read_applied_index(self.checkpointer)  # makes the write-ahead log exist
+            self.copied_index = read_applied_index(self.checkpointer)  # creates the write-ahead log
             sync_folder(path.parent)
-            # From here on the event loop may wait for it.
+            # From here on, the event loop can wait for this connection.
             self.writer.execute(f"PRAGMA busy_timeout = {_LOCKED_WAIT_MS}")
-        except BaseException:  # whatever it is: not to leave the file open
+        except BaseException:  # after any error, close the file
             self.writer.close()
             raise
 
     def copy_to_database(self, mode: str) -> None:
-        """Moves the write-ahead log to the database. Call it only if something was committed after `copied_index`.
+        """Copy the write-ahead log to the database. Call this only if there was a commit after `copied_index`.
 
-        SQLite before 3.51.3 can lose commits otherwise (https://www.sqlite.org/wal.html#walresetbug): if all of the log
-        is copied already, a commit begins it anew, and a checkpoint that starts at that moment counts the new frames as
-        copied. While some of it is not copied, no commit begins it anew.
+        Otherwise, SQLite before 3.51.3 can lose commits (https://www.sqlite.org/wal.html#walresetbug). If the whole log
+        is copied already, the next commit resets it. A checkpoint that starts at that moment takes the new frames for
+        copied ones. While some frames are not copied, no commit resets the log.
         """
         self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
-        # Perhaps a little more than was copied, as commits go on: then it is copied after the next commit.
+        # Commits go on, so this can be a little more than was copied. The next commit causes a copy of the rest.
         self.copied_index = read_applied_index(self.checkpointer)
 
     def load_ledger(self) -> Ledger:
-        """What the rules need of this state."""
+        """Load the part of the state that the rules need."""
         ledger = Ledger()
         ledger.users = {name for (name,) in self.writer.execute("SELECT name FROM users")}
         ledger.follows = {
             (user, target): since
             for user, target, since in self.writer.execute(
-                f"SELECT user, target, since FROM follows WHERE until = {FOREVER}"  # a parameter would use no index
+                # with a parameter, SQLite would not use the index
+                f"SELECT user, target, since FROM follows WHERE until = {FOREVER}"
             )
         }
         ledger.tokens = dict(self.writer.execute("SELECT name, token_sha256 FROM accounts"))
         for session, *record in self.writer.execute(
             "SELECT session, last, used_index, answers, owner FROM sessions ORDER BY used_index"
         ):
-            ledger.sessions.load(unsigned(session), Session(*record))
+            ledger.sessions.load(unsigned(session), SessionRecord(*record))
         ledger.sessions.forgotten_index = read_forgotten_index(self.writer)
         ledger.retention = Retention(*read_retention(self.writer))
         return ledger
@@ -358,18 +360,18 @@ class _Opened:
 
 @contextlib.contextmanager
 def _locks_told(path: Path) -> Iterator[None]:
-    """Raises StateLocked if somebody else's lock is in the way."""
+    """Raise StateLocked instead of SQLite's error for a locked file."""
     try:
         yield
     except sqlite3.OperationalError as e:
-        if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:  # the other bits say more of it
+        if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:  # the other bits are details
             raise
         raise StateLocked(path, other_lockers(path)) from e
 
 
 @contextlib.contextmanager
 def _damage_told(path: Path) -> Iterator[None]:
-    """Raises StateError if the file turns out to be damaged."""
+    """Raise StateError instead of SQLite's errors for a damaged file."""
     try:
         yield
     except sqlite3.DatabaseError as e:
@@ -379,7 +381,7 @@ def _damage_told(path: Path) -> Iterator[None]:
 
 
 def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, int, str]]) -> None:
-    """Many rows to a statement cost a quarter less than one; unlike json_each, both keep a text with a NUL whole."""
+    """Insert posts, many with each statement, which costs a quarter less. json_each would damage texts with a NUL."""
     whole = len(posts) - len(posts) % _POSTS_PER_STATEMENT
     for first in range(0, whole, _POSTS_PER_STATEMENT):
         rows = posts[first : first + _POSTS_PER_STATEMENT]

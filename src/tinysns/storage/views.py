@@ -1,4 +1,4 @@
-"""Consistent views of the state for readers in other threads, across an exchange of the file under them."""
+"""Read transactions for any thread. They also work while a snapshot replaces the database file."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -12,14 +12,14 @@ from tinysns.storage.schema import connect, read_applied_index
 
 
 class Source(Protocol):
-    """Says which file is in force: the StateMachine."""
+    """Knows which database file is in force, as a StateMachine does."""
 
     def database(self) -> Path: ...
 
 
 @dataclass(frozen=True, slots=True)
-class View:
-    """A read transaction: all that is read through it is as it was right after entry `applied_index`."""
+class ReadView:
+    """A read transaction. It sees the state as it was right after entry `applied_index`."""
 
     database: sqlite3.Connection
     applied_index: int
@@ -32,29 +32,29 @@ class _Connection:
 
 
 class Views:
-    """A pool of read-only connections, as many as are used at once. Safe for any number of threads."""
+    """A thread-safe pool of read-only connections. It grows to as many as are used at once."""
 
     def __init__(self, source: Source) -> None:
         self._source = source
         self._idle: LifoQueue[_Connection] = LifoQueue()
 
     @contextmanager
-    def view(self) -> Iterator[View]:
-        """Raises sqlite3.Error."""
+    def view(self) -> Iterator[ReadView]:
+        """Open a read transaction. Raise sqlite3.Error."""
         connection, applied_index = self._begin()
         try:
-            yield View(connection.database, applied_index)
+            yield ReadView(connection.database, applied_index)
             connection.database.execute("COMMIT")
-        except BaseException:  # whatever it is: a connection inside a transaction must not go back to the pool
+        except BaseException:  # after any error: a connection in a transaction must not return to the pool
             connection.database.close()
             raise
         if connection.path == self._source.database():
             self._idle.put(connection)
-        else:  # behind others it could wait there for ever, and the file that was replaced would keep its room
+        else:  # in the pool it could stay open, and the replaced file would keep its disk space
             connection.database.close()
 
     def close(self) -> None:
-        """Closes the connections that are not in use."""
+        """Close the idle connections."""
         with suppress(Empty):
             while True:
                 self._idle.get_nowait().database.close()
@@ -67,8 +67,8 @@ class Views:
                 connection = self._take(path)
                 connection.database.execute("BEGIN")
                 applied_index = read_applied_index(connection.database)
-                # A file that is being removed may have lost its write-ahead log already and show an old state: only
-                # while it is still in force is what we opened surely whole.
+                # A file that is being removed may have lost its write-ahead log, and then shows an old state. So use
+                # this transaction only if the file is still in force.
                 if self._source.database() == path:
                     return connection, applied_index
             except sqlite3.Error:

@@ -1,4 +1,4 @@
-//! The files of the log, as raft-engine uses them: each call noted, and room for appends written in advance.
+//! The file system for raft-engine. It records how long calls take, and writes zeros ahead of appends.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Result, Seek, SeekFrom, Write};
@@ -12,18 +12,17 @@ use raft_engine::env::{FileSystem, Handle, Permission, WriteExt};
 use super::fail_stop;
 use super::io_notes::IoNotes;
 
-/// Room is written a page at a time. The kernel keeps what is written at once in one piece of its cache, and writes such a
-/// piece whole whenever a part of it has changed.
+/// Zeros are written one page at a time. The kernel caches each write as one unit, and writes the whole unit to the
+/// disk when a part of it changes.
 const PAGE: usize = 4 << 10;
 
-/// So much of a file is written again at a time: others that use the disk wait for one piece only.
+/// `write_again` syncs after this much, so that other users of the disk wait only briefly.
 const PIECE: usize = 1 << 20;
 
-/// See the module.
 #[derive(Default)]
 pub struct NotedFiles {
     pub notes: Arc<IoNotes>,
-    /// The log is open: a file that is opened from now on is an old one that is used again.
+    /// The log is open. Files that are opened from now on are old ones that are reused.
     pub log_is_open: AtomicBool,
 }
 
@@ -31,11 +30,11 @@ pub struct NotedFiles {
 pub struct NotedFile {
     file: File,
     notes: Arc<IoNotes>,
-    /// The number of the error with which a read failed; 0 if none did.
+    /// The errno of a failed read; 0 if none has failed.
     read_error: AtomicI32,
 }
 
-/// A position in it to read or write at.
+/// A position in a file, for reads and writes.
 pub struct Cursor {
     file: Arc<NotedFile>,
     offset: u64,
@@ -53,7 +52,7 @@ impl FileSystem for NotedFiles {
     type Writer = Cursor;
 
     fn create<P: AsRef<Path>>(&self, path: P) -> Result<NotedFile> {
-        // what is there is not cut: raft-engine makes its own mind up about it
+        // keeps the content of an existing file: raft-engine decides what becomes of it
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false);
         self.noted(self.notes.call(|| {
@@ -63,8 +62,8 @@ impl FileSystem for NotedFiles {
         }))
     }
 
-    /// While the log is being opened, only its newest files are opened for writing. There an earlier process may have failed
-    /// to bring something to the disk.
+    /// While raft-engine opens the log, it opens only the newest files for writing. An earlier process may have left
+    /// data in them that never reached the disk.
     fn open<P: AsRef<Path>>(&self, path: P, permission: Permission) -> Result<NotedFile> {
         let writes = permission == Permission::ReadWrite;
         let file = OpenOptions::new().read(true).write(writes).open(path)?;
@@ -94,13 +93,14 @@ impl FileSystem for NotedFiles {
     }
 }
 
-/// All of this file is on the disk when this returns, as it is read from then on. After a failed fsync the kernel keeps what it
-/// could not write, takes it for written, and lets everybody read it. Only an fsync of new writes says more.
+/// Writes the content of a file again, so that all that can be read is durable. After a failed fsync, the kernel keeps
+/// the data in its cache and marks it as written. Reads return it, although it is not on the disk. Only an fsync after
+/// new writes proves that it is.
 ///
-/// To make the kernel drop it (`fadvise`) is no way out: where a write has failed, ext4 then lets nothing be read until it
-/// is mounted again.
+/// Dropping the cache with `fadvise` does not help. After a failed write, ext4 refuses to read that data until it is
+/// mounted again.
 fn write_again(file: &File) -> Result<()> {
-    let _ = file.sync_data(); // it reports failures that nobody was told of: what they left is written now
+    let _ = file.sync_data(); // can return an earlier error; that data is written again below
     let (mut piece, mut at) = (vec![0; PIECE], 0);
     loop {
         let count = file.read_at(&mut piece, at)?;
@@ -119,8 +119,8 @@ fn sync_folder_of(file: &Path) -> Result<()> {
 }
 
 impl Handle for NotedFile {
-    /// Refuses to cut what could not be read: while the log is being opened, raft-engine takes any error for the torn end
-    /// that a crash leaves.
+    /// Refuses to cut a file after a failed read. While raft-engine opens the log, it takes every error for the torn
+    /// end that a crash leaves, and would cut off good data.
     fn truncate(&self, size: usize) -> Result<()> {
         match self.read_error.load(Relaxed) {
             0 => self.notes.call(|| self.file.set_len(size as u64)),
@@ -132,8 +132,8 @@ impl Handle for NotedFile {
         usize::try_from(self.file.metadata()?.len()).map_err(|_| Error::from(ErrorKind::FileTooLarge))
     }
 
-    /// Returns only if the data is on the disk: whether a failed fsync left it there cannot be known, and a second one
-    /// would not tell (ARCHITECTURE.md, rule 8).
+    /// Returns only if the data is durable. A failed fsync ends the process, because a second one could succeed
+    /// although data is missing (ARCHITECTURE.md, rule 8).
     fn sync(&self) -> Result<()> {
         if let Err(error) = self.notes.fsync(|| self.file.sync_data()) {
             fail_stop(&format!("the log cannot be brought to the disk ({error})"));
@@ -144,7 +144,7 @@ impl Handle for NotedFile {
 
 impl Read for Cursor {
     fn read(&mut self, buffer: &mut [u8]) -> Result<usize> {
-        // by any thread, and never judged: not noted
+        // not recorded: any thread reads, and only writes show a stalled disk
         let count = self.file.file.read_at(buffer, self.offset).inspect_err(|error| {
             if error.kind() != ErrorKind::Interrupted {
                 self.file.read_error.store(error.raw_os_error().unwrap_or(libc::EIO), Relaxed);
@@ -186,15 +186,14 @@ impl WriteExt for Cursor {
         Ok(())
     }
 
-    /// Makes room by writing it. Space that is merely reserved would do as well for the size, but each append into it
-    /// would still have to change the file's metadata (ext4 and xfs mark what was written of it), and its fsync so costs
-    /// a commit of the journal now and then. Appends into room that is on the disk already are overwrites.
+    /// Writes zeros, which later appends overwrite. Space that is only reserved would need no zeros. But an append into
+    /// it changes metadata, because ext4 and XFS mark which parts were written. Its fsync then sometimes has to commit
+    /// the journal of the file system as well.
     ///
-    /// Measured by ../../examples/append.rs, p50 of appends that grow / into reserved space / into written room: on an
-    /// ext4 image of the lab 1.6 / 0.7 / 0.4 ms, outside the lab 1.0 / 0.9 / 0.9.
+    /// Median time of an append that grows the file, uses reserved space, or overwrites zeros: 1.6, 0.7 and 0.4 ms on
+    /// an ext4 image of the lab, and 1.0, 0.9 and 0.9 ms outside the lab.
     ///
-    /// raft-engine only logs an error of this call. That does no harm: nothing is promised about room, and the append
-    /// itself or its fsync fails if the disk does not take it.
+    /// raft-engine only logs an error of this call. That is safe: if the disk is full, the append or its fsync fails.
     fn allocate(&mut self, offset: usize, size: usize) -> Result<()> {
         let (mut at, end) = (offset, offset + size);
         self.file.notes.call(|| {

@@ -1,32 +1,32 @@
-//! What the log thread notes of its own system calls, so that others need not guess whether its disk answers.
+//! Records how long system calls of the log thread take. Other threads use this to find a stalled disk.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use crate::clock;
 
-/// Begin and end of each call, noted by the thread that makes it. Only these say that a disk stalls: how long a write
-/// takes as another thread sees it also holds that thread's own waiting for a processor.
+/// The thread that makes a call records when it begins and ends. If another thread measured it, the result would
+/// include the time in which that one waited for a processor.
 ///
-/// Each value is read and judged alone, so no order between them is needed (`Relaxed`).
+/// Each value is read for itself, so no order between them is needed (`Relaxed`).
 #[derive(Default)]
 pub struct IoNotes {
-    /// When the call that is in flight began, in nanoseconds of the monotonic clock; 0 if none is.
+    /// When the current call began, in nanoseconds of the monotonic clock; 0 if there is none.
     began: AtomicU64,
     /// Time spent in all calls until now.
     spent: AtomicU64,
     fsyncs: AtomicU64,
-    /// What a write took lately.
+    /// See `usual`.
     usual: AtomicU64,
-    /// What the last one took.
+    /// How long the last write took.
     last_write: AtomicU64,
 }
 
-/// How much of what was usual remains with each write that takes less.
+/// A faster write reduces `usual` to this many tenths.
 const USUAL_DECAY_TENTHS: u64 = 9;
 
 impl IoNotes {
-    /// Makes a system call and notes when it begins and ends.
+    /// Makes a system call, and records when it begins and ends.
     pub fn call<T>(&self, call: impl FnOnce() -> T) -> T {
         let began = nanoseconds(clock::monotonic());
         self.began.store(began.max(1), Relaxed);
@@ -36,13 +36,13 @@ impl IoNotes {
         result
     }
 
-    /// As `call`, for one that brings data to the disk.
+    /// Like `call`, and counts the fsync.
     pub fn fsync<T>(&self, call: impl FnOnce() -> T) -> T {
         self.fsyncs.fetch_add(1, Relaxed);
         self.call(call)
     }
 
-    /// Since when the call that has not returned yet is in flight.
+    /// When the current call began, if there is one.
     pub fn in_flight_since(&self) -> Option<Duration> {
         let began = self.began.load(Relaxed);
         (began > 0).then(|| Duration::from_nanos(began))
@@ -57,14 +57,14 @@ impl IoNotes {
         self.fsyncs.load(Relaxed)
     }
 
-    /// What a write to the log takes: as long as the slow ones of late, which are forgotten slowly.
+    /// How long slow writes to the log have taken recently. Faster ones reduce it slowly.
     pub fn usual(&self) -> Duration {
         Duration::from_nanos(self.usual.load(Relaxed))
     }
 
-    /// A whole write took so long in its calls. For the log thread.
+    /// Called by the log thread: a write has spent this time in its calls.
     pub fn note_write(&self, took: Duration) {
-        // A single slow one says nothing: it may have stalled, and the next stall would be found as much later.
+        // A single slow write does not count. It may have been a stall, and would delay the detection of the next one.
         let lately = nanoseconds(took).min(self.last_write.swap(nanoseconds(took), Relaxed));
         let usual = self.usual.load(Relaxed);
         self.usual.store(lately.max(usual / 10 * USUAL_DECAY_TENTHS), Relaxed);

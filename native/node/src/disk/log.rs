@@ -1,4 +1,4 @@
-//! The log on disk: one `raft-engine` directory, and in it one group's entries and three records.
+//! The log on disk: a raft-engine folder with the entries of one raft group, and three records.
 //!
 //! | record | holds |
 //! |---|---|
@@ -6,9 +6,11 @@
 //! | `point` | the compaction point: a position that the durable state machine has reached, with the members there |
 //! | `base` | index and term of the entry just before the first one that is kept |
 //!
-//! They change together with the entries, in one atomic batch. Names and group id are those of 0.1.0: its data opens.
+//! Records and entries change in one atomic batch. Their names and the group id must stay, so that logs of
+//! release 0.1.0 open.
 //!
-//! Beside the group, as it must outlive a snapshot that replaces the group's log: the newest life of each peer.
+//! The newest `life` of each peer (link/greeting.rs) is outside of the group. A snapshot replaces the group's log, and
+//! must not remove it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,13 +28,13 @@ use super::file_system::NotedFiles;
 use super::io_notes::IoNotes;
 use crate::settings::StartError;
 
-/// A parameter some day; until then there is one group.
+/// The only raft group.
 const GROUP: u64 = 1;
 
-/// No group: where the lives of the peers are.
+/// Not a raft group. Holds the newest `life` of each peer.
 const PEERS: u64 = 2;
 
-/// raft-engine's word for a write that returns only when it is on disk.
+/// Makes raft-engine return from a write only once it is durable.
 const SYNC: bool = true;
 
 const HEARD: &[u8] = b"heard";
@@ -40,8 +42,8 @@ const HARD: &[u8] = b"hard";
 const POINT: &[u8] = b"point";
 const BASE: &[u8] = b"base";
 
-/// A file in the log's folder: a process has ended because it could not read an entry. The next start reads all of them, so
-/// that it can say what is wrong.
+/// A process that cannot read an entry leaves this file in the log's folder, and ends. The next start then reads all
+/// entries, to report which one is damaged.
 const UNREADABLE: &str = "unreadable";
 
 /// Tells raft-engine which field of an entry is its index.
@@ -55,7 +57,7 @@ impl MessageExt for Indexed {
     }
 }
 
-/// An open log. Written and purged by one thread; read by any.
+/// An open log. One thread writes and purges it, and any thread reads it.
 pub struct Log {
     path: PathBuf,
     /// None once it is closed.
@@ -64,8 +66,8 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log, or makes an empty one. The torn end that a crash leaves in the newest file is cut off; whether the
-    /// log lost more than that shows when it is compared with the state (rule 6).
+    /// Opens the log, or creates an empty one. Cuts off the torn end that a crash leaves in the newest file. If the log
+    /// has lost more than that, later checks notice it (ARCHITECTURE.md, rules 6 and 14).
     pub fn open(path: &Path, file_mb: u64, keep_mb: u64) -> Result<Log, StartError> {
         let dir = path.to_str().ok_or_else(|| StartError::Invalid("the log's path is not UTF-8".into()))?.to_owned();
         let files = Arc::new(NotedFiles::default());
@@ -83,10 +85,11 @@ impl Log {
         Ok(Log { path: path.to_owned(), engine: RwLock::new(Some(engine)), notes: files.notes.clone() })
     }
 
-    /// Founds the group. With voters it begins as if a state had been applied up to `index` in term 1, the same one on all
-    /// of them: an empty one at 1, or a backup where that stands. Without, the member waits at index 0 for a leader to
-    /// bring it in. Nothing happens if just this was done and the log was never used since: that is the rest of a founding
-    /// that was interrupted.
+    /// Creates the log of a new group. With voters, it begins as if a state had been applied up to `index` in term 1.
+    /// All voters have the same state: an empty one at index 1, or a restored backup. Without voters, the log is empty,
+    /// and the member waits until a leader adds it.
+    ///
+    /// Can be repeated after an interruption: does nothing if the log was created in the same way and never used.
     pub fn found_behind(&self, voters: &[NodeId], index: u64) -> Result<(), StartError> {
         let mut distinct = voters.to_vec();
         distinct.sort_unstable();
@@ -104,7 +107,7 @@ impl Log {
         self.write(&[write]).map_err(|error| self.unusable("it cannot be written", error))
     }
 
-    /// Founds a group that begins empty.
+    /// Creates the log of a group with an empty state.
     #[cfg(test)]
     pub fn found(&self, voters: &[NodeId]) -> Result<(), StartError> {
         self.found_behind(voters, 1)
@@ -114,8 +117,8 @@ impl Log {
         self.with(|engine| Ok(engine.get(GROUP, BASE).is_some())).unwrap_or(false)
     }
 
-    /// Reads the records and checks that they and the entries fit each other. Opening never founds: a member that lost
-    /// its disk must not vote again (rules 7 and 13).
+    /// Reads the records, and checks that they fit the entries. Never creates a log: a member that lost its disk must
+    /// not vote again (ARCHITECTURE.md, rules 7 and 13).
     pub fn records(&self) -> Result<Records, Unusable> {
         if !self.is_founded() {
             return Err(Unusable("this log was never founded, or was lost: found it first, or rebuild it".into()));
@@ -142,7 +145,7 @@ impl Log {
         }
         let refused = |error| no_access(&self.path, &error);
         for file in fs::read_dir(&self.path).map_err(refused)?.flatten() {
-            // what the disk has counts: the kernel need not keep its copy, which may be the damaged one
+            // checks the disk, and not the copy in the kernel's cache, which may be the damaged one
             let _ = File::open(file.path()).map(|file| fadvise(file, 0, None, Advice::DontNeed));
         }
         for index in records.base.index + 1..=records.last {
@@ -157,7 +160,7 @@ impl Log {
             let mut found = Vec::new();
             engine.fetch_entries_to::<Indexed>(GROUP, low, high, Some(max_bytes), &mut found).map(|_| found)
         };
-        // again: a purge may have moved them to another file after their place was looked up
+        // tries twice: a purge may have moved the entries to another file after their place was looked up
         let found = self.with(fetch).or_else(|_| self.with(fetch))?;
         if found.is_empty() && low < high {
             return Err(Error::EntryNotFound);
@@ -165,12 +168,12 @@ impl Log {
         Ok(found)
     }
 
-    /// The process is about to end for this error; the next one explains it.
+    /// Creates the file `UNREADABLE`, because the process is about to end. The next start reports the damage.
     fn leave_mark(&self, error: &Error) {
-        let _ = fs::write(self.path.join(UNREADABLE), format!("{error}\n")); // not on a disk that fails: a start says so
+        let _ = fs::write(self.path.join(UNREADABLE), format!("{error}\n")); // may fail with the disk
     }
 
-    /// Only what the log itself shows is damage. What the system refuses says nothing about the data.
+    /// An error of the operating system is no damage: the data may be intact.
     fn unusable(&self, what: &str, error: Error) -> StartError {
         match error {
             Error::Io(error) => no_access(&self.path, &error),
@@ -196,14 +199,14 @@ impl Log {
         self.with(|engine| engine.write(&mut batch, SYNC)).map(drop)
     }
 
-    /// The newest life of each peer that there was ever a link with.
+    /// The newest `life` of each peer that ever had a link.
     pub fn heard(&self) -> BTreeMap<NodeId, u64> {
         let record = self.with(|engine| Ok(engine.get(PEERS, HEARD))).ok().flatten().unwrap_or_default();
         let number = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("there are eight"));
         record.chunks_exact(16).map(|pair| (number(&pair[..8]), number(&pair[8..]))).collect()
     }
 
-    /// Is on disk when it returns.
+    /// Stores the newest `life` of each peer. It is durable when this returns.
     pub fn remember(&self, heard: &BTreeMap<NodeId, u64>) -> raft_engine::Result<()> {
         let pairs = heard.iter().flat_map(|(node, life)| [node.to_le_bytes(), life.to_le_bytes()]);
         let mut batch = LogBatch::default();
@@ -211,18 +214,18 @@ impl Log {
         self.with(|engine| engine.write(&mut batch, SYNC)).map(drop)
     }
 
-    /// Gives the space of compacted entries back to the file system, or keeps the files for later.
+    /// Removes files that have only compacted entries, or keeps them for reuse.
     pub fn purge(&self) -> raft_engine::Result<()> {
-        let purged = self.with(Engine::purge_expired_files); // it may have to move entries, and so to read them
+        let purged = self.with(Engine::purge_expired_files); // can move entries, and fails if it cannot read them
         purged.map(drop).inspect_err(|error| self.leave_mark(error))
     }
 
-    /// Bytes of the files in use.
+    /// The size of the files in use, which may be partly empty.
     pub fn bytes(&self) -> u64 {
         self.with(|engine| Ok(engine.get_used_size() as u64)).unwrap_or(0)
     }
 
-    /// Closes the files, so that they can be opened anew. Whatever is asked of the log afterwards fails.
+    /// Closes the files, so that they can be opened again. Later calls fail.
     pub fn close(&self) {
         *self.engine.write().expect("no thread panics with it") = None;
     }
@@ -244,7 +247,7 @@ impl Archive for Log {
     }
 }
 
-/// Where a founded group stands: compaction point and hard state.
+/// The compaction point and the hard state of a new group.
 fn beginning(voters: &[NodeId], index: u64) -> (SnapshotMetadata, HardState) {
     let (mut start, mut hard) = (SnapshotMetadata::default(), HardState::default());
     if !voters.is_empty() {
@@ -254,7 +257,7 @@ fn beginning(voters: &[NodeId], index: u64) -> (SnapshotMetadata, HardState) {
     (start, hard)
 }
 
-/// The order within a write: what replaces the log, what shortens it, what lengthens it.
+/// The order within a write: first it replaces the log, then it shortens it, then it appends.
 fn add(batch: &mut LogBatch, write: &Write) -> raft_engine::Result<()> {
     if let Some(start) = &write.restore {
         batch.add_command(GROUP, Command::Clean);
@@ -291,12 +294,12 @@ fn founded_already(found: &Records) -> Unusable {
 
 fn not_opened(path: &Path, error: Error) -> StartError {
     match error {
-        // the only name that raft-engine has for it
+        // raft-engine has no error type for this
         Error::Other(error) if error.to_string().contains("Failed to lock file") => StartError::InUse(format!(
             "the log in {} is in use: another process, or another node of this one, has it",
             path.display()
         )),
-        Error::Other(_) => no_access(path, &io::Error::from_raw_os_error(libc::ENOTDIR)), // there is no other one
+        Error::Other(_) => no_access(path, &io::Error::from_raw_os_error(libc::ENOTDIR)), // the path is no folder
         Error::Io(error) => no_access(path, &error),
         error => damaged(error.to_string()).into(),
     }

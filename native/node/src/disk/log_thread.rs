@@ -1,4 +1,4 @@
-//! The thread that writes the log: the only one of a node that waits for the disk.
+//! The thread that writes the log, so that no other thread waits for an fsync.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,23 +9,23 @@ use tinysns_member::{NodeId, Timing, Write};
 
 use super::fail_stop;
 use super::log::Log;
-use super::space::{Room, Space, SpaceNote};
+use super::space::{Space, SpaceNote};
 use crate::clock;
 use crate::inbox::Inbox;
+use crate::outbox::DiskState;
 
-/// What the log thread is asked to do, in order.
+/// A job for the log thread.
 pub enum Job {
     Write(Box<Write>),
-    /// The newest life of each peer.
+    /// Store the newest `life` of each peer.
     Remember(BTreeMap<NodeId, u64>),
-    /// A compaction is on disk: files that hold nothing else can be used again or go.
+    /// A compaction is durable: remove or reuse files that have no other entries.
     Purge,
 }
 
-/// Of entries in one append. What waits beyond it makes the next one.
+/// The most bytes of entries in one append, about. Further writes wait for the next one.
 const APPEND_BYTES: usize = 16 << 20;
 
-/// See the module.
 pub struct LogThread {
     pub log: Arc<Log>,
     pub path: PathBuf,
@@ -36,10 +36,10 @@ pub struct LogThread {
 }
 
 impl LogThread {
-    /// Until the other end of `jobs` is dropped and all of them are done.
+    /// Runs until the other end of `jobs` is dropped and all jobs are done.
     pub fn run(self) {
         let mut measured = clock::monotonic();
-        let mut room = self.space.get().judge(self.reserve_bytes);
+        let mut state = self.space.get().judge(self.reserve_bytes);
         loop {
             match self.jobs.recv_timeout(Timing::SPACE_IDLE) {
                 Ok(Job::Purge) => self.purge(),
@@ -56,11 +56,11 @@ impl LogThread {
                 Err(RecvTimeoutError::Disconnected) => return,
             }
             measured = clock::monotonic();
-            self.measure(&mut room);
+            self.measure(&mut state);
         }
     }
 
-    /// Everything that waits goes into one append and one fsync. True: a purge was asked for behind it.
+    /// Writes all that waits with one append and one fsync. Returns whether a purge must follow.
     fn write(&self, first: Write) -> bool {
         let mut bytes = data_bytes(&first);
         let mut writes = vec![first];
@@ -71,7 +71,7 @@ impl LogThread {
                     bytes += data_bytes(&write);
                     writes.push(*write);
                 }
-                Ok(Job::Remember(heard)) => self.remember(&heard), // earlier than it must be
+                Ok(Job::Remember(heard)) => self.remember(&heard), // before the writes ahead of it, which does no harm
                 Ok(Job::Purge) => purge = true,
                 Err(_) => break,
             }
@@ -100,12 +100,12 @@ impl LogThread {
         }
     }
 
-    /// Wakes the event loop only if the disk became better or worse.
-    fn measure(&self, room: &mut Room) {
-        let Ok(space) = Space::of(&self.path) else { return }; // as before, then
+    /// Wakes the event loop only if the health of the disk has changed.
+    fn measure(&self, state: &mut DiskState) {
+        let Ok(space) = Space::of(&self.path) else { return }; // keeps the last result
         self.space.set(space);
         let judged = space.judge(self.reserve_bytes);
-        if judged != std::mem::replace(room, judged) {
+        if judged != std::mem::replace(state, judged) {
             self.inbox.wake();
         }
     }

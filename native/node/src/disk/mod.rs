@@ -1,4 +1,4 @@
-//! The log on disk: its records, the thread that writes them, and what that thread notes of the disk.
+//! The log on disk, the thread that writes it, and the health of its disk.
 
 pub mod file_system;
 pub mod io_notes;
@@ -11,8 +11,9 @@ pub mod watch;
 #[cfg(test)]
 mod tests;
 
-/// A promise cannot be kept: the process ends, at once and with a sentence for people. What it had not acknowledged was not
-/// promised. The next process brings what it finds to the disk before it trusts it (`NotedFiles::open`).
+/// Ends the process at once, with a sentence for people, because the log cannot be written or read. Writes that were
+/// not durable were not acknowledged. The next process writes the newest files again before it trusts them
+/// (`NotedFiles::open`).
 pub fn fail_stop(sentence: &str) -> ! {
     eprintln!("tinysns: {sentence}; this process ends itself, because it must not promise what it cannot keep");
     std::process::abort();

@@ -1,33 +1,23 @@
-//! How much room the data disk has, and what that means.
+//! Measures the free space of the data disk.
 
-use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Below this nothing is written any more: raft-engine grows its files in steps of 2 MiB and SQLite its write-ahead log,
-/// and a write that fails half-way ends the process.
+use crate::outbox::DiskState;
+
+/// With less free space, the disk counts as full, and nothing is written. raft-engine grows its files in steps of
+/// 2 MiB, and SQLite grows its write-ahead log. A write that fails half-way ends the process.
 const FLOOR_BYTES: u64 = 12 << 20;
-/// Files that can still be made; the log and SQLite need a few at a time.
+/// Limits for free inodes: nearly full, and full. The log and SQLite create a few files at a time.
 const RESERVE_INODES: u64 = 256;
 const FLOOR_INODES: u64 = 32;
 
-/// What the free space is good for, from good to bad.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Room {
-    #[default]
-    Good,
-    /// The member follows but must not lead.
-    Scarce,
-    /// Nothing must be written any more.
-    Full,
-}
-
-/// What is free on the file system that holds the log.
+/// The free space of the file system that has the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
     pub free_bytes: u64,
-    /// None where the file system makes them as needed.
+    /// None: the file system creates inodes as needed.
     pub free_inodes: Option<u64>,
 }
 
@@ -40,29 +30,20 @@ impl Space {
         })
     }
 
-    pub fn judge(self, reserve_bytes: u64) -> Room {
+    /// Returns `Good`, `Scarce` or `Full`.
+    pub fn judge(self, reserve_bytes: u64) -> DiskState {
         let inodes = self.free_inodes.unwrap_or(u64::MAX);
         if self.free_bytes < FLOOR_BYTES || inodes < FLOOR_INODES {
-            Room::Full
+            DiskState::Full
         } else if self.free_bytes < reserve_bytes || inodes < RESERVE_INODES {
-            Room::Scarce
+            DiskState::Scarce
         } else {
-            Room::Good
+            DiskState::Good
         }
     }
 }
 
-impl fmt::Display for Space {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let free_mib = self.free_bytes >> 20;
-        match self.free_inodes {
-            Some(files) => write!(f, "{free_mib} MiB and {files} files free"),
-            None => write!(f, "{free_mib} MiB free"),
-        }
-    }
-}
-
-/// The newest measurement: the log thread writes it, the others read it.
+/// The newest measurement. The log thread writes it, and other threads read it.
 pub struct SpaceNote {
     free_bytes: AtomicU64,
     free_inodes: AtomicU64, // u64::MAX: not limited
@@ -94,12 +75,12 @@ mod tests {
     #[test]
     fn the_worse_of_bytes_and_inodes_counts() {
         let judge = |free_bytes, free_inodes| Space { free_bytes, free_inodes }.judge(100 << 20);
-        assert_eq!(judge(100 << 20, Some(256)), Room::Good);
-        assert_eq!(judge(100 << 20, None), Room::Good);
-        assert_eq!(judge((100 << 20) - 1, None), Room::Scarce);
-        assert_eq!(judge(1 << 40, Some(255)), Room::Scarce);
-        assert_eq!(judge(FLOOR_BYTES - 1, Some(255)), Room::Full);
-        assert_eq!(judge(1 << 40, Some(31)), Room::Full);
+        assert_eq!(judge(100 << 20, Some(256)), DiskState::Good);
+        assert_eq!(judge(100 << 20, None), DiskState::Good);
+        assert_eq!(judge((100 << 20) - 1, None), DiskState::Scarce);
+        assert_eq!(judge(1 << 40, Some(255)), DiskState::Scarce);
+        assert_eq!(judge(FLOOR_BYTES - 1, Some(255)), DiskState::Full);
+        assert_eq!(judge(1 << 40, Some(31)), DiskState::Full);
     }
 
     #[test]

@@ -1,18 +1,18 @@
-//! Whether the disk stalls: judged by what the log thread noted, and only while the judge itself was awake.
+//! Finds out whether the disk stalls, from the times that the log thread records (io_notes.rs).
 
 use std::time::Duration;
 
-/// Watches the writes that the event loop has handed to the log thread. `awake` times are of `AwakeTime`, the others of the
-/// monotonic clock.
+/// Watches the writes that the event loop has handed to the log thread. `awake` times are those of `AwakeTime`, others
+/// are those of the monotonic clock.
 pub struct StallWatch {
     /// `Timing::disk_stall`.
     limit: Duration,
-    /// Since when (awake) something waits for the disk without any progress; None if nothing waits.
+    /// Since when, in awake time, writes wait without progress. None: no write waits.
     waiting: Option<Duration>,
     stalled: bool,
 }
 
-/// A disk that is always as slow as this is slow, not stalled.
+/// Only calls that take this many times longer than usual are stalled. A disk that is always slow does not stall.
 const TIMES_USUAL: u32 = 4;
 
 impl StallWatch {
@@ -25,15 +25,16 @@ impl StallWatch {
         self.waiting.get_or_insert(awake);
     }
 
-    /// Writes have returned; `all` of them, or some still wait.
+    /// Some writes have returned, or `all`.
     pub fn returned(&mut self, awake: Duration, all: bool) {
         self.waiting = if all { None } else { Some(awake) };
     }
 
-    /// True: the disk stalls. `in_flight_since`, `usual`: as the log thread noted.
+    /// Returns whether the disk stalls. `in_flight_since` and `usual` are from the log thread.
     ///
-    /// Two things must hold. The call itself has been in flight for too long: a log thread that was not run has none in
-    /// flight. And this loop was awake as long: after a stop of the whole process the call may have returned unnoted.
+    /// Two conditions must hold. The current system call takes too long: if only the log thread cannot run, there is no
+    /// such call. And this event loop was awake all that time: after a pause of the whole process, the call may have
+    /// returned without a record of it.
     pub fn judge(
         &mut self,
         now: Duration,
@@ -46,13 +47,13 @@ impl StallWatch {
         let waited_enough = self.waiting.is_some_and(|since| awake.saturating_sub(since) >= limit);
         self.stalled = waited_enough && in_flight >= limit;
         if waited_enough && !self.stalled {
-            // The log thread was not run, or has made many calls: what counts from now on is the one in flight.
+            // The log thread did not run, or has made many calls. From now on the current call counts.
             self.waiting = Some(awake.saturating_sub(in_flight));
         }
         self.stalled
     }
 
-    /// When (awake) to look again, if nothing returns before.
+    /// When to call `judge` again, in awake time, unless a write returns before.
     pub fn deadline(&self, usual: Duration) -> Option<Duration> {
         let limit = self.limit(usual);
         self.waiting.filter(|_| !self.stalled).map(|since| since + limit)
@@ -71,7 +72,7 @@ mod tests {
         Duration::from_millis(milliseconds)
     }
 
-    /// A write handed over at 5000 on both clocks, its call begun then too.
+    /// A write that was handed over at 5000 on both clocks. Its system call began at the same time.
     fn waiting() -> StallWatch {
         let mut watch = StallWatch::new(ms(1000));
         watch.handed_over(ms(5000));

@@ -1,4 +1,4 @@
-//! Founding, opening and damage: what is refused, so that it can never be done by mistake.
+//! Creates, opens and damages logs. A log refuses all that would lose data by mistake.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use crate::inbox::Inbox;
 use crate::settings::StartError;
 use crate::tests::{entries, log_in, Folder};
 
-/// A founded log with entries 2 to `last`, each in a write of its own, and closed; its only file.
+/// Creates a log with entries 2 to `last`, each in a write of its own, and closes it. Returns its only file.
 fn written(folder: &Folder, last: u64) -> PathBuf {
     let log = log_in(folder);
     log.found(&[1, 2, 3]).expect("it is new");
@@ -59,7 +59,7 @@ fn founding_survives_a_restart_and_is_done_once() {
     let records = log.records().expect("it was founded");
     assert_eq!((records.last, records.base.index, records.hard.term, records.hard.commit), (1, 1, 1, 1));
     assert_eq!(records.point.get_conf_state().voters, [1, 2, 3]);
-    assert_eq!(log.found(&[1, 2, 3]), Ok(())); // interrupted, and done again
+    assert_eq!(log.found(&[1, 2, 3]), Ok(())); // repeated after an interruption
     let sentence = unusable(log.found(&[1, 2]).expect_err("others"));
     assert!(sentence.contains("in use already: voters [1, 2, 3]"), "{sentence}");
 }
@@ -161,7 +161,7 @@ fn a_conflicting_suffix_is_replaced() {
     let log = log_in(&folder);
     let mut newer = entries(6..=7, 5);
     newer.iter_mut().for_each(|entry| entry.term = 2);
-    // in one append with what it replaces a part of
+    // the second write replaces the first, in the same append
     let writes = [entries(11..=12, 5), newer.clone()].map(|entries| Write { entries, ..Write::default() });
     let hard = HardState { term: 2, commit: 5, ..HardState::default() };
     log.write(&[Write { hard: Some(hard), ..Write::default() }]).expect("there is room");
@@ -209,7 +209,8 @@ fn a_torn_tail_opens_without_its_last_entry() {
     assert_eq!(log.entries(2, 100, usize::MAX), Ok(entries(2..=99, 120)));
 }
 
-/// A lost page: what follows is taken for a torn tail. That the state had more, the member notices (rule 6).
+/// A page is lost. raft-engine takes all that follows for a torn end. The member notices if its state had more
+/// (ARCHITECTURE.md, rule 6).
 #[test]
 fn a_log_that_lost_its_end_tells_where_it_ends_now() {
     let folder = Folder::new();
@@ -220,7 +221,7 @@ fn a_log_that_lost_its_end_tells_where_it_ends_now() {
     assert!((200..300).contains(&last), "{last}");
 }
 
-/// In the entry that `entries` has made with this index.
+/// Flips a bit in the data of this entry, which `entries` has made.
 fn flip_a_bit_of_entry(index: u8, file: &PathBuf) {
     change(file, |content| {
         let at = content.windows(100).position(|window| window == [index; 100]).expect("the entry is there");
@@ -269,12 +270,12 @@ fn what_the_system_refuses_is_no_damage() {
 fn a_file_that_could_not_be_read_is_not_cut() {
     let folder = Folder::new();
     let files = NotedFiles::default();
-    let unreadable = Arc::new(files.open(folder.path(), Permission::ReadOnly).expect("it is there")); // it is no file
+    let unreadable = Arc::new(files.open(folder.path(), Permission::ReadOnly).expect("it is there")); // it is a folder
     assert!(files.new_reader(unreadable.clone()).expect("it is open").read(&mut [0]).is_err());
     assert_eq!(unreadable.truncate(0).expect_err("it was not read").raw_os_error(), Some(libc::EISDIR));
 }
 
-/// A few that are left of an old file are moved, so that it can go.
+/// raft-engine moves the last entries of an old file to another one, so that it can remove the file.
 #[test]
 fn entries_can_be_read_while_they_are_moved_to_another_file() {
     const ROUNDS: u64 = 10;
@@ -342,7 +343,7 @@ fn what_waits_is_written_by_one_fsync_and_told_once() {
     }
     jobs.send(Job::Purge).expect("it has not begun");
     drop(jobs);
-    log.notes.note_write(Duration::from_secs(1)); // a single one says nothing of what is usual
+    log.notes.note_write(Duration::from_secs(1)); // a single slow write does not count
     let before = log.notes.fsyncs();
     let (log_again, path, in_thread) = (log.clone(), folder.path().to_owned(), inbox.clone());
     LogThread { log: log_again, path, reserve_bytes: 0, jobs: queue, inbox: in_thread, space }.run();

@@ -1,7 +1,8 @@
-//! The thread that holds the lifelines of the peers.
+//! The thread that holds the liveness connections from the peers.
 //!
-//! It touches nothing that another thread opens later: in its table such numbers mean nothing, or something else. What it
-//! is to hold it gets over a socket pair, which makes descriptors of its own out of those of the sender (SCM_RIGHTS).
+//! It has a descriptor table of its own. Descriptors that other threads open later do not exist in it, or their numbers
+//! mean something else. So the event loop passes connections over a socket pair (SCM_RIGHTS), which opens new
+//! descriptors in this table.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read};
@@ -22,25 +23,25 @@ use tinysns_member::NodeId;
 pub struct HandOver(UnixStream);
 
 impl HandOver {
-    /// Gives a peer's lifeline to the thread; the caller closes its own descriptor of it.
+    /// Passes a liveness connection to the thread. The caller then closes its own descriptor.
     pub fn give(&self, peer: NodeId, stream: &impl AsFd) -> io::Result<()> {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut rights = SendAncillaryBuffer::new(&mut space);
         let descriptors = [stream.as_fd()];
         assert!(rights.push(SendAncillaryMessage::ScmRights(&descriptors)), "there is space for one");
-        // a stream keeps these few bytes together with their descriptor, and apart from the next
+        // the kernel delivers these bytes with their descriptor, and never joins them with the next ones
         sendmsg(&self.0, &[IoSlice::new(&peer.to_le_bytes())], &mut rights, SendFlags::NOSIGNAL)?;
         Ok(())
     }
 }
 
-/// What the thread begins with.
+/// The parts that the thread uses.
 pub struct Holder {
     poll: Poll,
     incoming: UnixStream,
 }
 
-/// Makes both ends. The thread is started with `Holder::run`.
+/// Creates both ends. `Holder::run` is the thread.
 pub fn pair() -> io::Result<(HandOver, Holder)> {
     let (ours, incoming) = UnixStream::pair()?;
     ours.set_nonblocking(true)?;
@@ -53,8 +54,8 @@ pub fn pair() -> io::Result<(HandOver, Holder)> {
 const INCOMING: Token = Token(usize::MAX);
 
 impl Holder {
-    /// Until the other end is dropped. `own_table` is told once whether the kernel gave a table of its own; without one
-    /// lifelines end with the other sockets, and are merely of no use.
+    /// Runs until the other end is dropped. `own_table` receives whether the kernel has created a table for this
+    /// thread. Without one, liveness connections close only with all other sockets, which does no harm.
     pub fn run(mut self, own_table: impl FnOnce(io::Result<()>)) {
         own_table(self.leave_table());
         let mut held: HashMap<NodeId, TcpStream> = HashMap::new();
@@ -85,10 +86,10 @@ impl Holder {
         }
     }
 
-    /// A newer one replaces the older one of the same peer.
+    /// A newer connection of a peer replaces the older one.
     fn hold(&self, held: &mut HashMap<NodeId, TcpStream>, peer: NodeId, stream: TcpStream) {
         let Ok(token) = usize::try_from(peer) else { return };
-        held.remove(&peer); // closed, and with it no longer watched, before its token is used again
+        held.remove(&peer); // closes it, and so removes it from epoll, before its token is used again
         let watched =
             self.poll.registry().register(&mut SourceFd(&stream.as_raw_fd()), Token(token), Interest::READABLE);
         if watched.is_ok() && stream.set_nonblocking(true).is_ok() {
@@ -96,7 +97,7 @@ impl Holder {
         }
     }
 
-    /// The next lifeline; None when the other end is gone.
+    /// The next connection. None: the other end was dropped.
     fn receive(&self) -> io::Result<Option<(NodeId, TcpStream)>> {
         let mut peer = [0; size_of::<NodeId>()];
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
@@ -112,7 +113,7 @@ impl Holder {
             .map(|descriptor: OwnedFd| (NodeId::from_le_bytes(peer), TcpStream::from(descriptor))))
     }
 
-    /// Gives the calling thread a descriptor table of its own that holds only 0 to 2 and what is needed here.
+    /// Gives the calling thread a descriptor table of its own, with only descriptors 0 to 2 and those of `self`.
     fn leave_table(&self) -> io::Result<()> {
         let mut keep = [self.poll.as_raw_fd(), self.incoming.as_raw_fd()];
         keep.sort_unstable();
@@ -127,17 +128,18 @@ impl Holder {
     }
 }
 
-/// Closes these descriptors in the calling thread's table, after it was made its own: the others keep theirs.
+/// Gives the calling thread a descriptor table of its own, and closes these descriptors in it. Other
+/// threads keep theirs.
 fn close_own(first: RawFd, last: RawFd) -> io::Result<()> {
     let (first, last) = (first.unsigned_abs(), last.unsigned_abs());
-    // SAFETY: a system call on numbers. What it closes is this thread's copy; the thread owns nothing but what it keeps.
+    // SAFETY: the system call receives numbers only. It closes copies that belong to no object of this thread.
     match unsafe { libc::syscall(libc::SYS_close_range, first, last, libc::CLOSE_RANGE_UNSHARE) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }
 }
 
-/// A lifeline says nothing; whatever comes but "nothing yet" is its end.
+/// A liveness connection carries no data. If a read does not have to wait, the connection has ended.
 fn has_ended(stream: &mut TcpStream) -> bool {
     let read = stream.read(&mut [0; 64]);
     match read {

@@ -1,4 +1,4 @@
-//! The end of the lifelines that waits: one to each peer with a link.
+//! Opens a liveness connection to each peer with a link, and notices when it closes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use crate::link::greeting::{Identity, Peer};
 use crate::link::links::TOKEN_STEP;
 use crate::link::tls::Tls;
 
-/// See the module. Times are of `AwakeTime`.
+/// Times are those of `AwakeTime`.
 pub struct Lifelines {
     registry: Registry,
     redial: Duration,
@@ -28,7 +28,7 @@ pub struct Lifelines {
 struct Line {
     connection: Connection,
     peer: NodeId,
-    /// Whose end it will tell.
+    /// The process at the other end, once its hello was accepted.
     named: Option<Peer>,
 }
 
@@ -37,12 +37,12 @@ impl Lifelines {
         Lifelines { registry, redial, tls, lines: HashMap::new(), dial_at: BTreeMap::new(), next_token: 1 }
     }
 
-    /// Whether this is the token of one, or was.
+    /// Whether this token belongs to a liveness connection, or did.
     pub fn owns(token: usize) -> bool {
         token % TOKEN_STEP == 1
     }
 
-    /// Dials the linked peers that have none, and forgets those that are linked no more.
+    /// Dials linked peers that have no liveness connection, and closes those of peers without a link.
     pub fn clock(&mut self, linked: &[(Peer, SocketAddr)], awake: Duration) {
         self.lines.retain(|_, line| linked.iter().any(|(peer, _)| peer.node == line.peer));
         self.dial_at.retain(|node, _| linked.iter().any(|(peer, _)| peer.node == *node));
@@ -55,7 +55,7 @@ impl Lifelines {
         }
     }
 
-    /// When (awake) `clock` wants to be called at the latest.
+    /// When to call `clock` again at the latest, in awake time.
     pub fn deadline(&self) -> Option<Duration> {
         let missing = |(node, _): &(&NodeId, &Duration)| !self.lines.values().any(|line| line.peer == **node);
         self.dial_at.iter().filter(missing).map(|(_, at)| *at).min()
@@ -71,13 +71,13 @@ impl Lifelines {
         let interest = Interest::READABLE | Interest::WRITABLE;
         if self.registry.register(&mut stream, Token(token), interest).is_ok() {
             self.next_token += TOKEN_STEP;
-            let stage = Stage::Dialing { to: peer, deadline: Duration::MAX }; // the other side ends what takes too long
+            let stage = Stage::Dialing { to: peer, deadline: Duration::MAX }; // the other side closes it after a timeout
             let connection = Connection::new(stream, stage, session.flatten(), awake);
             self.lines.insert(token, Line { connection, peer, named: None });
         }
     }
 
-    /// The kernel has something to tell of this one. Some: it has ended, and the process that this peer was with it.
+    /// Handles an event of epoll. Some: the connection has closed, because this process has ended.
     pub fn ready(&mut self, token: usize, identity: &Identity, awake: Duration) -> Option<Peer> {
         let line = self.lines.get_mut(&token)?;
         if line.goes_on(identity, awake) {
@@ -88,7 +88,7 @@ impl Lifelines {
 }
 
 impl Line {
-    /// False: it has ended, or is none.
+    /// False: it has closed, or the peer sent something other than a valid hello.
     fn goes_on(&mut self, identity: &Identity, awake: Duration) -> bool {
         if let Stage::Dialing { to, deadline } = self.connection.stage {
             match self.connection.is_connected() {
@@ -101,11 +101,11 @@ impl Line {
             }
         }
         let reading = self.connection.read(&mut [0; HELLO_BYTES], true, awake);
-        // the hello counts even if the end came with it
+        // a hello counts even if the connection closed right after it
         self.take_hello(identity) && matches!(reading, Ok(Reading::Drained)) && self.connection.flush(awake).is_ok()
     }
 
-    /// The hello is all that comes. False: something else did.
+    /// Accepts one hello and nothing else. False: something else has arrived.
     fn take_hello(&mut self, identity: &Identity) -> bool {
         loop {
             let hello = match self.connection.input.next(HELLO_BYTES).map(|body| body.map(frame::decode)) {

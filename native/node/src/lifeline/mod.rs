@@ -1,14 +1,15 @@
-//! Lifelines: connections that carry nothing, and end the moment the process at their other end is killed.
+//! Liveness connections, called lifelines in the code. They carry no data. They close as soon as the process at the
+//! other end is killed.
 //!
-//! The kernel closes a killed process's sockets only when its last thread has gone, and that one first takes down the
-//! whole address space: 9 to 20 ms, on a busy machine more. A thread with a descriptor table of its own is not bound to
-//! that: its sockets close as soon as this one thread has died, 0.2 to 0.5 ms after the SIGKILL. So such a thread
-//! (`holder`) holds one connection from each peer, and the peers' event loops wait for its end (`lifelines`).
+//! After a SIGKILL, the kernel first frees the memory of the process, and then closes its sockets. That takes 9 to
+//! 20 ms, or longer on a busy machine. A thread with a descriptor table of its own need not wait for that: its sockets
+//! close when the thread ends, 0.2 to 0.5 ms after the SIGKILL. Such a thread (`holder`) holds one connection from each
+//! peer. The event loops of the peers wait until it closes (`lifelines`).
 //!
 //! ```text
-//!   member A, event loop                                member B
-//!   lifelines: dial B's port, hello(LIFELINE)  ---->    event loop: check, answer with hello, hand over, close its own
-//!   wait for the end                           <-- X    holder thread: keeps it; SIGKILL closes it first of all
+//!   member A, event loop                               member B
+//!   lifelines: connect, send hello (LIFELINE)  ---->   event loop: checks it, answers, passes the connection on
+//!   wait until the connection closes           <-- X   holder thread: holds it; SIGKILL closes it before all others
 //! ```
 
 pub mod holder;

@@ -1,7 +1,8 @@
-//! The lifeline of a process that is killed ends before its other sockets do, because it is in a descriptor table of its own.
+//! Liveness connections are in a descriptor table of their own, so that they close before the other sockets of a
+//! killed process.
 //!
-//! The table is what is tested. How much sooner the end comes, the kernel decides, and a busy machine may turn the order
-//! around; `make bench-loopback` measures what a kill costs.
+//! These tests check the table. They do not check the times, which depend on the kernel and on the load.
+//! `make bench-loopback` measures them.
 
 use std::collections::BTreeSet;
 use std::fs::{read_dir, read_link, read_to_string};
@@ -42,14 +43,14 @@ fn settings(node: NodeId, listen: SocketAddr, path: &std::path::Path) -> Setting
         installed: 0,
         reserve_bytes: 0,
         stuck: Duration::from_secs(30),
-        timing: Timing { connect: PATIENCE, ..Timing::default() }, // for a hello, too
+        timing: Timing { connect: PATIENCE, ..Timing::default() }, // also for a hello
         limits: Limits::default(),
         file_mb: 16,
         keep_mb: 64,
     }
 }
 
-/// Run by the test below in a process of its own.
+/// The test below runs this in another process.
 #[test]
 #[ignore = "it is the process that the other test kills"]
 fn victim() {
@@ -84,7 +85,7 @@ fn spawn_victim(folder: &Folder, address: SocketAddr, authority: Option<&Authori
     child
 }
 
-/// A lifeline that has said hello and heard one.
+/// A liveness connection, after the hello of each side.
 fn greeted(address: SocketAddr, tls: Option<&Tls>) -> TcpStream {
     let (cluster_id, members) = ("ours".into(), vec![1, 2, 3]);
     let me = Identity { cluster_id, node: 2, incarnation: 1, members, ..Identity::default() };
@@ -115,7 +116,7 @@ fn sockets(table: &Path) -> BTreeSet<PathBuf> {
     targets.filter(|target| target.to_string_lossy().starts_with("socket:")).collect()
 }
 
-/// The descriptor table of the thread that holds lifelines; None before it runs.
+/// The descriptor table of the thread that holds liveness connections. None: it does not run yet.
 fn table_of_holder(process: &Path) -> Option<PathBuf> {
     let mut threads = read_dir(process.join("task")).expect("it lives").flatten().map(|entry| entry.path());
     threads
@@ -123,7 +124,7 @@ fn table_of_holder(process: &Path) -> Option<PathBuf> {
         .map(|thread| thread.join("fd"))
 }
 
-/// The other end of one of our connections, named as above.
+/// The socket at the other end of this connection, named as in `sockets`.
 fn other_end(of: &TcpStream) -> PathBuf {
     let port = |address: std::io::Result<SocketAddr>| format!(":{:04X}", address.expect("it is connected").port());
     let (theirs, ours) = (port(of.peer_addr()), port(of.local_addr()));
@@ -135,7 +136,7 @@ fn other_end(of: &TcpStream) -> PathBuf {
 
 fn lifeline_is_apart_and_ends_with_the_process(authority: Option<(&Authority, &Tls)>) {
     let folder = Folder::new();
-    // An address that nobody else binds: the port is free until the process has started.
+    // No other test uses this address, so the port stays free until the process has started.
     let port = std::net::TcpListener::bind("127.0.0.9:0").and_then(|any| any.local_addr()).expect("there are ports");
     let mut child = spawn_victim(&folder, port, authority.map(|(authority, _)| authority));
     let mut lifeline = greeted(port, authority.map(|(_, tls)| tls));

@@ -1,4 +1,4 @@
-//! One TCP connection: bytes in, bytes out, never waiting.
+//! One TCP connection, with or without TLS. No call waits.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::Duration;
@@ -10,49 +10,48 @@ use super::frame::{FrameReader, FRAME_BYTES, HELLO_BYTES};
 use super::greeting::Peer;
 use super::tls::Session;
 
-/// A peer that takes so much less than it is sent is better off with a new connection, from the newest on.
+/// A connection with more unsent bytes is closed. Over a new one, the peer gets only new frames.
 const UNSENT_BYTES: usize = 64 << 20;
-/// What one connection may bring in one turn; the others wait no longer than that.
+/// The most bytes that one connection delivers in a turn, so that the others are read soon.
 const READ_BYTES: usize = 4 << 20;
 
-/// Where a connection stands. Times are of `AwakeTime`.
+/// The stages of a connection. Times are those of `AwakeTime`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// The kernel is still connecting to this peer.
     Dialing { to: NodeId, deadline: Duration },
-    /// Waiting for the hello; from this peer, if this side dialed.
+    /// Waits for the hello. `dialed`: the peer that must send it, if this side dialed.
     Unknown { dialed: Option<NodeId>, deadline: Duration },
-    /// A link.
+    /// The hello was accepted: this is a link.
     Greeted(Peer),
 }
 
-/// What reading has brought.
+/// The result of a read.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Reading {
-    /// All that is there.
+    /// All available bytes were read.
     Drained,
-    /// More is there: again in the next turn.
+    /// More bytes are available, for the next turn.
     More,
-    /// The peer has closed it.
+    /// The peer has closed the connection.
     Ended,
 }
 
-/// See the module.
 pub struct Connection {
     pub stream: TcpStream,
     pub stage: Stage,
     pub input: FrameReader,
-    /// None: what is said goes over the socket as it is.
+    /// None: the connection is not encrypted.
     pub tls: Option<Session>,
     output: Vec<u8>,
-    /// With TLS, what becomes of the output: one batch of records in each turn.
+    /// With TLS: the encrypted output.
     sealed: Vec<u8>,
-    /// Of what goes over the socket.
+    /// How many bytes of the output were sent.
     sent: usize,
-    /// When the last bytes came, and when the last ones went out.
+    /// When bytes were last received, and last sent.
     pub heard: Duration,
     pub spoke: Duration,
-    /// There is something to read that the kernel will not tell again.
+    /// Bytes are left to read, and epoll will not report them again.
     pub unread: bool,
 }
 
@@ -72,7 +71,7 @@ impl Connection {
         }
     }
 
-    /// The peer, once it is known for sure.
+    /// The peer, once its hello was accepted.
     pub fn peer(&self) -> Option<Peer> {
         match self.stage {
             Stage::Greeted(peer) => Some(peer),
@@ -80,7 +79,7 @@ impl Connection {
         }
     }
 
-    /// Whom this side dials or dialed; None once it is greeted, and for what came in.
+    /// The peer that this side dials or has dialed. None for incoming connections, and once this is a link.
     pub fn dialed(&self) -> Option<NodeId> {
         match self.stage {
             Stage::Dialing { to, .. } => Some(to),
@@ -89,12 +88,12 @@ impl Connection {
         }
     }
 
-    /// Of the other end, for people.
+    /// The address of the other end, for people.
     pub fn address(&self) -> String {
         self.stream.peer_addr().map_or("?".into(), |address| address.to_string())
     }
 
-    /// Of a frame that may come now.
+    /// The limit for the size of the next frame.
     pub fn most_bytes(&self) -> usize {
         match self.stage {
             Stage::Greeted(_) => FRAME_BYTES,
@@ -102,7 +101,7 @@ impl Connection {
         }
     }
 
-    /// Whether the kernel has connected it by now. Err: it never will.
+    /// Whether the connection is established. Err: it has failed.
     pub fn is_connected(&mut self) -> io::Result<bool> {
         if let Some(error) = self.stream.take_error()? {
             return Err(error);
@@ -114,8 +113,8 @@ impl Connection {
         }
     }
 
-    /// Reads what is there, by way of a buffer that all connections share. `closed`: the kernel says that the end is
-    /// there, so a short read is not the last one.
+    /// Reads the available bytes, through a buffer that all connections share. `closed`: the kernel has reported the
+    /// end of the stream. The end comes after the bytes, so a short read is not the last one.
     pub fn read(&mut self, scratch: &mut [u8], closed: bool, awake: Duration) -> io::Result<Reading> {
         self.unread = false;
         let mut total = 0;
@@ -149,7 +148,7 @@ impl Connection {
         &mut self.output
     }
 
-    /// Writes as much as the socket takes. Err: the connection is of no use any more.
+    /// Sends as much as the socket takes. Err: the connection is broken.
     pub fn flush(&mut self, awake: Duration) -> io::Result<()> {
         if matches!(self.stage, Stage::Dialing { .. }) {
             return Ok(());
@@ -176,7 +175,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether all that was to be said has gone to the socket.
+    /// Whether all output was sent.
     pub fn is_flushed(&self) -> bool {
         self.output.is_empty() && self.sealed.is_empty()
     }

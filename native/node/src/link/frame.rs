@@ -7,31 +7,33 @@ use raft::eraftpb::Message;
 use tinysns_member::{Frame, Item, LogEnd};
 use tinysns_wire::{self as wire, link_frame};
 
-/// raft fills messages up to 1 MiB and then adds one entry; Forward frames are smaller (member: limits.rs).
+/// The size limit of a frame. Raft messages have at most 1 MiB of entries, or one larger entry. Forward
+/// frames are smaller.
 pub const FRAME_BYTES: usize = 4 << 20;
-/// Of one command: an entry with a larger one might fit into no frame, and a leader that has one reaches nobody any more.
+/// The size limit of a command. An entry with a larger one might not fit into a frame, and the leader could not
+/// send it to anyone.
 pub const COMMAND_BYTES: usize = 1 << 20;
-/// Before a hello nobody is known, and nothing but a hello is due.
+/// The size limit of a hello, which is all that an unknown peer may send.
 pub const HELLO_BYTES: usize = 1 << 10;
 
 const LENGTH_BYTES: usize = 4;
-/// Of `LinkFrame::raft`.
+/// The field number of `LinkFrame::raft`.
 const RAFT_TAG: u32 = 2;
 
-/// What came over a connection.
+/// A decoded frame.
 #[derive(Debug, PartialEq)]
 pub enum Received {
     Hello(wire::LinkHello),
     Frame(Frame),
-    /// Nothing but that the peer lives.
+    /// An empty frame of a peer that is alive.
     Pulse,
 }
 
-/// What came is not what a member says: the connection ends. str says what it was.
+/// A frame that no correct member sends. It ends the connection. The string describes the frame.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Garbled(pub &'static str);
 
-/// Appends a frame for the member's side of the link.
+/// Appends a frame of a link.
 pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
     match frame {
         Frame::Raft(message) => framed(out, |out| {
@@ -43,7 +45,7 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
             let item = |item: &Item| wire::Item {
                 origin: item.origin,
                 ticket: item.ticket,
-                command: item.command.clone(), // counts a reference
+                command: item.command.clone(), // copies a reference only
             };
             let items = items.iter().map(item).collect();
             encode_wire(link_frame::Frame::Forward(wire::LinkForward { term: *term, items }), out);
@@ -77,7 +79,7 @@ fn framed(out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     out[start..start + LENGTH_BYTES].copy_from_slice(&length.to_le_bytes());
 }
 
-/// Reads the body of a frame. What it holds is copied: a slice would keep the whole buffer that it came in.
+/// Decodes the body of a frame. Copies the content, because a slice would keep the whole receive buffer in memory.
 pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
     let frame = wire::LinkFrame::decode(body).map_err(|_| Garbled("a frame that cannot be read"))?;
     match frame.frame.ok_or(Garbled("an empty frame"))? {
@@ -100,7 +102,7 @@ pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
     }
 }
 
-/// Cuts what comes in into frames, wherever the network has cut it.
+/// Splits received bytes into frames.
 #[derive(Default)]
 pub struct FrameReader {
     buffer: Vec<u8>,
@@ -119,7 +121,7 @@ impl FrameReader {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The body of the next frame that is complete; one of more than `most_bytes` is an error.
+    /// The body of the next complete frame. Err: it has more than `most_bytes`.
     pub fn next(&mut self, most_bytes: usize) -> Result<Option<&[u8]>, Garbled> {
         let waiting = &self.buffer[self.start..];
         let Some((length, rest)) = waiting.split_first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
@@ -218,8 +220,8 @@ mod tests {
         }
     }
 
-    /// Were they skipped by recursion, as other versions of the protobuf crate do, a frame full of them would overflow the
-    /// stack.
+    /// Other versions of the protobuf crate skip groups by recursion. There, a frame full of them would
+    /// overflow the stack.
     #[test]
     fn opened_groups_are_an_error_wherever_they_are() {
         let groups = [0xf3, 0x01].repeat(1 << 19); // field 30, a group begins

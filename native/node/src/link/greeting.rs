@@ -1,9 +1,9 @@
-//! Who may talk to this member. A hello is compared with what is configured here and who is a member by the log, never
-//! believed.
+//! Checks the hello, the first message of each connection, and accepts only members.
 //!
-//! Each member remembers, on disk, the newest life of every other one that it was linked with. One that comes with an
-//! older one has had its data replaced by an older copy, and with it has forgotten votes and acknowledgements. It gets no
-//! link, and hears why: the hello of each side says what it has heard of the other.
+//! It also refuses a member whose data was replaced by an older copy, because that member has lost votes and
+//! acknowledgements. Each start of a member has its own `life`. Each member stores the newest `life` of every peer on
+//! disk, and refuses a peer that comes with an older one. Each hello names the newest `life` that its sender knows of
+//! the receiver. From this, a refused member learns why.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,40 +13,40 @@ use tinysns_member::{DiskPosition, NodeId};
 use tinysns_wire::link_hello::Purpose;
 use tinysns_wire::{LinkDiskPosition, LinkHello};
 
-/// Of the frames, and of what the log holds (src/tinysns/storage/entries.py). Members with another one are refused: an
-/// upgrade that changes it stops all members first.
+/// The format of frames and log entries (src/tinysns/storage/entries.py). Members with different formats refuse each
+/// other, so an upgrade that changes it has to stop all members first.
 pub const FORMAT: u32 = 3;
 
-/// What this member says of itself, and whom it knows.
+/// This member, and the peers that it knows.
 #[derive(Clone, Debug, Default)]
 pub struct Identity {
     pub cluster_id: String,
     pub node: NodeId,
     pub incarnation: u64,
-    /// See `life`.
+    /// See the function `life`.
     pub life: u64,
-    /// How far the disk had come when this process started.
+    /// The position of the disk when this process started.
     pub start: DiskPosition,
-    /// "address:port" where links to this member go.
+    /// "address:port" on which this member accepts links.
     pub listen: String,
-    /// All members as configured, this one too.
+    /// All configured members, this one included.
     pub members: Vec<NodeId>,
-    /// All members by the log: one that has replaced another is there before the settings know it.
+    /// All members by the log. One that has replaced another is here before the settings name it.
     pub admitted: Vec<NodeId>,
-    /// The newest life of each that there was ever a link with.
+    /// The newest `life` of each peer that ever had a link.
     pub heard: BTreeMap<NodeId, u64>,
 }
 
-/// A peer that said who it is.
+/// A peer whose hello was accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
     pub node: NodeId,
     pub incarnation: u64,
-    /// How far its disk had come when it started; release 0.1.0 does not send it.
+    /// The position of its disk when it started. Release 0.1.0 does not send it.
     pub start: Option<DiskPosition>,
 }
 
-/// Why a connection is refused.
+/// The reason why a connection is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     OtherCluster(String),
@@ -55,27 +55,27 @@ pub enum Refusal {
         format: u32,
     },
     Stranger(NodeId),
-    /// The member that was dialed is not the one that answers.
+    /// Another member answers than the one that was dialed.
     Impostor {
         dialed: NodeId,
         answers: NodeId,
     },
-    /// It was here in a later life.
+    /// A later start of this peer (`incarnation`) had a link: the peer's data is an older copy.
     Older {
         node: NodeId,
         incarnation: u64,
     },
-    /// The peer was linked with a later life of this member: the data here is an older copy.
+    /// The peer had a link with a later start of this member (`incarnation`): the data here is an older copy.
     RolledBack {
         by: NodeId,
         incarnation: u64,
     },
-    /// It says that it is this member, and its certificate does not.
+    /// Its hello names this member, but its certificate does not.
     Uncertified(NodeId),
 }
 
 impl Refusal {
-    /// Of those of one kind, one in a while is told.
+    /// The kind for `Journal::warn_rarely`.
     pub fn kind(&self) -> &'static str {
         match self {
             Refusal::OtherCluster(_) => "other cluster",
@@ -96,34 +96,34 @@ impl fmt::Display for Refusal {
                 write!(f, "it belongs to cluster '{id}'; two clusters share an address, or a host was founded twice")
             }
             Refusal::OtherFormat { node, format } => {
-                write!(f, "member {node} speaks format {format}, this one {FORMAT}; bring both to one release")
+                write!(f, "member #{node} speaks format {format}, this one {FORMAT}; bring both to one release")
             }
             Refusal::Stranger(node) => write!(f, "{node} is no member, neither by the log nor as configured here"),
             Refusal::Impostor { dialed, answers } => {
-                write!(f, "member {answers} answers where {dialed} was dialed; check the addresses of the peers")
+                write!(f, "member #{answers} answers where #{dialed} was dialed; check the addresses of the peers")
             }
             Refusal::Older { node, incarnation } => {
                 write!(
                     f,
-                    "member {node} was here in a later life, incarnation {incarnation}; is its data an older copy?"
+                    "member #{node} was here in a later life, incarnation {incarnation}; is its data an older copy?"
                 )
             }
             Refusal::RolledBack { by, incarnation } => {
-                write!(f, "member {by} knows incarnation {incarnation} of this one: the data here is an older copy")
+                write!(f, "member #{by} knows incarnation {incarnation} of this one: the data here is an older copy")
             }
-            Refusal::Uncertified(node) => write!(f, "its certificate is not that of member {node}"),
+            Refusal::Uncertified(node) => write!(f, "its certificate is not that of member #{node}"),
         }
     }
 }
 
-/// Names one start of a member. A copy of its data that is put back starts with an incarnation that was there before; chance
-/// tells the two apart.
+/// Identifies one start of a member: the incarnation, and 32 random bits. A restored copy of old data starts with an
+/// incarnation that was used before. The random bits tell the two starts apart.
 pub fn life(incarnation: u64) -> u64 {
     incarnation << 32 | RandomState::new().build_hasher().finish() >> 32
 }
 
-/// Whether the other life of this member has begun later, or as an equal that knew nothing of this one. A peer of an older
-/// release says 0.
+/// Whether `other` is a later start of this member, or a different one with the same incarnation. Older
+/// releases send 0.
 fn is_older(life: u64, other: u64) -> bool {
     life != 0 && life != other && life >> 32 <= other >> 32
 }
@@ -144,12 +144,12 @@ impl Identity {
         }
     }
 
-    /// The same for a peer that is known, with what was heard of it.
+    /// A hello for a known peer, with the newest `life` that is known of it.
     pub fn hello_to(&self, peer: NodeId, purpose: Purpose) -> LinkHello {
         LinkHello { to: peer, heard: self.heard.get(&peer).copied().unwrap_or(0), ..self.hello(purpose) }
     }
 
-    /// Whether whoever says this may go on. `dialed`: whom this side dialed, if it did.
+    /// Whether the sender of this hello is accepted. `dialed`: the peer that this side has dialed, if it did.
     pub fn check(&self, hello: &LinkHello, dialed: Option<NodeId>) -> Result<(Peer, Purpose), Refusal> {
         let node = hello.node;
         if hello.cluster_id != self.cluster_id {
@@ -178,7 +178,8 @@ impl Identity {
         Ok((Peer { node, incarnation: hello.incarnation, start }, hello.purpose()))
     }
 
-    /// Refuses this incarnation of a peer from now on, as if a later start of it had been here: it has lost data.
+    /// Refuses this start of a peer from now on, because the peer has lost data. Stores a `life` that counts as later
+    /// than the peer's.
     pub fn refuse(&mut self, peer: Peer) {
         self.heard.insert(peer.node, life(peer.incarnation));
     }

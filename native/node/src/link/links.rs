@@ -1,6 +1,5 @@
-//! All connections of a member with its peers, and which of them are links.
-//!
-//! Here is what comes in and what ends; who is dialed and kept alive is in upkeep.rs.
+//! The connections of a member: accepts and greets peers, receives frames, and closes connections. upkeep.rs dials
+//! peers and keeps links alive.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
@@ -21,22 +20,21 @@ use crate::lifeline::holder::HandOver;
 use crate::outbox::{Made, Output};
 use crate::turn::Turn;
 
-/// Tokens of links are even, those of lifelines odd.
+/// The tokens of links are even, those of liveness connections odd.
 pub const TOKEN_STEP: usize = 2;
-/// Connections that have not said who they are; beyond it newer ones are closed at once.
+/// The most connections without an accepted hello. Further ones are closed at once.
 const UNKNOWN_MOST: usize = 64;
-/// What a connection brings goes through this at a time.
+/// The size of the buffer that all connections share for reads.
 const SCRATCH_BYTES: usize = 64 << 10;
 
-/// See the module.
 pub struct Links {
     pub(super) identity: Identity,
     pub(super) timing: Timing,
-    /// Of the others, as the settings have them.
+    /// The addresses of the peers in the settings.
     pub(super) addresses: BTreeMap<NodeId, SocketAddr>,
-    /// Where peers said themselves that they listen: for who has joined, or moved, since the settings were written.
+    /// The addresses in the hellos of the peers, which may have joined or moved since the settings were written.
     told: BTreeMap<NodeId, SocketAddr>,
-    /// Peers that could not be reached the last time at the one of their addresses that counts first.
+    /// Peers for which `told` comes before `addresses`. Each failure to connect changes the order.
     moved: BTreeSet<NodeId>,
     registry: Registry,
     listener: TcpListener,
@@ -44,17 +42,17 @@ pub struct Links {
     tls: Option<Tls>,
     pub(super) connections: HashMap<usize, Connection>,
     pub(super) linked: BTreeMap<NodeId, usize>,
-    /// For each peer that is dialed from here: when (awake) to dial again.
+    /// When to dial again, in awake time, for each peer that this side dials.
     pub(super) dial_at: BTreeMap<NodeId, Duration>,
     next_token: usize,
     pub(super) isolated: bool,
-    /// The data of this member is an older copy: it must take part in nothing.
+    /// The data of this member is an older copy. It stays isolated.
     rolled_back: bool,
     scratch: Vec<u8>,
 }
 
 impl Links {
-    /// `addresses`: of all others. `listener`: registered by the caller.
+    /// `addresses`: those of all peers. `listener`: already registered.
     pub fn new(
         identity: Identity,
         timing: Timing,
@@ -90,13 +88,14 @@ impl Links {
         &self.identity
     }
 
-    /// `(voters, learners)` in force: who has joined since the settings were written is one of them.
+    /// `Member::members` has changed. It includes members that joined after the settings were written.
     pub fn admit(&mut self, (voters, learners): (Vec<NodeId>, Vec<NodeId>)) {
         self.identity.admitted = [voters, learners].concat();
         self.choose_whom_to_dial();
     }
 
-    /// Not those who have left the group, by the log: another member may answer in their place.
+    /// Chooses the peers that this side dials. Leaves out removed members, because another member may answer at
+    /// their address.
     pub(super) fn choose_whom_to_dial(&mut self) {
         let Identity { node, admitted, .. } = &self.identity;
         let dials = |peer: &NodeId| peer < node && (admitted.contains(peer) || !admitted.contains(node));
@@ -111,21 +110,21 @@ impl Links {
         self.linked.values().filter_map(|token| self.connections[token].peer())
     }
 
-    /// The one in the settings, unless nobody is there and the peer has said that it listens elsewhere.
+    /// The address in the settings, or the one in the peer's hello if nobody answers there.
     pub fn address(&self, peer: NodeId) -> Option<SocketAddr> {
         let (set, told) = (self.addresses.get(&peer), self.told.get(&peer));
         let (first, second) = if self.moved.contains(&peer) { (told, set) } else { (set, told) };
         first.or(second).copied()
     }
 
-    /// Nobody took the connection: the next one goes to the peer's other address, if there is one.
+    /// A connection has failed. The next attempt uses the peer's other address, if it has one.
     pub(super) fn not_reached(&mut self, peer: NodeId) {
         if !self.moved.remove(&peer) {
             self.moved.insert(peer);
         }
     }
 
-    /// Puts a frame into the output of the peer's link, if there is one.
+    /// Adds a frame to the output of the peer's link. Without a link it is lost.
     pub fn send(&mut self, to: NodeId, frame: &Frame) {
         if let Some(connection) = self.linked.get(&to).and_then(|token| self.connections.get_mut(token)) {
             frame::encode(frame, connection.output());
@@ -145,13 +144,13 @@ impl Links {
     }
 
     pub(super) fn add(&mut self, mut stream: TcpStream, stage: Stage, turn: &Turn) {
-        let _ = stream.set_nodelay(true); // slower without, not wrong
+        let _ = stream.set_nodelay(true); // links are only slower without it
         let session = self.tls.as_ref().map(|tls| match stage {
             Stage::Dialing { to, .. } => tls.dial(to),
             _ => tls.accept(),
         });
         if matches!(session, Some(None)) {
-            return; // never without TLS where there should be one
+            return; // never connects without TLS if the settings demand it
         }
         let token = self.next_token;
         let interest = Interest::READABLE | Interest::WRITABLE;
@@ -161,7 +160,7 @@ impl Links {
         }
     }
 
-    /// The kernel has something to tell of this connection. `closed`: its end is there, behind what can be read.
+    /// Handles an event of epoll. `closed`: the stream ends after the bytes that can be read.
     pub fn ready(&mut self, token: usize, closed: bool, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         if let Stage::Dialing { to, deadline } = connection.stage {
@@ -173,14 +172,14 @@ impl Links {
                 Ok(false) => return,
                 Err(_) => {
                     self.not_reached(to);
-                    return self.close(token, turn); // tried again in a while
+                    return self.close(token, turn); // dialed again later
                 }
             }
         }
         self.read(token, closed, turn);
     }
 
-    /// Reads on where the last turn has left something.
+    /// Reads the bytes that the last turn has left.
     pub fn read_on(&mut self, turn: &mut Turn) {
         let unread: Vec<_> = self.connections.iter().filter(|(_, c)| c.unread).map(|(token, _)| *token).collect();
         unread.into_iter().for_each(|token| self.read(token, false, turn));
@@ -189,7 +188,7 @@ impl Links {
     fn read(&mut self, token: usize, closed: bool, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         let reading = connection.read(&mut self.scratch, closed, turn.awake);
-        // what came before an end counts
+        // frames that arrived before the end count
         while let Some(connection) = self.connections.get_mut(&token) {
             let most_bytes = connection.most_bytes();
             let received = match connection.input.next(most_bytes) {
@@ -221,7 +220,7 @@ impl Links {
 
     fn greet(&mut self, token: usize, hello: &LinkHello, turn: &mut Turn) {
         let dialed = self.connections[&token].dialed();
-        // the certificate first: a hello can make this member give up, if it says that the data here is an older copy
+        // the certificate first: a hello can report that the data here is an older copy, and this member then stops
         let known = self.check_certificate(token, hello.node).and_then(|()| self.identity.check(hello, dialed));
         let (peer, purpose) = match known {
             Ok(known) => known,
@@ -242,18 +241,18 @@ impl Links {
             (Purpose::Link, dialed) if dialed.is_none() == (peer.node > self.identity.node) => {
                 self.link(token, peer, turn);
             }
-            _ => self.close(token, turn), // an answer that nobody asked for
+            _ => self.close(token, turn), // an answer that this side did not request
         }
     }
 
     fn refuse(&mut self, token: usize, refusal: &Refusal, turn: &mut Turn) {
         match refusal {
-            // it has to know; if this side dialed, it was told already
+            // the peer must learn why; if this side dialed, the peer has its hello already
             Refusal::Older { node, .. } => {
                 let connection = self.connections.get_mut(&token).expect("it has just spoken");
                 if connection.dialed().is_none() {
                     frame::encode_hello(&self.identity.hello_to(*node, Purpose::Link), connection.output());
-                    let _ = connection.flush(turn.awake); // a new socket takes a hello; if it is gone, so is the peer
+                    let _ = connection.flush(turn.awake); // a new socket has room for a hello
                 }
             }
             Refusal::RolledBack { by, incarnation } => {
@@ -276,11 +275,11 @@ impl Links {
         let Ok(address) = listen.parse() else { return };
         let news = self.told.insert(peer, address) != Some(address);
         if news && self.addresses.get(&peer).is_some_and(|set| *set != address) {
-            turn.journal.note(format!("member {peer} says that it listens on {address}"));
+            turn.journal.note(format!("member #{peer} says that it listens on {address}"));
         }
     }
 
-    /// With TLS, whoever says that it is this member must have its certificate.
+    /// With TLS, a peer must have the certificate of the member that its hello names.
     fn check_certificate(&self, token: usize, node: NodeId) -> Result<(), Refusal> {
         match (&self.tls, &self.connections[&token].tls) {
             (Some(tls), Some(session)) if !tls.is_of(session, node) => Err(Refusal::Uncertified(node)),
@@ -290,7 +289,7 @@ impl Links {
 
     fn link(&mut self, token: usize, peer: Peer, turn: &mut Turn) {
         if let Some(older) = self.linked.get(&peer.node) {
-            self.close(*older, turn); // the peer would not have dialed again if it were of use
+            self.close(*older, turn); // the older link is broken, or there would be no new one
         }
         let connection = self.connections.get_mut(&token).expect("it has just spoken");
         if connection.dialed().is_none() {
@@ -303,26 +302,27 @@ impl Links {
         turn.made.push(Made::Output(Output::Contact { peer, up: true, incarnation }));
     }
 
-    /// A lifeline goes to the thread that holds them, with our hello in it, and leaves this table.
+    /// Answers on a liveness connection, and passes it to the thread that holds them (../lifeline). This thread closes
+    /// its own descriptor.
     fn hand_over(&mut self, token: usize, peer: Peer, turn: &mut Turn) {
         let Some(mut connection) = self.connections.remove(&token) else { return };
         frame::encode_hello(&self.identity.hello(Purpose::Lifeline), connection.output());
         if connection.flush(turn.awake).is_err() || !connection.is_flushed() {
-            return; // gone already: a new socket takes a hello
+            return; // the peer is gone, because a new socket has room for a hello
         }
-        // epoll watches the connection, not the number: without this it would go on telling of the thread's copy
+        // epoll watches the connection and not the descriptor, and would report events of the other thread's copy
         let _ = self.registry.deregister(&mut connection.stream);
         if let Err(error) = self.hand_over.give(peer.node, &connection.stream) {
-            let text = || format!("the lifeline of member {} cannot be kept: {error}", peer.node);
+            let text = || format!("the lifeline of member #{} cannot be kept: {error}", peer.node);
             turn.journal.warn_rarely(turn.now, "hand over", text);
         }
     }
 
-    /// A member that is dialed from here has just started, or cannot reach this one.
+    /// A peer that this side dials has just started. Dials it at once.
     fn knocked(&mut self, peer: Peer, turn: &mut Turn) {
         if let Some(token) = self.linked.get(&peer.node) {
             if self.connections[token].peer() == Some(peer) {
-                return; // of this life there is a link
+                return; // this process has a link already
             }
             self.close(*token, turn);
         }
@@ -342,18 +342,18 @@ impl Links {
         }
     }
 
-    /// There is no TLS session: the other side is told why, if it understands that.
+    /// The TLS session has failed. The other side receives the reason as an alert.
     fn drop_insecure(&mut self, token: usize, why: &io::Error, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
-        let _ = connection.flush(turn.awake); // it is closed in any case
+        let _ = connection.flush(turn.awake); // the connection is closed in any case
         let from = connection.address();
         turn.journal.warn_rarely(turn.now, "tls", || format!("no link with {from}: {why}"));
         self.close(token, turn);
     }
 
-    /// What came over the link of this peer is not what a member says. It is tried again, but not at once.
+    /// Closes the link of a peer that sent something invalid. It is dialed again after `Timing::silence`.
     pub fn drop_link(&mut self, peer: NodeId, why: &str, turn: &mut Turn) {
-        turn.journal.warn_rarely(turn.now, "garbled", || format!("ended the link with member {peer}: {why}"));
+        turn.journal.warn_rarely(turn.now, "garbled", || format!("ended the link with member #{peer}: {why}"));
         if let Some(token) = self.linked.get(&peer) {
             self.close(*token, turn);
         }
@@ -362,18 +362,18 @@ impl Links {
         }
     }
 
-    /// This peer has lost data. It hears so with the next hello, and gives up.
+    /// This peer has lost data. The next hello tells it so, and it stops.
     pub fn refuse_peer(&mut self, peer: NodeId, turn: &mut Turn) {
         let Some(token) = self.linked.get(&peer).copied() else { return };
         if let Some(known) = self.connections[&token].peer() {
             self.identity.refuse(known);
             turn.heard = Some(self.identity.heard.clone());
         }
-        turn.journal.warn(format!("member {peer} has less on its disk than it had confirmed: it may not take part"));
+        turn.journal.warn(format!("member #{peer} has less on its disk than it had confirmed: it may not take part"));
         self.close(token, turn);
     }
 
-    /// The process of this peer has ended. What it said before counts: it is read first.
+    /// The process of this peer has ended. Reads what it sent before, and closes its link.
     pub fn ended(&mut self, peer: Peer, turn: &mut Turn) {
         let Some(token) = self.linked.get(&peer.node).copied() else { return };
         if self.connections[&token].peer() == Some(peer) {
@@ -384,14 +384,14 @@ impl Links {
 
     pub(super) fn close(&mut self, token: usize, turn: &mut Turn) {
         let Some(mut connection) = self.connections.remove(&token) else { return };
-        let _ = self.registry.deregister(&mut connection.stream); // it is closed behind this
+        let _ = self.registry.deregister(&mut connection.stream); // the connection is dropped in any case
         let Some(Peer { node: peer, incarnation, .. }) = connection.peer() else { return };
         self.linked.remove(&peer);
         turn.events.push(Event::LinkLost { peer });
         turn.made.push(Made::Output(Output::Contact { peer, up: false, incarnation }));
     }
 
-    /// True: ends all links and accepts none. False: that is over, unless this member was rolled back.
+    /// True: closes all links and accepts none. False: accepts links again, unless this member was rolled back.
     pub fn isolate(&mut self, isolated: bool, turn: &mut Turn) {
         self.isolated = isolated || self.rolled_back;
         if self.isolated {
@@ -400,7 +400,7 @@ impl Links {
         }
     }
 
-    /// One write for each connection that has something to say.
+    /// Sends the output of all connections.
     pub fn flush(&mut self, turn: &mut Turn) {
         let broken =
             |(token, connection): (&usize, &mut Connection)| connection.flush(turn.awake).is_err().then_some(*token);
@@ -408,7 +408,7 @@ impl Links {
         broken.into_iter().for_each(|token| self.close(token, turn));
     }
 
-    /// Something was left unread.
+    /// Whether the last turn has left bytes to read.
     pub fn has_unread(&self) -> bool {
         self.connections.values().any(|connection| connection.unread)
     }

@@ -1,4 +1,5 @@
-//! Links: one TCP connection for each pair of members, over which their frames go in order or are lost with it.
+//! Links: one TCP connection for each pair of members. It delivers frames in order. If it breaks, the frames on
+//! their way are lost.
 
 pub mod connection;
 pub mod frame;

@@ -1,4 +1,4 @@
-//! Links over real sockets: who gets one, what ends it, who hears of it.
+//! Links over real sockets: which peers get one, and what ends it.
 
 use std::cell::{Cell, LazyCell};
 use std::collections::BTreeMap;
@@ -34,13 +34,13 @@ thread_local! {
     static AUTHORITY: LazyCell<Authority> = const { LazyCell::new(Authority::new) };
 }
 
-/// Of the master that is this node; a stranger shows those of another one.
+/// The credentials of this member's master. A node that is no member uses those of another one.
 fn credentials(node: NodeId) -> Option<Credentials> {
     let holder = format!("h{}.master.tinysns", if node < 4 { node } else { 2 });
     ENCRYPTED.get().then(|| AUTHORITY.with(|authority| authority.credentials(&holder)))
 }
 
-/// A member's links without a member. Its time stands still but where a test moves it.
+/// The links of a member, without the member. Its time passes only when a test moves it.
 struct Side {
     poll: Poll,
     links: Links,
@@ -89,7 +89,7 @@ impl Side {
         self.spin();
     }
 
-    /// Until what a peer has said can be read from its link, where it is left.
+    /// Waits until bytes of this peer can be read from its link, and does not read them.
     fn wait_for_bytes(&self, from: NodeId) {
         let stream = &self.links.connections[&self.links.linked[&from]].stream;
         poll(&mut [PollFd::new(stream, PollFlags::IN)], None).expect("it works");
@@ -107,7 +107,7 @@ impl Side {
         self.turn.journal.take().into_iter().map(text).collect()
     }
 
-    /// Links that came (with the incarnation of the peer) and went.
+    /// New links, with the incarnation of the peer, and lost ones.
     fn events(&mut self) -> Vec<String> {
         let text = |event| match event {
             Event::LinkUp { peer, incarnation, .. } => format!("{incarnation} of {peer} is up"),
@@ -125,7 +125,7 @@ fn until(what: &str, mut done: impl FnMut() -> bool) {
     }
 }
 
-/// A peer that says whatever a test wants.
+/// A peer that sends what a test wants.
 struct Raw {
     connection: Connection,
     to: NodeId,
@@ -140,7 +140,7 @@ impl Raw {
         Raw { connection, to: side.links.identity().node }
     }
 
-    /// With TLS, as the holder of this certificate.
+    /// Uses TLS with this certificate.
     fn show(&mut self, credentials: &Credentials) {
         let tls = Tls::load(credentials).expect("they are whole");
         self.connection.tls = tls.dial(self.to);
@@ -176,10 +176,10 @@ impl Raw {
         raw
     }
 
-    /// True: the other side has closed it.
+    /// Whether the other side has closed the connection.
     fn is_closed(&mut self) -> bool {
         let reading = self.connection.read(&mut [0; 4096], false, Duration::ZERO);
-        let _ = self.connection.flush(Duration::ZERO); // a handshake goes on
+        let _ = self.connection.flush(Duration::ZERO); // continues a TLS handshake
         !matches!(reading, Ok(Reading::Drained | Reading::More))
     }
 
@@ -207,7 +207,7 @@ fn the_greater_one_dials_and_both_have_a_link() {
     });
     let message = Message { from: 2, to: 1, term: 3, ..Message::default() };
     two.links.send(1, &Frame::Raft(message.clone()));
-    two.links.send(3, &Frame::Raft(message.clone())); // there is none
+    two.links.send(3, &Frame::Raft(message.clone())); // there is no such link
     until("heard", || {
         spin_all(&mut [&mut one, &mut two]);
         one.turn.events.len() == 2
@@ -232,7 +232,7 @@ fn a_smaller_one_that_has_just_started_is_dialed_at_once() {
         spin_all(&mut [&mut one, &mut two]);
         two.linked() == [(1, 10)]
     });
-    // it starts again, at the same address for the sake of the test only by way of a relay of hellos
+    // a hello of the linked process changes nothing; the hello of a later start makes the greater one dial again
     let mut raw = Raw::dial(&two);
     raw.hello(&identity(1, 10).hello(Purpose::Link));
     raw.is_closed();
@@ -268,10 +268,10 @@ fn strangers_other_clusters_and_other_formats_are_refused() {
         raw.expect_refusal(&mut side);
     }
     let notes = side.notes();
-    assert_eq!(notes.len(), 3, "{notes:?}"); // of strangers one in a while
+    assert_eq!(notes.len(), 3, "{notes:?}"); // one line for both strangers
     assert!(notes[0].contains("9 is no member"), "{notes:?}");
     assert!(notes[1].contains("it belongs to cluster 'theirs'"), "{notes:?}");
-    assert!(notes[2].contains("member 2 speaks format 77, this one"), "{notes:?}");
+    assert!(notes[2].contains("member #2 speaks format 77, this one"), "{notes:?}");
 }
 
 #[test]
@@ -280,14 +280,14 @@ fn an_older_copy_of_a_member_hears_that_it_is_one_and_says_nothing_any_more() {
         let mut peer = Side::new(other, 10, &[]);
         peer.links.identity.heard.insert(old, life(8));
         let mut rolled_back = Side::new(old, 7, &[(other, peer.address)]);
-        rolled_back.links.identity.life = life(8); // a copy of that time, started again
+        rolled_back.links.identity.life = life(8); // it started from an older copy of its data
         peer.links.addresses.insert(old, rolled_back.address);
         rolled_back.links.knock(&mut rolled_back.turn);
         until("it knows", || {
             spin_all(&mut [&mut peer, &mut rolled_back]);
             rolled_back.turn.made == [Made::Output(Output::RolledBack { peer: other, incarnation: 8 })]
         });
-        rolled_back.links.isolate(false, &mut rolled_back.turn); // its disk is good again, say: that changes nothing
+        rolled_back.links.isolate(false, &mut rolled_back.turn); // as when its disk is healthy again; it stays isolated
         rolled_back.pass(Timing::default().redial);
         assert_eq!((rolled_back.linked(), rolled_back.links.deadline()), (vec![], None));
     }
@@ -353,7 +353,7 @@ fn a_member_that_has_moved_is_dialed_where_it_says_that_it_is() {
         spin_all(&mut [&mut moved, &mut side]);
         side.linked() == [(1, 11)]
     });
-    assert_eq!(side.notes(), [format!("member 1 says that it listens on {}", moved.address)]);
+    assert_eq!(side.notes(), [format!("member #1 says that it listens on {}", moved.address)]);
     assert_eq!(side.turn.heard, Some([(1, moved.links.identity.life)].into()));
 }
 
@@ -413,7 +413,7 @@ fn garbled_frames_end_the_link_and_nothing_else() {
         assert_eq!(side.linked(), [(3, 1)]);
     }
     assert!(!other.is_closed());
-    assert_eq!(side.notes(), ["ended the link with member 2: a frame that cannot be read"]);
+    assert_eq!(side.notes(), ["ended the link with member #2: a frame that cannot be read"]);
 }
 
 #[test]
@@ -421,7 +421,7 @@ fn a_silent_link_ends_but_only_when_somebody_listened() {
     let mut side = Side::new(1, 10, &[]);
     let mut raw = Raw::greeted(&mut side, 2, 1);
     let silence = Timing::default().silence;
-    // the clock goes on without this member having been awake: nothing is judged
+    // the clock goes on while this member is not awake: no timeout expires
     side.turn.now += silence * 10;
     side.spin();
     assert_eq!(side.linked(), [(2, 1)]);
@@ -429,7 +429,7 @@ fn a_silent_link_ends_but_only_when_somebody_listened() {
     let mut pulse = vec![];
     frame::encode_pulse(&mut pulse);
     raw.say(&pulse);
-    side.wait_for_bytes(2); // they are there when the socket is read, in the turn that would judge
+    side.wait_for_bytes(2); // the turn reads them before it checks the timeout
     side.pass(Duration::from_millis(1));
     assert_eq!(side.linked(), [(2, 1)]);
     side.pass(silence);
@@ -447,7 +447,7 @@ fn what_a_peer_said_before_its_end_counts() {
     raw.say(&bytes);
     side.wait_for_bytes(2);
     let peer = |incarnation| Peer { node: 2, incarnation, start: Some(DiskPosition::default()) };
-    side.links.ended(peer(4), &mut side.turn); // of another life
+    side.links.ended(peer(4), &mut side.turn); // of an earlier process
     assert_eq!(side.linked(), [(2, 5)]);
     side.links.ended(peer(5), &mut side.turn);
     assert!(matches!(side.turn.events[..], [Event::Frame { from: 2, .. }, Event::LinkLost { peer: 2 }]));
@@ -496,7 +496,7 @@ fn a_peer_that_takes_nothing_loses_its_link() {
     until("ended", || raw.is_closed());
 }
 
-/// All of the above over TLS, and who is kept out by it.
+/// Most tests again with TLS, and peers that TLS keeps out.
 mod encrypted {
     use std::io::Write as _;
 
@@ -533,8 +533,8 @@ mod encrypted {
     #[test]
     fn whoever_has_no_certificate_of_that_master_is_refused() {
         let of = |holder: &str| AUTHORITY.with(|authority| authority.credentials(holder));
-        assert!(refusal(|raw| raw.show(&of("h3.master.tinysns"))).contains("certificate is not that of member 2"));
-        assert!(refusal(|raw| raw.show(&of("h2.slave.tinysns"))).contains("certificate is not that of member 2"));
+        assert!(refusal(|raw| raw.show(&of("h3.master.tinysns"))).contains("certificate is not that of member #2"));
+        assert!(refusal(|raw| raw.show(&of("h2.slave.tinysns"))).contains("certificate is not that of member #2"));
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! TLS 1.3 on links and lifelines, with certificates of both sides.
+//! TLS 1.3 on links and liveness connections. Both sides have certificates.
 //!
-//! A certificate says whose it is by a name of ours, `h1.master.tinysns` for the master of host h1: no host name and no
-//! address plays a part. Whoever dials wants the name of the member that it dials, whoever is dialed that of the member in
-//! the hello. So a member can speak for no other one, and whoever has no certificate of a master speaks for none.
+//! Each certificate has a name such as `h1.master.tinysns`, for the master of host h1. Host names and addresses do not
+//! count. A member that dials expects the name of the member that it dials. A member that is dialed expects the name of
+//! the member in the hello. So no member can take the place of another one.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, ErrorKind, Write};
@@ -18,19 +18,19 @@ use tinysns_member::NodeId;
 
 use super::frame::FrameReader;
 
-/// Where the certificates are, and whose they must be.
+/// The files of the certificates, and the names in them.
 #[derive(Clone, Debug)]
 pub struct Credentials {
-    /// Certificates of the authorities that are believed, PEM.
+    /// The certificates of all trusted CAs, in PEM.
     pub ca: PathBuf,
-    /// This member's own, PEM.
+    /// This member's certificate, in PEM.
     pub certificate: PathBuf,
     pub key: PathBuf,
-    /// What the certificate of each member says.
+    /// The name in the certificate of each member.
     pub names: BTreeMap<NodeId, String>,
 }
 
-/// What all sessions of a member have in common.
+/// The settings that all sessions of a member share.
 #[derive(Clone)]
 pub struct Tls {
     client: Arc<ClientConfig>,
@@ -48,7 +48,7 @@ impl Tls {
         }
         let chain = certificates(certificate)?;
         let key_of_it = PrivateKeyDer::from_pem_file(key).map_err(|error| unusable(key, &error))?;
-        #[allow(deprecated)] // for want of post-quantum key exchange; a provider that has it takes minutes to build
+        #[allow(deprecated)] // for its lack of post-quantum key exchange; providers that have it take minutes to build
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let believed = Arc::new(authorities.clone());
         let verifier = WebPkiClientVerifier::builder_with_provider(believed, provider.clone()).build();
@@ -64,7 +64,7 @@ impl Tls {
             .with_root_certificates(authorities)
             .with_client_auth_cert(chain, key_of_it)
             .map_err(|error| unusable(certificate, &error))?;
-        // a link lasts for as long as it can, and over a lifeline nothing must come that was not waited for
+        // links are not resumed, and only a hello may arrive on a liveness connection
         server.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
         let name = |(node, name): (&NodeId, &String)| match ServerName::try_from(name.clone()) {
@@ -75,19 +75,19 @@ impl Tls {
         Ok(Tls { client: Arc::new(client), server: Arc::new(server), names })
     }
 
-    /// For a connection that is dialed. None: nobody knows what that member's certificate would say.
+    /// A session for a connection to this peer. None: the name in its certificate is not known.
     pub fn dial(&self, peer: NodeId) -> Option<Session> {
         let session = ClientConnection::new(self.client.clone(), self.names.get(&peer)?.clone()).ok()?;
         Some(Session::new(session.into()))
     }
 
-    /// For a connection that came in.
+    /// A session for an incoming connection.
     pub fn accept(&self) -> Option<Session> {
         Some(Session::new(ServerConnection::new(self.server.clone()).ok()?.into()))
     }
 
-    /// Whether the certificate at the other end of this session is that of this member. One that has replaced another, and
-    /// that the settings do not know yet, is on a host that they know.
+    /// Whether the other end has the certificate of this member. If the settings do not name the member yet, it has
+    /// replaced another one, and may have the certificate of any host that they name.
     pub fn is_of(&self, session: &Session, node: NodeId) -> bool {
         let certificate = session.0.peer_certificates().and_then(|chain| chain.first());
         let Some(parsed) = certificate.and_then(|certificate| ParsedCertificate::try_from(certificate).ok()) else {
@@ -111,17 +111,17 @@ fn unusable(path: &Path, why: &dyn std::fmt::Display) -> String {
     format!("{} cannot be used for TLS: {why}", path.display())
 }
 
-/// One TLS session, between a socket and our frames. It does no IO of its own.
+/// A TLS session between a socket and its frames. It does no IO.
 pub struct Session(rustls::Connection);
 
 impl Session {
     fn new(mut session: rustls::Connection) -> Session {
-        session.set_buffer_limit(None); // the connection bounds what waits
+        session.set_buffer_limit(None); // the connection has its own limit
         Session(session)
     }
 
-    /// Takes what came over the socket; what was said in it goes to `input`. Err (InvalidData): this is no session with a
-    /// member; `seal` has a last word for the other side.
+    /// Decrypts received bytes, and adds them to `input`. Err (InvalidData): the session has failed. `seal` then
+    /// returns an alert for the other side.
     pub fn open(&mut self, mut sealed: &[u8], input: &mut FrameReader) -> io::Result<()> {
         while !sealed.is_empty() {
             if self.0.read_tls(&mut sealed)? == 0 {
@@ -132,7 +132,7 @@ impl Session {
             while let Ok(said) = reader.fill_buf() {
                 let count = said.len();
                 if count == 0 {
-                    break; // the other side has said that it is the end: the socket will say so, too
+                    break; // the other side has ended the session, and closes the socket next
                 }
                 input.push(said);
                 reader.consume(count);
@@ -146,7 +146,7 @@ impl Session {
         self.0.send_close_notify();
     }
 
-    /// Moves what is to be said, and what TLS itself has to say, to the end of `sealed`.
+    /// Encrypts all of `said`, and adds it to `sealed` with the messages of TLS itself.
     pub fn seal(&mut self, said: &mut Vec<u8>, sealed: &mut Vec<u8>) -> io::Result<()> {
         if !said.is_empty() {
             self.0.writer().write_all(said)?;
@@ -163,7 +163,7 @@ fn describe(error: &Error) -> String {
     match error {
         Error::InvalidMessage(_) => "it does not speak TLS".into(),
         Error::NoCertificatesPresented => "it shows no certificate".into(),
-        // authorities of all clusters have one name, so that another one's looks like a wrong signature
+        // the CAs of all clusters have one name, so another one's certificate looks like a wrong signature
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "its certificate is of no authority here".into()
         }

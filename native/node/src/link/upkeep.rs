@@ -1,7 +1,7 @@
-//! Links are dialed, kept alive and given up.
+//! Dials peers, keeps quiet links alive, and closes silent ones.
 //!
-//! The member with the greater number dials, so that there is one link for each pair. One with a smaller number that has
-//! just been started knocks: it sends its hello, which the other one takes for a reason to dial at once.
+//! The member with the greater id dials, so that each pair has one link. A member that starts also connects to the
+//! peers that dial it (`knock`). They take its hello as a reason to dial at once.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,7 +18,8 @@ use super::links::Links;
 use crate::turn::Turn;
 
 impl Links {
-    /// Behind the reading of a turn: ends what is silent or late, dials who is missing, keeps quiet links alive.
+    /// Called after a turn has read all sockets: closes silent and late connections, dials missing peers, and keeps
+    /// quiet links alive.
     pub fn clock(&mut self, turn: &mut Turn) {
         let awake = turn.awake;
         let over = |connection: &Connection| match connection.stage {
@@ -29,7 +30,7 @@ impl Links {
         for token in ended {
             if let Some(Peer { node, .. }) = self.connections[&token].peer() {
                 let silence = self.timing.silence;
-                let text = || format!("no word from member {node} for {silence:?}: its link is made anew");
+                let text = || format!("no word from member #{node} for {silence:?}: its link is made anew");
                 turn.journal.warn_rarely(turn.now, "silence", text);
             }
             if let Stage::Dialing { to, .. } = self.connections[&token].stage {
@@ -54,7 +55,7 @@ impl Links {
         }
     }
 
-    /// At the start: asks those who dial this member to do it now.
+    /// At the start: asks the peers that dial this member to do it now.
     pub fn knock(&mut self, turn: &mut Turn) {
         let greater: Vec<_> = self.addresses.range(self.identity.node + 1..).map(|(peer, _)| *peer).collect();
         greater.into_iter().for_each(|peer| self.connect(peer, turn));
@@ -68,7 +69,8 @@ impl Links {
         }
     }
 
-    /// When one link needs a pulse, those get one that will soon, so that a quiet member wakes once for all.
+    /// When a link needs a pulse, the links that need one soon get it as well. So a quiet member wakes once
+    /// for all of them.
     fn pulse(&mut self, awake: Duration) {
         let pulse = self.timing.pulse;
         let mut links = self.connections.values().filter(|connection| connection.peer().is_some());
@@ -81,7 +83,7 @@ impl Links {
         }
     }
 
-    /// When (awake) `clock` wants to be called at the latest.
+    /// When to call `clock` again at the latest, in awake time.
     pub fn deadline(&self) -> Option<Duration> {
         let of_connection = |connection: &Connection| match connection.stage {
             Stage::Greeted(_) => (connection.heard + self.timing.silence).min(connection.spoke + self.timing.pulse),
@@ -95,7 +97,7 @@ impl Links {
     }
 }
 
-/// Opens the port that links come in by.
+/// Opens the port for incoming links.
 pub fn listen(address: SocketAddr, registry: &Registry, token: Token) -> io::Result<TcpListener> {
     let mut listener = TcpListener::bind(address)?;
     registry.register(&mut listener, token, Interest::READABLE)?;

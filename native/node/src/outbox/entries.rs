@@ -5,23 +5,23 @@ use tinysns_member::Committed;
 
 use super::output::Batch;
 
-/// Consecutive ones. Beyond a limit only their range is kept: they are on disk.
+/// Consecutive entries. Beyond a limit only their indexes are kept, because the log has them on disk.
 pub struct Entries {
     in_memory: Option<Batch>,
-    /// Of those in memory, and how many may be there.
+    /// The size of the entries in memory, and its limit.
     bytes: usize,
     most_bytes: usize,
-    /// Behind them: the first and the last index.
+    /// The entries after those, which are only on disk: the first and the last index.
     on_disk: Option<(u64, u64)>,
-    /// Counts how often what was kept became void.
+    /// Counts how often `forget` was called.
     pub void: u64,
 }
 
-/// What comes next.
+/// The next entries for Python.
 #[derive(Debug, PartialEq)]
 pub enum Next {
     Ready(Batch),
-    /// Entries that have to be read: from and up to these indexes. They stay until `have_read`.
+    /// These entries, both included, have to be read from the log. They stay here until `have_read`.
     Read {
         low: u64,
         high: u64,
@@ -37,7 +37,7 @@ impl Entries {
         self.in_memory.is_none() && self.on_disk.is_none()
     }
 
-    /// Raft's own entries, which have no data, move the index only.
+    /// Entries that raft made itself have no data. They only move the index.
     pub fn push(&mut self, Committed { index, data, .. }: Committed) {
         let bytes = entry_bytes(&data);
         if let Some((_, high)) = &mut self.on_disk {
@@ -52,7 +52,7 @@ impl Entries {
         }
     }
 
-    /// Another state replaces the log.
+    /// A snapshot replaces the log.
     pub fn forget(&mut self) {
         (self.in_memory, self.bytes, self.on_disk) = (None, 0, None);
         self.void += 1;
@@ -77,19 +77,19 @@ impl Entries {
         Some(Next::Ready(batch))
     }
 
-    /// Of the entries that had to be read, those up to `index` were.
+    /// The entries up to `index` were read from the log.
     pub fn have_read(&mut self, index: u64) {
         let (_, high) = self.on_disk.expect("they stay until they were read");
         self.on_disk = (index < high).then_some((index + 1, high));
     }
 
-    /// What has to be read never will be.
+    /// Drops the entries that are only on disk.
     pub fn forget_unread(&mut self) {
         self.on_disk = None;
     }
 }
 
-/// What an entry takes in memory, about.
+/// The approximate size of an entry in memory.
 fn entry_bytes(data: &Bytes) -> usize {
     if data.is_empty() {
         0
@@ -140,7 +140,7 @@ mod tests {
         assert_eq!(entries.take(1000), batch(&[(1, 68), (2, 68)], 2));
         assert_eq!(entries.take(1000), Some(Next::Read { low: 3, high: 9 }));
         entries.have_read(5);
-        entries.push(entry(10, 1)); // behind them, although there would be room
+        entries.push(entry(10, 1)); // after those on disk, although there is room in memory
         assert_eq!(entries.take(1000), Some(Next::Read { low: 6, high: 10 }));
         entries.have_read(10);
         entries.push(entry(11, 1));

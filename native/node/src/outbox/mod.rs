@@ -1,8 +1,7 @@
-//! What the node has for Python: news and committed entries under a lock, and one write to an eventfd on the way from taken
-//! to not taken.
+//! Passes events and committed entries to Python, and wakes it through an eventfd. It signals once, until Python polls.
 //!
-//! It is bounded. Of committed entries that nobody takes only the range is kept beyond `UNTAKEN_BYTES`; they are on disk,
-//! and are read from there when they are asked for.
+//! The outbox is bounded. Beyond `UNTAKEN_BYTES` it keeps only the indexes of committed entries. It reads the entries
+//! from the log when Python takes them.
 
 mod entries;
 mod news;
@@ -19,20 +18,19 @@ use tinysns_member::Archive;
 
 use self::entries::{Entries, Next};
 use self::news::News;
-pub use self::output::{Batch, DiskState, Health, Made, Output};
+pub use self::output::{Batch, DiskState, Health, Loss, Made, Output};
 use crate::clock;
 use crate::disk::fail_stop;
 use crate::disk::log::Log;
 
 /// Bytes of entries that are kept in memory for Python.
 const UNTAKEN_BYTES: usize = 32 << 20;
-/// That Python takes longer than this to ask does not count in `owner_late`.
+/// A longer delay counts as this one in `owner_late`.
 const MOST_LATE: Duration = Duration::from_millis(20);
 
-/// See the module.
 pub struct Outbox {
     untaken: Mutex<Untaken>,
-    /// One at a time takes entries, so that they stay in order.
+    /// Held while entries are taken, so that they stay in order.
     taking: Mutex<()>,
     eventfd: OwnedFd,
     log: Arc<Log>,
@@ -45,7 +43,7 @@ pub struct Outbox {
 struct Untaken {
     news: News,
     entries: Entries,
-    /// When Python was woken, if it has not asked since.
+    /// When Python was woken, if it has not polled since.
     signalled: Option<Duration>,
 }
 
@@ -71,17 +69,17 @@ impl Outbox {
         self.eventfd.as_raw_fd()
     }
 
-    /// How often it was asked.
+    /// How often Python has polled.
     pub fn polls(&self) -> u64 {
         self.polls.load(Relaxed)
     }
 
-    /// How often its owner was woken.
+    /// How often Python was woken.
     pub fn wakes(&self) -> u64 {
         self.wakes.load(Relaxed)
     }
 
-    /// How long Python takes to ask when it is woken, on average over some twenty times.
+    /// How long Python takes to poll when it is woken, on average over about the last 16 times.
     pub fn owner_late(&self) -> Duration {
         Duration::from_nanos(self.late_ns.load(Relaxed))
     }
@@ -90,13 +88,14 @@ impl Outbox {
         self.untaken.lock().expect("no thread panics with it: nothing in here does")
     }
 
-    /// For the event loop: another state is about to replace the log, so what was committed and not taken is void.
+    /// Called by the event loop before a snapshot replaces the log: drops the committed entries that Python
+    /// has not taken.
     pub fn forget_committed(&self) {
         self.untaken().entries.forget();
     }
 
-    /// For the event loop: hands over what a turn has made, and wakes Python if `wake` and it was not woken yet. Returns
-    /// whether Python was woken and has not asked since.
+    /// Called by the event loop: adds the results of a turn, and wakes Python if `wake`. Returns whether Python was
+    /// woken and has not polled since.
     pub fn publish(&self, made: impl IntoIterator<Item = Made>, wake: bool) -> bool {
         let mut untaken = self.untaken();
         for made in made {
@@ -119,20 +118,20 @@ impl Outbox {
         }
     }
 
-    /// For Python's thread: all news. The signal goes down before the look, so what comes later signals again.
+    /// Called by Python: returns all events. Clears the signal before it looks, so that later events signal again.
     pub fn poll(&self) -> Vec<Output> {
-        let _ = rustix::io::read(&self.eventfd, &mut [0u8; 8]); // an error: nobody has signalled
+        let _ = rustix::io::read(&self.eventfd, &mut [0u8; 8]); // fails if there was no signal
         self.polls.fetch_add(1, Relaxed);
         let mut untaken = self.untaken();
         if let Some(since) = untaken.signalled.take() {
             let (late, average) = (clock::monotonic() - since, self.owner_late());
-            let late = late.min(MOST_LATE); // a long one has another reason than a busy machine
+            let late = late.min(MOST_LATE); // a longer delay has another reason than a busy machine
             self.late_ns.store((average - average / 16 + late / 16).as_nanos() as u64, Relaxed);
         }
         untaken.news.take()
     }
 
-    /// For Python's thread: the next entries, about so many bytes but at least one. What is left signals again.
+    /// Called by Python: returns the next entries, about `most_bytes` but at least one. Signals again if more are left.
     pub fn committed(&self, most_bytes: usize) -> Option<Batch> {
         let _one_at_a_time = self.taking.lock().expect("no thread panics with it: nothing in here does");
         let mut untaken = self.untaken();
@@ -149,12 +148,12 @@ impl Outbox {
         Some(batch)
     }
 
-    /// Reads entries back, without the lock: the event loop must not wait for the disk.
+    /// Reads entries from the log. Does not hold the lock meanwhile, because the event loop must not wait for the disk.
     fn read(&self, low: u64, high: u64, most_bytes: usize, void: u64) -> Option<Batch> {
         let found = self.log.entries(low, high + 1, most_bytes);
         let mut untaken = self.untaken();
         if untaken.entries.void != void {
-            return None; // another state has replaced the log meanwhile
+            return None; // a snapshot has replaced the log
         }
         let found = found.unwrap_or_else(|unusable| fail_stop(&unusable.0));
         let index = found.last().expect("at least one is found").index;
@@ -164,7 +163,8 @@ impl Outbox {
         Some(Batch { entries, index })
     }
 
-    /// The log is about to be closed, and the event loop has ended: what would have to be read from it is dropped.
+    /// Called before the log is closed, after the event loop has ended. Drops the entries that would have to
+    /// be read from it.
     pub fn close(&self) {
         let _not_while_reading = self.taking.lock().expect("no thread panics with it: nothing in here does");
         self.untaken().entries.forget_unread();

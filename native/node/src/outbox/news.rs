@@ -1,13 +1,14 @@
-//! What Python has to hear, but for committed entries.
+//! The events that Python has not taken yet.
 
 use std::collections::VecDeque;
 
 use super::output::Output;
 
-/// Notes beyond it are counted only.
+/// Further events for people are dropped, and only counted.
 const UNTAKEN_NOTES: usize = 256;
 
-/// In order, and bounded: of some things only the newest is of interest, and notes that nobody takes are dropped.
+/// A queue with a limit. A new view, health or contact replaces the older one, and surplus events for
+/// people are dropped.
 #[derive(Default)]
 pub struct News {
     untaken: VecDeque<Output>,
@@ -20,8 +21,8 @@ impl News {
         self.untaken.is_empty()
     }
 
-    pub fn push(&mut self, output: Output) {
-        if matches!(output, Output::Note { .. }) {
+    pub fn push(&mut self, mut output: Output) {
+        if output.is_news_for_people() {
             if self.notes >= UNTAKEN_NOTES {
                 self.lost_notes += 1;
                 return;
@@ -29,7 +30,10 @@ impl News {
             self.notes += 1;
         }
         if let Some(older) = self.untaken.iter().position(|older| replaces(&output, older)) {
-            self.untaken.remove(older);
+            let older = self.untaken.remove(older);
+            if let (Output::Health(newer), Some(Output::Health(older))) = (&mut output, older) {
+                newer.stalled = newer.stalled.max(older.stalled); // a stalled disk can keep Python from polling
+            }
         }
         self.untaken.push_back(output);
     }
@@ -55,8 +59,11 @@ fn replaces(newer: &Output, older: &Output) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use tinysns_member::View;
 
+    use super::super::output::{DiskState, Health};
     use super::*;
 
     fn taken(outputs: impl IntoIterator<Item = Output>) -> Vec<Output> {
@@ -73,6 +80,14 @@ mod tests {
         let contact = |peer, up| Output::Contact { peer, up, incarnation: 1 };
         let outputs = [view(1), contact(2, true), contact(3, true), contact(2, false), view(2)];
         assert_eq!(taken(outputs), [contact(3, true), contact(2, false), view(2)]);
+    }
+
+    #[test]
+    fn a_stall_is_told_when_it_is_over_too() {
+        let health = |disk, stalled| Output::Health(Health { disk, stalled });
+        let second = Duration::from_secs(1);
+        let outputs = [health(DiskState::Stalled, second), health(DiskState::Good, Duration::ZERO)];
+        assert_eq!(taken(outputs), [health(DiskState::Good, second)]);
     }
 
     #[test]

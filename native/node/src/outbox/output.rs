@@ -1,9 +1,11 @@
-//! What a node has to tell Python.
+//! The events and entries that a node returns to Python.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use tinysns_member::{Committed, NodeId, Ticket, View};
 
-/// What Python sees. Its meaning is told in raftnode.pyi.
+/// An event for Python. raftnode.pyi documents them all.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
     View(View),
@@ -12,17 +14,41 @@ pub enum Output {
     Health(Health),
     Contact { peer: NodeId, up: bool, incarnation: u64 },
     RolledBack { peer: NodeId, incarnation: u64 },
+    Elected { at: UnixNs, view: View, loss: Option<Loss> },
+    FirstCommit { at: UnixNs, term: u64 },
     Note { text: String, warning: bool },
 }
 
-/// Consecutive committed entries, with their indexes and without raft's own; the log stands at `index` behind them.
+impl Output {
+    /// Whether this is for people only. Such events do not wake Python, and may be dropped.
+    pub fn is_news_for_people(&self) -> bool {
+        matches!(self, Output::Elected { .. } | Output::FirstCommit { .. } | Output::Note { .. })
+    }
+}
+
+/// Nanoseconds since 1970.
+pub type UnixNs = u64;
+
+/// How this member lost the previous leader. Durations end when it learned of the new one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub leader: NodeId,
+    pub term: u64,
+    pub why: &'static str,
+    pub ago: Duration,
+    /// The time since it requested votes. Zero: it did not.
+    pub asked_ago: Duration,
+}
+
+/// Consecutive committed entries with their indexes, except those that raft made itself. `index`: the last one,
+/// those included.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Batch {
     pub entries: Vec<(u64, Bytes)>,
     pub index: u64,
 }
 
-/// What the data disk is good for. Numbers as in raftnode.Disk.
+/// The health of the data disk. The numbers are those of raftnode.Disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiskState {
     #[default]
@@ -32,14 +58,14 @@ pub enum DiskState {
     Stalled = 3,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Health {
     pub disk: DiskState,
-    /// For people: how it is, and what to do.
-    pub sentence: String,
+    /// How long a write had taken when the disk was found to stall. Zero: it did not stall.
+    pub stalled: Duration,
 }
 
-/// What a turn of the event loop has made for Python.
+/// A result of a turn of the event loop, for Python.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Made {
     Output(Output),

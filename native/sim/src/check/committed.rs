@@ -1,128 +1,76 @@
-//! Of committed entries: they are what a quorum has on disk, the same everywhere and for ever, in order, each once.
+//! Committed entries are on the disks of a quorum. They are the same at every member, in order, and never change.
 
 use bytes::Bytes;
 use raft::eraftpb::ConfChangeType;
 use tinysns_member::{Committed, NodeId};
 
-use super::{violated, Checked, Checker, Fixed};
-use crate::entry::{changes, digest, visible};
-use crate::state::{Outcome, State};
+use super::{Checker, Fixed};
+use crate::entry::{change, digest, visible};
+use crate::state::State;
 
-/// Changes of membership back to which a leader may still judge by the one before: it counts by what it has applied.
+/// A leader may count a quorum by an earlier membership: raft-rs uses the one that the leader has applied.
 const MEMBERSHIPS_BACK: usize = 3;
 
 impl Checker {
-    /// An entry is handed to the state machine of a member that expects `next`.
-    pub fn commit(&mut self, node: NodeId, next: u64, entry: &Committed) -> Checked {
+    /// A member hands out a committed entry, and is expected to hand out `next`.
+    pub fn commit(&mut self, node: NodeId, next: u64, entry: &Committed) {
         let Committed { index, term, data, .. } = entry;
-        if *index != next {
-            return violated(
-                "Committed entries come in log order, without gap or repetition in one life.",
-                format!("n{node} is handed entry {index} instead of {next}"),
-            );
+        assert_eq!(*index, next, "Committed entries come in log order, without gap or repetition.\n  n{node}");
+        self.is_on_own_disk(node, *index, *term, data);
+        let received = Fixed { term: *term, data: digest(0, data) };
+        if let Some(fixed) = self.committed.get(index) {
+            assert_eq!(*fixed, received, "A committed entry is the same at every member.\n  n{node}, entry {index}");
+            return;
         }
-        self.on_own_disk(node, *index, *term, data)?;
-        let said = Fixed { term: *term, data: digest(0, data), by: node };
-        match self.committed.get(index) {
-            Some(fixed) if (fixed.term, fixed.data) == (said.term, said.data) => Ok(()),
-            Some(fixed) => violated(
-                "A committed entry is the same at every member.",
-                format!("entry {index} is of term {} at n{}, of term {term} at n{node}", fixed.term, fixed.by),
-            ),
-            None => {
-                self.on_a_quorum(node, *index, *term)?;
-                self.committed.insert(*index, said);
-                self.execute(node, entry)
-            }
-        }
-    }
-
-    fn on_own_disk(&self, node: NodeId, index: u64, term: u64, data: &Bytes) -> Checked {
-        let platter = self.disks[&node].platter();
-        let entry = platter.entry(index);
-        if !self.only_consequences && !entry.is_some_and(|entry| entry.term == term && visible(entry) == *data) {
-            let (first, last) = (platter.base.index + 1, platter.last());
-            return violated(
-                "A member hands out as committed only what is on its own disk.",
-                format!("n{node} hands out entry {index} of term {term}; its disk holds {first} to {last}"),
-            );
-        }
-        Ok(())
-    }
-
-    /// Judged by the disks, whatever a leader believes to have been acknowledged.
-    fn on_a_quorum(&self, node: NodeId, index: u64, term: u64) -> Checked {
-        let holds = |member: &NodeId| self.disks.get(member).is_some_and(|disk| disk.platter().holds(index, term));
-        let in_force = self.voters.iter().rev().filter(|(since, _)| *since < index).take(MEMBERSHIPS_BACK);
-        let enough = |voters: &Vec<NodeId>| voters.iter().filter(|voter| holds(voter)).count() > voters.len() / 2;
-        if !self.only_consequences && !in_force.clone().any(|(_, voters)| enough(voters)) {
-            let holders: Vec<_> = self.disks.keys().filter(|member| holds(member)).collect();
-            return violated(
-                "An entry is committed when a quorum has it on disk.",
-                format!("n{node} hands out entry {index} of term {term}, which only {holders:?} hold"),
-            );
-        }
-        Ok(())
-    }
-
-    /// The first time that anybody hands it out.
-    fn execute(&mut self, node: NodeId, entry: &Committed) -> Checked {
-        if entry.index != self.state.position + 1 {
-            return violated(
-                "The log of the group has no gap.",
-                format!("n{node} is the first with entry {}, the last one was {}", entry.index, self.state.position),
-            );
-        }
-        let outcomes = match self.state.apply(entry) {
-            Ok(outcomes) => outcomes,
-            Err(what) => {
-                return violated("An entry holds what was proposed.", format!("entry {}: {what}", entry.index))
-            }
-        };
-        for (proposed, outcome) in outcomes {
-            match outcome {
-                Outcome::Retry => {}
-                Outcome::Done => {
-                    self.done.insert(proposed.command, entry.index);
-                }
-                Outcome::Gap { expected } => {
-                    return violated(
-                        "No proposal of a member overtakes an earlier one, however often they are sent again.",
-                        format!("entry {}: {proposed:?}, but {expected} is next in its session", entry.index),
-                    );
-                }
-            }
+        self.is_on_a_quorum(node, *index, *term);
+        self.committed.insert(*index, received);
+        for command in self.state.apply(entry) {
+            self.done.insert(command, *index);
         }
         self.states.push(self.state.digest);
-        self.change_members(node, entry.index);
-        Ok(())
+        self.change_members(node, *index);
+    }
+
+    fn is_on_own_disk(&self, node: NodeId, index: u64, term: u64, data: &Bytes) {
+        let log = self.disks[&node].log();
+        let durable = log.entry(index).is_some_and(|entry| entry.term == term && visible(entry) == *data);
+        assert!(
+            durable || self.only_consequences,
+            "A member hands out committed entries only when they are on its own disk.\n  \
+             n{node}, entry {index} of term {term}; the log ends at {}",
+            log.last()
+        );
+    }
+
+    /// Counts the disks that have the entry, and not the acknowledgements that a leader has counted.
+    fn is_on_a_quorum(&self, node: NodeId, index: u64, term: u64) {
+        let holds = |member: &NodeId| self.disks.get(member).is_some_and(|disk| disk.log().holds(index, term));
+        let quorum = |voters: &Vec<NodeId>| voters.iter().filter(|voter| holds(voter)).count() > voters.len() / 2;
+        let in_force = self.voters.iter().rev().filter(|(since, _)| *since < index).take(MEMBERSHIPS_BACK);
+        assert!(
+            self.only_consequences || in_force.clone().any(|(_, voters)| quorum(voters)),
+            "An entry is committed when a quorum has it on disk.\n  n{node}, entry {index} of term {term}; only {:?}",
+            self.disks.keys().filter(|member| holds(member)).collect::<Vec<_>>()
+        );
     }
 
     fn change_members(&mut self, node: NodeId, index: u64) {
-        let platter = self.disks[&node].platter();
-        let changes = platter.entry(index).map(changes).unwrap_or_default();
-        if changes.is_empty() {
-            return;
-        }
-        let mut voters = self.voters.last().expect("there are founders").1.clone();
-        for change in changes {
-            voters.retain(|voter| *voter != change.node_id);
-            if change.get_change_type() == ConfChangeType::AddNode {
-                voters.push(change.node_id);
-            }
+        let Some(change) = self.disks[&node].log().entry(index).and_then(change) else { return };
+        let mut voters = self.voters.last().expect("the first voters").1.clone();
+        voters.retain(|voter| *voter != change.node_id);
+        if change.get_change_type() == ConfChangeType::AddNode {
+            voters.push(change.node_id);
         }
         self.voters.push((index, voters));
     }
 
-    /// A member's state machine stands here.
-    pub fn state(&self, node: NodeId, state: &State) -> Checked {
+    /// The state machine of a member has reached this state.
+    pub fn state(&self, node: NodeId, state: &State) {
         let expected = self.states.get(state.position as usize);
-        if expected != Some(&state.digest) && state.position > 0 {
-            return violated(
-                "Every member executes the same writes in the same order.",
-                format!("the state of n{node} at {} is another one", state.position),
-            );
-        }
-        Ok(())
+        assert!(
+            expected == Some(&state.digest) || state.position == 0,
+            "Every member executes the same writes in the same order.\n  n{node}, at {}",
+            state.position
+        );
     }
 }

@@ -1,7 +1,7 @@
-//! Usage: tinysns-wire-gen DESCRIPTOR_SET OUT_DIR
+//! Generates the Rust code of the wire format. Usage: tinysns-wire-gen DESCRIPTOR_SET OUT_DIR
 //!
-//! Writes OUT_DIR/tinysns.v1.rs from what `protoc --descriptor_set_out --include_imports link.proto` wrote. Building the
-//! service so needs no protoc, and changing its schema none but the one that makes the Python code.
+//! Writes OUT_DIR/tinysns.v1.rs. DESCRIPTOR_SET is the output of `protoc --descriptor_set_out --include_imports
+//! link.proto`. The result is committed, so that a build of the service needs no protoc.
 
 use std::{env, error, fs};
 
@@ -19,8 +19,8 @@ fn main() -> Result<(), Box<dyn error::Error>> {
     Ok(())
 }
 
-/// Leaves what consensus members know: links and the log. What a command is, only the state machine knows; so those of
-/// old entries become bytes, and the schema of commands is not needed here.
+/// Keeps the messages of links and of the log. Members do not decode commands, so the commands of old entries become
+/// bytes, and their schema is left out.
 fn members_share(mut set: FileDescriptorSet) -> Result<FileDescriptorSet, &'static str> {
     set.file.retain(|file| file.name().ends_with("/link.proto") || file.name().ends_with("/log.proto"));
     let commands = set

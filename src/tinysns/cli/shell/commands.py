@@ -2,17 +2,52 @@
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import Coroutine
 
-from tinysns.cli import running
+from tinysns.cli import running, tokens
+from tinysns.cli.settings import Entrance
 from tinysns.cli.shell import course
 from tinysns.cli.shell.names import Names
-from tinysns.cli.shell.screen import EndOfInput, Interrupt, Screen
+from tinysns.cli.shell.screen import EndOfInput, Interrupt, Plain, Screen
 from tinysns.cli.shell.timeline import TimelineMode
-from tinysns.client import Client, Definite, Indefinite, Refusal, SnsError, Unreachable
+from tinysns.client import Client, Definite, Indefinite, Refusal, SnsError, Unreachable, Wait
 from tinysns.domain.writes import Outcome
 
 HELP = "commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (or QUIT)"
+
+
+async def run_shell(entrance: Entrance, user: str) -> int:
+    """Returns the exit status. Raises SnsError if the user cannot log in."""
+    notices = asyncio.Queue[str]()
+
+    def on_wait(wait: Wait) -> None:
+        if not wait.over:
+            notices.put_nowait(f"(no answer for {wait.seconds:.0f} s: {wait.what} waits; nothing is lost)")
+
+    token = tokens.find(user) if entrance.ca else ""
+    async with Client(entrance.routers, ca=entrance.ca, token=token, on_wait=on_wait) as client:
+        names = Names(client, user)
+        with _screen(names) as screen:
+            telling = asyncio.create_task(_tell(notices, screen), name="notices")
+            try:
+                return await Shell(client, user, screen, names).run()
+            finally:
+                telling.cancel()
+                await asyncio.gather(telling, names.close(), return_exceptions=True)
+
+
+def _screen(names: Names) -> Screen:
+    if sys.stdin.isatty() and sys.stdout.isatty():
+        from tinysns.cli.shell.terminal import Terminal  # prompt_toolkit is not for pipes
+
+        return Terminal(names)
+    return Plain(sys.stdin.buffer)
+
+
+async def _tell(notices: asyncio.Queue[str], screen: Screen) -> None:
+    while True:
+        await screen.remark(await notices.get())
 
 
 class Shell:

@@ -1,4 +1,4 @@
-"""The names that ^I completes: the newest listing there is, refreshed behind the back of whoever types."""
+"""The names that ^I completes: the newest listing there is, refreshed in the background."""
 
 import asyncio
 import contextlib

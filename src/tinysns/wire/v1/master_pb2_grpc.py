@@ -65,7 +65,7 @@ class MasterServicer:
     """Missing associated documentation comment in .proto file."""
 
     def FetchState(self, request, context):
-        """A copy of the state at some position at or behind at_least_index, for a member that is too far behind.
+        """Sends a snapshot of the state, at at_least_index or later, to a member that is too far behind.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -78,21 +78,22 @@ class MasterServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDigest(self, request, context):
-        """A digest of all that clients can see, at the position that this master has applied.
+        """Returns a checksum of all data that clients can see, and the log index that it belongs to.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def TransferLeadership(self, request, context):
-        """Hands leadership to the best other member; answers once another one leads.
+        """Hands leadership to the best other member. Returns once another one leads.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ChangeMember(self, request, context):
-        """Lets the leader give a member another part in the group; answers once that is in force on the leader.
+        """Adds a member to the group, changes its part, or removes it. Only the leader can do this. Returns once it has
+        applied the change.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -70,21 +70,21 @@ class RouterServicer:
     """Missing associated documentation comment in .proto file."""
 
     def AddMaster(self, request, context):
-        """A master says that it exists. text: "address:port".
+        """Registers a master. text: its "address:port".
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetAvailable(self, request, context):
-        """msg: "address:port" of the Available master; NOT_FOUND while there is none.
+        """Returns in msg the "address:port" for a course client: the router itself, or the leader. NOT_FOUND: there is none.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DualPing(self, request_iterator, context):
-        """A master keeps this stream open while it lives and says on it how it is; the end of the stream means that it died.
+        """A master keeps this stream open, and reports its state on it. If the stream ends, the router has lost the master.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -98,14 +98,14 @@ class RouterServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Watch(self, request, context):
-        """The route now, and again after each change of it.
+        """Sends the route at once, and again after each change.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetMasters(self, request, context):
-        """What the router knows of each master.
+        """Returns the last report of each master.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -26,8 +26,7 @@ if _version_not_supported:
 
 
 class SlaveStub:
-    """Served by every slave.
-    """
+    """Missing associated documentation comment in .proto file."""
 
     def __init__(self, channel):
         """Constructor.
@@ -48,8 +47,7 @@ class SlaveStub:
 
 
 class SlaveServicer:
-    """Served by every slave.
-    """
+    """Missing associated documentation comment in .proto file."""
 
     def GetStatus(self, request, context):
         """Missing associated documentation comment in .proto file."""
@@ -58,7 +56,7 @@ class SlaveServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDiary(self, request, context):
-        """What this slave and its masters said lately; for hosts of the cluster only.
+        """Returns the recent log of this slave and its masters, to hosts of the cluster only.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -86,8 +84,7 @@ def add_SlaveServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Slave:
-    """Served by every slave.
-    """
+    """Missing associated documentation comment in .proto file."""
 
     @staticmethod
     def GetStatus(request,

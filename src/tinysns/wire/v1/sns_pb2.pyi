@@ -193,3 +193,15 @@ class ListReply(_message.Message):
     followers: _containers.RepeatedScalarFieldContainer[str]
     following: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, users: _Optional[_Iterable[str]] = ..., followers: _Optional[_Iterable[str]] = ..., following: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class HasTimelineRequest(_message.Message):
+    __slots__ = ("user",)
+    USER_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    def __init__(self, user: _Optional[str] = ...) -> None: ...
+
+class HasTimelineReply(_message.Message):
+    __slots__ = ("is_open",)
+    IS_OPEN_FIELD_NUMBER: _ClassVar[int]
+    is_open: bool
+    def __init__(self, is_open: _Optional[bool] = ...) -> None: ...

@@ -54,41 +54,53 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
                 _registered_method=True)
+        self.HasTimeline = channel.unary_unary(
+                '/tinysns.v1.Sns/HasTimeline',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineReply.FromString,
+                _registered_method=True)
 
 
 class SnsServicer:
     """Missing associated documentation comment in .proto file."""
 
     def Write(self, request_iterator, context):
-        """One ordered stream for all writes of a session, several in flight. Each command is answered once its effect is on the
-        disks of a quorum and applied at the answering master. After a broken stream, send what was not answered again, on any
-        master, with the same numbers: nothing takes effect twice.
+        """Carries the writes of one session, in order. Up to 64 of them can wait for their answers. A write is answered once
+        it is committed, and applied at the answering master. If the stream breaks, send all unanswered writes again, to
+        any master, with the same numbers. No write takes effect twice.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Timeline(self, request, context):
-        """Every post of those whom the user follows, from behind the cursor on, without a gap, in log order; then live, unless
-        `until_now` is set.
-        No cursor is too old; posts that are not kept any more are left out. One that is ahead of all posts there are is of
-        another cluster: OUT_OF_RANGE, CURSOR_AHEAD.
+        """Sends all posts of the users that this one follows, from the cursor on, in log order and without a gap. Then sends
+        new posts as they arrive, unless `until_now` is set. No cursor is too old, but posts that the service has removed
+        are left out. A cursor ahead of all posts is from another cluster, and fails with OUT_OF_RANGE, CURSOR_AHEAD.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Timelines(self, request_iterator, context):
-        """Any number of timelines on one stream, each as if it had a call of its own: for who has thousands that are silent most
-        of the time, as a router's proxy does. Its reader must take what comes; a timeline that it has no room for it closes,
-        and opens again later, from its cursor.
+        """Carries many timelines on one stream, each as if it had a call of its own. It saves memory for clients with
+        thousands of quiet timelines, such as the proxy of a router. Always read what arrives. If you have no room for more
+        posts of a timeline, close it, and open it again later from its cursor.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def List(self, request, context):
-        """Linearizable: sees each write that was answered before the call began.
+        """Linearizable: the reply includes all writes that were answered before the call began.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def HasTimeline(self, request, context):
+        """Returns whether a user has a timeline open on this master. Routers that allow a single login then
+        refuse another one.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -116,6 +128,11 @@ def add_SnsServicer_to_server(servicer, server):
                     servicer.List,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.SerializeToString,
+            ),
+            'HasTimeline': grpc.unary_unary_rpc_method_handler(
+                    servicer.HasTimeline,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineReply.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -226,6 +243,33 @@ class Sns:
             '/tinysns.v1.Sns/List',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def HasTimeline(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/HasTimeline',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,75 @@
+"""Measures what the service costs while it is idle."""
+
+import time
+
+from chaos.bare import start_server
+from chaos.bare_server import ECHO
+from chaos.bench import accounting
+from chaos.bench.session import Session
+from chaos.helpers import ask, end, start_module
+from tinysns.local.ports import free_ports
+from tinysns.wire.csce438 import sns_pb2
+
+_CALM_SECONDS = 3.0  # for work that the start or earlier measures have left
+_STREAMS = 1000
+_SETTLE_SECONDS = 3.0  # until memory that only the opening needed is freed
+
+
+def idle(session: Session) -> None:
+    """Add the memory of each master, and the CPU time of all processes in per cent of one core.
+
+    `others_cpu_percent` is the CPU time of everything else on this machine. If it is high, trust only ratios to another
+    commit.
+    """
+    resident = [master.resident_bytes / 2**20 for master in session.cluster.wait_healthy().masters]
+    session.sink.add("idle_master_mib", "MiB", resident)
+    session.say(f"idle: masters hold {', '.join(f'{mib:.0f}' for mib in resident)} MiB")
+    if not (pids := session.cluster.pids()):
+        return
+    time.sleep(_CALM_SECONDS)  # no event reports the end of that work
+    machine_before = accounting.machine_cpu_ns()
+    span = accounting.watch(pids, session.effort.idle_seconds)
+    machine_ns = accounting.machine_cpu_ns() - machine_before
+    cpu = {name: found.cpu_ns / 1e9 / span.seconds * 100 for name, found in span.used.items()}
+    switches = {name: found.switches / span.seconds for name, found in span.used.items()}
+    session.sink.add("idle_cpu_percent", "% of core", [sum(cpu.values())], parts=cpu)
+    session.sink.add("idle_switches_per_second", "1/s", [sum(switches.values())], parts=switches)
+    others = machine_ns / 1e9 / span.seconds * 100 - sum(cpu.values())
+    session.sink.add("others_cpu_percent", "% of core", [max(0.0, others)])
+    session.say(f"idle: {sum(cpu.values()):.1f} % of a core, {sum(switches.values()):,.0f} context switches a second")
+
+
+def idle_streams(session: Session) -> None:
+    """Add the memory that a silent timeline of a course client takes in the router, and in a bare server.
+
+    Only the second thousand of timelines counts, because the first one also fills memory pools.
+    """
+    (port,), user = free_ports(1), "silent"
+    server = start_server(port)
+    try:
+        ask(server)
+        floor = _growth_kib(server.pid, f"127.0.0.1:{port}", ECHO, b"1")
+    finally:
+        end([server])
+    routers = session.cluster.inventory.router_addresses
+    session.log_in(user)
+    first = sns_pb2.Message(username=user, msg="Set Stream").SerializeToString()
+    found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
+    session.sink.add("floor_stream", "KiB", [floor])
+    session.sink.add("idle_stream_kib", "KiB", [found], of="floor_stream")
+    session.say(f"idle_stream_kib: {found:.1f}, of a bare server {floor:.1f}")
+
+
+def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:
+    """Return the memory that the process needs for each additional stream."""
+    holder = start_module("chaos.bench.silent_streams", address, method, first.hex())
+    try:
+        ask(holder)
+        sizes = []
+        for _ in range(2):
+            ask(holder, f"open {_STREAMS}")
+            time.sleep(_SETTLE_SECONDS)  # no event reports that memory was freed
+            sizes.append(accounting.resident_bytes(pid))
+    finally:
+        end([holder])
+    return (sizes[1] - sizes[0]) / _STREAMS / 1024

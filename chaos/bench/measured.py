@@ -1,0 +1,175 @@
+"""The cluster to measure: a deployed one, or four hosts on this machine with the servers of any checkout."""
+
+import asyncio
+import contextlib
+import os
+import signal
+import socket
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from pathlib import Path
+
+import grpc
+
+from chaos.bench import freezable_master
+from chaos.bench.checkout import Checkout
+from chaos.cluster import ClusterView, MasterView, look
+from chaos.errors import CannotRun
+from chaos.faults import FAULTS
+from chaos.hosts import Remotes
+from chaos.inventory import Host, Inventory
+from chaos.local_inventory import host_here
+from chaos.loop import complete
+from tinysns.client import calls
+from tinysns.local.local_cluster import LocalCluster
+from tinysns.rpc.channels import open_channel
+from tinysns.runtime.process import CannotStart
+from tinysns.wire.v1 import master_pb2
+
+_HEALTHY_SECONDS = 120.0
+_SERVING_SECONDS = 60.0
+_LOOK_SECONDS = 0.3
+_TRY_SECONDS = 0.005
+_SILENCE_SECONDS = 3.0  # as in a deployment
+
+
+@contextlib.contextmanager
+def _cannot_run() -> Iterator[None]:
+    """Turn CannotStart into CannotRun."""
+    try:
+        yield
+    except CannotStart as e:
+        raise CannotRun(str(e)) from e
+
+
+class Measured(ABC):
+    """A cluster that can be measured."""
+
+    def __init__(self, inventory: Inventory) -> None:
+        self.inventory = inventory
+
+    def running(self) -> contextlib.AbstractContextManager[None]:
+        """Let the cluster run during a `with` block. A deployed one always runs. Raises CannotRun."""
+        return contextlib.nullcontext()
+
+    def wait_healthy(self, seconds: float = _HEALTHY_SECONDS) -> ClusterView:
+        """Wait until the cluster is healthy, and return its status. Raises CannotRun after `seconds`."""
+        deadline = time.monotonic() + seconds
+        while problems := (view := look(self.inventory)).problems():
+            if time.monotonic() > deadline:
+                raise CannotRun(f"the cluster of {self.inventory.path} is not healthy: {problems[0]}")
+            time.sleep(_LOOK_SECONDS)  # no event reports it
+        return view
+
+    def leader(self) -> MasterView:
+        """Wait until the cluster is healthy, and return its leader. Raises CannotRun."""
+        leader = self.wait_healthy().available
+        assert leader is not None  # a healthy cluster has one
+        return leader
+
+    def standby(self, turn: int = 0) -> MasterView:
+        """Return a standby, a different one for each `turn`. Raises CannotRun."""
+        others = [master for master in self.wait_healthy().masters if not master.leads]
+        return others[turn % len(others)]
+
+    @abstractmethod
+    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+        """Send SIGKILL to the leader. Return the times (CLOCK_MONOTONIC, ns) before and after that."""
+
+    def pids(self) -> dict[str, int]:
+        """Return the pids on this machine by name: "leader", "standby 1" (`standby()`), "slave h1", "router" ..."""
+        return {}
+
+    def logs(self) -> dict[str, Path]:
+        """Return the log file of each host, if it is on this machine. It contains the lines of slave and master."""
+        return {}
+
+    def wait_serving(self, killed: MasterView) -> int:
+        """Wait until the next master of that host serves. Return the time (CLOCK_MONOTONIC, ns). Raises CannotRun."""
+        return complete(_serving(killed.host, killed.pid, time.monotonic() + _SERVING_SECONDS))
+
+
+class Deployed(Measured):
+    """A cluster that Ansible has deployed."""
+
+    def __init__(self, remotes: Remotes) -> None:
+        super().__init__(remotes.inventory)
+        self.remotes = remotes
+
+    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+        kill = FAULTS["kill", "available"]
+        injection = kill.inject(self.remotes, kill.choose(self.wait_healthy(), 0))
+        return injection.asked_ns, injection.done_ns
+
+
+class Local(Measured):
+    """A cluster on this machine. It keeps its data and addresses when it is stopped."""
+
+    @_cannot_run()
+    def __init__(self, checkout: Checkout, folder: Path) -> None:
+        self._cluster = LocalCluster(
+            folder,
+            settings={"slave": {"silence_seconds": _SILENCE_SECONDS}},
+            run_master=(freezable_master.__file__,),
+            python=checkout.python,
+            adapt=checkout.adapt,
+        )
+        hosts = tuple(
+            host_here(host.name, host.node, host.master, host.slave, host.router)
+            for host in self._cluster.hosts.values()
+        )
+        super().__init__(Inventory(folder, hosts))
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        with self._cluster:
+            with _cannot_run():
+                self._cluster.start()
+            self.wait_healthy()
+            yield
+
+    def pids(self) -> dict[str, int]:
+        masters = sorted(
+            self.wait_healthy().masters, key=lambda master: not master.leads
+        )  # keeps the order of the standbys
+        names = ["leader", *(f"standby {n}" for n in range(1, len(masters)))]
+        slaves = {f"slave {name}": self._cluster.pid(name) for name in self._cluster.names}
+        found = {name: master.pid for name, master in zip(names, masters, strict=True)}
+        return found | slaves | {"router": self._cluster.pid("router")}
+
+    def logs(self) -> dict[str, Path]:
+        return {name: self._cluster.folder / f"{name}.log" for name in self._cluster.names}
+
+    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+        asked_ns = time.monotonic_ns()
+        os.kill(leader.pid, signal.SIGKILL)
+        return asked_ns, time.monotonic_ns()
+
+
+def is_master(name: str) -> bool:
+    """Check whether a name from `Measured.pids` means a master."""
+    return name.startswith(("leader", "standby"))
+
+
+async def _serving(host: Host, pid_before: int, deadline: float) -> int:
+    """Poll the master of a host until a new process serves.
+
+    First, try a plain socket: a refused connection takes almost no CPU time from the starting master.
+    """
+    while time.monotonic() < deadline:
+        with socket.socket() as knock:
+            listens = knock.connect_ex((host.service_ip, host.master_port)) == 0
+        if listens:
+            async with open_channel(host.master) as channel:
+                ask = calls.master_status(channel)
+                with contextlib.suppress(grpc.aio.AioRpcError):  # the old master, or not ready yet: try again
+                    while time.monotonic() < deadline:
+                        status = await ask(master_pb2.StatusRequest(), timeout=1)
+                        if status.pid == pid_before:
+                            break
+                        if status.serving:
+                            return time.monotonic_ns()
+                        await asyncio.sleep(_TRY_SECONDS)
+        await asyncio.sleep(_TRY_SECONDS)
+    raise CannotRun(f"the master of {host.name} did not serve again within {_SERVING_SECONDS:g} s after it was killed")

@@ -1,0 +1,77 @@
+"""The input of every benchmark: the running cluster, how much to measure, and where to put the values."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TypeAlias
+
+from chaos.bench.measure import Sink
+from chaos.bench.measured import Measured
+from chaos.loop import complete
+from tinysns.client import Client
+
+
+class Lost(Exception):
+    """The service lost, duplicated or reordered a post, so all figures of the run are worthless."""
+
+
+@dataclass(frozen=True, slots=True)
+class Effort:
+    """How much to measure in each round."""
+
+    rounds: int = 4
+    kills: int = 10
+    bare_kills: int = 6
+    bare_echoes: int = 300
+    bare_writes: int = 200
+    idle_seconds: float = 10.0
+    lone_seconds: float = 10.0
+    batches: int = 800  # of 64 posts
+    restarts: int = 3
+    state_posts: int = 100_000
+    busy_minutes: float = 10.0
+
+
+QUICK = Effort(
+    rounds=2,
+    kills=2,
+    bare_kills=3,
+    bare_echoes=100,
+    bare_writes=50,
+    idle_seconds=3.0,
+    lone_seconds=3.0,
+    batches=160,
+    restarts=1,
+    state_posts=20_000,
+    busy_minutes=0.5,
+)
+
+
+@dataclass(slots=True)
+class Session:
+    """A cluster and its measures."""
+
+    cluster: Measured
+    effort: Effort
+    histories: Path
+    say: Callable[[str], None]
+    sink: Sink = field(default_factory=Sink)
+    posts: int = 0  # least number of posts in its state
+
+    def new_run(self, kind: str) -> tuple[str, Path]:
+        """Return a unique name for a run, and the folder for its histories."""
+        name = f"{kind}-{time.time_ns()}"
+        return name, self.histories / name
+
+    def log_in(self, user: str) -> None:
+        """Create the user if the name is not registered. Raises SnsError."""
+
+        async def work() -> None:
+            async with Client(self.cluster.inventory.router_addresses) as client:
+                await client.session().login(user)
+
+        complete(work())
+
+
+Bench: TypeAlias = Callable[[Session], None]

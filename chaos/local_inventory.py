@@ -1,0 +1,56 @@
+"""Makes an inventory of the playground: the cluster that `sns play` runs on this machine."""
+
+import os
+import tomllib
+from dataclasses import replace
+from pathlib import Path
+
+from chaos.errors import CannotRun
+from chaos.inventory import Host, Inventory
+from tinysns.play import registration
+
+
+def read_playground() -> Inventory:
+    """Return the hosts of the running playground. Raises CannotRun.
+
+    With several playgrounds, SNS_CONFIG selects one, as for `sns`.
+    """
+    given = os.environ.get("SNS_CONFIG")
+    client_settings = Path(given) if given else registration.find()
+    if client_settings is None:
+        raise CannotRun("no playground is running; start one with `sns play`")
+    folder = client_settings.resolve().parents[1]
+    try:
+        settings = tomllib.loads((folder / "h1/master.toml").read_text())
+        user = folder.owner()
+    except (OSError, KeyError) as e:  # KeyError: the user has no name
+        remedy = "unset SNS_CONFIG, or start `sns play`"
+        raise CannotRun(f"cannot find a playground with {client_settings}: {e}; {remedy}") from e
+    members = zip(settings["members"], settings["routers"], strict=True)
+    return Inventory(folder, tuple(_host(folder, user, member, router) for member, router in members))
+
+
+def _host(folder: Path, user: str, member: dict[str, str | int], router: str) -> Host:
+    name = str(member["name"])
+    host = host_here(name, int(member["node"]), str(member["address"]), str(member["slave"]), router)
+    return replace(host, service_user=user, data=str(folder / name / "data"), playground=str(folder))
+
+
+def host_here(name: str, node: int, master: str, slave: str, router: str) -> Host:
+    """Return a host of a cluster on this machine, from the addresses of its processes. The first one has the router."""
+    master_port, slave_port, router_port = (int(address.rpartition(":")[2]) for address in (master, slave, router))
+    return Host(
+        name=name,
+        groups=frozenset({"masters", "router"} if node == 1 else {"masters"}),
+        rank=node,
+        address="127.0.0.1",
+        port=0,
+        user="",
+        key_file="",
+        ssh_arguments=(),
+        service_ip="127.0.0.1",
+        master_port=master_port,
+        slave_port=slave_port,
+        router_port=router_port,
+        service_user="",
+    )

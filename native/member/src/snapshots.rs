@@ -1,0 +1,97 @@
+//! Compaction of the log, and copies of the state for members whose logs end before those of the others begin.
+//!
+//! Raft's snapshots have no data: they name a position. The driver copies the state from any member that has applied
+//! that position.
+
+use raft::eraftpb::SnapshotMetadata;
+use raft::ProgressState;
+
+use crate::event::{Action, Compaction, Write};
+use crate::log_writes::OnceDurable;
+use crate::member::Member;
+
+/// A compaction keeps this many times more entries while another member copies the state (`Event::Compact`, `keep`).
+const KEPT_FOR_COPIES: u64 = 20;
+
+/// The state at `index` or later is being copied. The log records it afterwards, with `write` (ARCHITECTURE.md, rule
+/// 5).
+pub(crate) struct Fetching {
+    pub index: u64,
+    pub write: Write,
+}
+
+impl Member {
+    /// The state is durable up to `index`: removes the entries before it, except the last `keep`. Does nothing if that
+    /// is not possible at the moment. The driver repeats the request at intervals.
+    pub(crate) fn compact(&mut self, index: u64, keep: u64) {
+        let index = index.min(self.raft_applied); // a copied state may be ahead
+        if self.fetching.is_some() || self.restoring > 0 || self.compacting || index <= self.compacted {
+            return;
+        }
+        let store = self.raft.store();
+        let at = |index| {
+            let term = raft::Storage::term(store, index).expect("it was applied after the last compaction");
+            SnapshotMetadata { index, term, ..SnapshotMetadata::default() }
+        };
+        let (usual, least) = (index.saturating_sub(keep), index.saturating_sub(keep.saturating_mul(KEPT_FOR_COPIES)));
+        let base = at(usual.min(self.needed_after_copies()).max(least).max(store.base().index));
+        if base.index == store.base().index {
+            return; // raft-engine copies the whole log after several purges that remove nothing
+        }
+        let mut point = at(index);
+        point.set_conf_state(self.memberships.at(index));
+        self.raft.mut_store().truncate(&base);
+        (self.compacting, self.compacted) = (true, index);
+        let mut write = Write { compact: Some(Compaction { point: point.clone(), base }), ..Write::default() };
+        self.log_writes.write(&mut write, OnceDurable::Compacted { point });
+        self.out.push(Action::Write(write));
+    }
+
+    /// The first index that followers need once they have copied the state. A copy is as old as its beginning. It is
+    /// useless if the log begins later once the copy is complete.
+    fn needed_after_copies(&self) -> u64 {
+        let peers = self.raft.raft.prs().iter();
+        let linked = peers.filter(|(node, _)| self.links.contains_key(node)).map(|(_, progress)| progress);
+        let copying = linked.filter(|progress| progress.state == ProgressState::Snapshot);
+        copying.map(|progress| progress.pending_snapshot).min().unwrap_or(u64::MAX)
+    }
+
+    pub(crate) fn compaction_durable(&mut self, point: SnapshotMetadata) {
+        self.memberships.drop_before(point.index);
+        self.raft.mut_store().set_point(point);
+        self.compacting = false;
+        self.out.push(Action::Compacted);
+    }
+
+    /// The leader sent a snapshot: this log begins at its position.
+    pub(crate) fn restore(&mut self, start: &SnapshotMetadata) {
+        self.raft.mut_store().restore(start);
+        self.memberships.restored(start);
+        self.raft_applied = start.index;
+        self.compacted = start.index;
+        self.restoring += 1;
+        self.membership_changed();
+    }
+
+    /// The state was copied and is durable. Pending proposals may be in it, and their entries will not be handed out:
+    /// they are sent again, and the state machine recognizes them.
+    pub(crate) fn installed(&mut self, index: u64) {
+        let Some(fetching) = self.fetching.take() else { return };
+        assert!(index >= fetching.index, "a state at {index} where one at {} was requested", fetching.index);
+        self.state_index = self.state_index.max(index);
+        self.out.push(Action::Write(fetching.write));
+        self.pending.send_again();
+        self.failover.forgive();
+    }
+
+    pub(crate) fn restore_durable(&mut self, start: SnapshotMetadata) {
+        self.restoring -= 1;
+        self.memberships.durable_up_to(start.index);
+        self.raft.mut_store().set_point(start);
+        // Only now: raft-rs ends the process if a snapshot counts as applied that is not durable (ARCHITECTURE.md, rule
+        // 4). If another one follows, `raft_applied` is that of the last.
+        if self.restoring == 0 {
+            self.raft.advance_apply_to(self.raft_applied);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! The rules of a member, as short scripts: do this, expect that. The simulator checks its invariants (../src/check) at
+//! the same time. `../seeds.rs` runs random faults. Its planted bugs show that the checks find broken rules.
+//!
+//! | rule of ARCHITECTURE.md | is tested by |
+//! |---|---|
+//! | 2, durable before sent | `check/sent.rs`; bugs `AckBeforeFsync`, `VoteForgotten`; `elections` (own votes) |
+//! | 3, log order | `check/committed.rs`; bugs `CommitBeforeQuorum`, `Overtaking` |
+//! | 4 and 5, snapshots | `snapshots` |
+//! | 6 and 14, lost data | `lost_data`; bugs `LostTail`, `PageCacheTrusted` |
+//! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
+//! | 11, elections | `elections` |
+//! | 12, bad disks | `disks` |
+//! | 15, membership | `members` |
+
+mod disks;
+mod elections;
+mod lost_data;
+mod members;
+mod proposals;
+mod snapshots;
+
+use std::time::Duration;
+
+use raft::eraftpb::{Message, MessageType};
+use tinysns_member::{Event, Frame, NodeId};
+
+const fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+/// A member receives this message.
+fn received(kind: MessageType, from: NodeId, to: NodeId, term: u64) -> Event {
+    let mut message = Message { from, to, term, ..Message::default() };
+    message.set_msg_type(kind);
+    Event::Frame { from, frame: Frame::Raft(message) }
+}

@@ -1,0 +1,122 @@
+//! How writes and reads reach the leader, and how many of them share a round to the disks.
+
+use raft::eraftpb::MessageType;
+use tinysns_member::{Event, Frame, Item, Role};
+use tinysns_sim::entry::Command;
+use tinysns_sim::network::Latency;
+use tinysns_sim::world::World;
+
+use crate::{ms, received};
+
+#[test]
+fn a_lone_write_does_not_wait_for_others() {
+    for node in [1, 3] {
+        let mut group = World::idle_with(4, |plan| plan.timing.gather = plan.timing.gather_most);
+        let session = group.write(node, 1);
+        group.until(ms(10), |group| group.checker.executed(session) == 1);
+    }
+}
+
+#[test]
+fn writes_that_arrive_during_a_round_share_the_next_one() {
+    let mut group = World::idle(4);
+    (1..=4).for_each(|node| group.host(node).stall = Some(ms(10)));
+    let before = group.checker.last_committed();
+    for _ in 0..10 {
+        group.write(1, 1);
+        group.pass(ms(1) / 10);
+    }
+    group.pass(ms(50));
+    assert_eq!(group.checker.last_committed(), before + 2);
+}
+
+#[test]
+fn rounds_are_fewer_on_a_busy_machine() {
+    let rounds = |owner_late| {
+        let mut group = World::idle_with(3, |plan| plan.owner_late = owner_late);
+        let before = group.checker.last_committed();
+        for _ in 0..100 {
+            group.write(1, 1);
+            group.pass(ms(2));
+        }
+        group.checker.last_committed() - before
+    };
+    assert!(rounds(ms(0)) > 40);
+    assert!(rounds(ms(1)) <= 11, "one in each 20 ms");
+}
+
+#[test]
+fn the_first_write_of_a_new_leader_has_the_commands_that_waited_at_its_voters() {
+    let mut group = World::idle(4);
+    group.kill(1, None);
+    group.write(3, 1);
+    group.until(ms(20), |group| group.view(2).role == Role::Leader);
+    let first = &group.process(2).log_thread.batch[0];
+    assert_eq!(first.entries.len(), 2, "the empty entry of its term, and one with the command");
+}
+
+#[test]
+fn a_forward_of_another_term_is_dropped() {
+    let mut group = World::idle(4);
+    let term = group.term();
+    for (session, term) in [(7, term - 1), (8, term + 1), (9, term)] {
+        let command = Command { session, number: 1 }.encode(0);
+        let frame = Frame::Forward { term, items: vec![Item { origin: 2, ticket: session, command }] };
+        group.step(1, vec![Event::Frame { from: 2, frame }]);
+    }
+    group.pass(ms(20));
+    assert_eq!([7, 8, 9].map(|session| group.checker.executed(session)), [0, 0, 1]);
+}
+
+#[test]
+fn commands_on_their_way_to_a_leader_are_bounded() {
+    let mut group = World::idle_with(4, |plan| plan.limits.forward_bytes = 10_000);
+    group.plan.command_bytes = 2000;
+    group.network.cut(3, 1);
+    group.write(3, 100);
+    group.pass(ms(20));
+    let bytes = |frame: &Frame| match frame {
+        Frame::Forward { items, .. } => items.iter().map(Item::bytes).sum(),
+        _ => 0,
+    };
+    let in_flight: usize = group.network.in_flight(3, 1).map(bytes).sum();
+    assert!((8000..=10_000).contains(&in_flight), "{in_flight} bytes");
+    group.settle();
+}
+
+#[test]
+fn a_deposed_leader_that_has_not_noticed_answers_no_read() {
+    for seed in 0..5 {
+        let mut group = World::serving(4, seed);
+        let deposed = group.led_by();
+        for peer in group.peers_of(deposed) {
+            group.network.cut(deposed, peer);
+            group.network.cut(peer, deposed);
+            group.close_link(peer, deposed);
+        }
+        group.pass(ms(300)); // its clients read, and those of the others write
+        assert!(group.view(deposed).leads() && group.led_by() != deposed);
+        group.settle();
+    }
+}
+
+#[test]
+fn reads_return_however_long_messages_take() {
+    for least in [ms(20), ms(70), ms(150)] {
+        let mut group = World::serving(4, 1);
+        group.network.latency = Latency { least, jitter: ms(2) };
+        group.keeps_its_leader(ms(5000));
+        let began = group.processes().flat_map(|(_, process)| process.reads.values()).map(|read| read.began).min();
+        let waits = began.map_or(ms(0), |began| group.now - began);
+        // to the leader, from there to a quorum, and back; and once more after a round that was on its way
+        assert!(waits < least * 10, "{waits:?} with a latency of {least:?}");
+    }
+}
+
+#[test]
+#[should_panic(expected = "n1 drops the link of n2")]
+fn a_message_in_the_name_of_another_member_ends_the_link() {
+    let mut group = World::idle(4);
+    let Event::Frame { frame, .. } = received(MessageType::MsgHeartbeat, 3, 1, group.term()) else { unreachable!() };
+    group.step(1, vec![Event::Frame { from: 2, frame }]);
+}

@@ -1,0 +1,69 @@
+"""`sns play`. Imports stand inside the command, so that all others start fast."""
+
+import os
+import sys
+from pathlib import Path
+
+import click
+
+from tinysns.cli import running, settings
+
+EXIT_CANNOT_START = 2
+_LIBRARIES = ("cryptography", "starlette", "uvicorn")  # requirements/play.in
+
+
+@click.command()
+@click.option("--hosts", type=click.IntRange(3, 5), help="How many hosts. [default: 4, or those in DIR]")
+@click.option(
+    "--keep",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Keep the data in DIR, and continue from it the next time. By default, it is deleted at the end.",
+)
+@click.option("--port", type=click.IntRange(1, 65535), help="Port of the page. By default, any that is free.")
+@click.option("--no-page", is_flag=True, help="Serve no page.")
+def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) -> None:
+    """Start a cluster on this machine, without root, and a page on which you can kill its processes.
+
+    Ctrl-C ends it.
+    """
+    check_libraries("deployed hosts have no playground")
+    try:
+        import raftnode  # noqa: F401  # here, because its error is clearer than that of a server without it
+
+        from tinysns.client import SnsError
+        from tinysns.play import playground
+        from tinysns.runtime.process import CannotStart
+    except ImportError as e:
+        remedy = "install Tiny SNS again, on a file system that is not mounted with noexec"
+        running.fail(f"cannot load a library: {e}; {remedy}", EXIT_CANNOT_START)
+    try:
+        other = os.environ.get("SNS_ROUTERS") or os.environ.get("SNS_CONFIG") or settings.CONFIG.exists()
+        playground.run(hosts, keep, None if no_page else port or 0, _program(), found_by_sns=not other)
+    except (CannotStart, TimeoutError, SnsError) as e:
+        running.fail(str(e), EXIT_CANNOT_START)
+    except BrokenPipeError:  # nobody reads what it prints
+        raise
+    except OSError as e:
+        running.fail(f"{e.filename or 'cannot start a cluster'}: {e.strerror or e}", EXIT_CANNOT_START)
+    except MemoryError:
+        running.fail("no memory is free; end other programs", EXIT_CANNOT_START)
+
+
+def check_libraries(advice: str) -> None:
+    """End the command with this advice if a library of the page is missing, as on deployed hosts."""
+    from importlib.util import find_spec
+
+    if missing := [library for library in _LIBRARIES if find_spec(library) is None]:
+        running.fail(f"{', '.join(missing)} not found; {advice}", EXIT_CANNOT_START)
+
+
+def _program() -> str:
+    """How the user runs `sns` in another terminal."""
+    import shlex
+    import shutil
+
+    called, found = Path(sys.argv[0]).absolute(), shutil.which("sns")
+    if called.name != "sns" or (found and os.path.samefile(found, called)):
+        return "sns"
+    return shlex.quote(str(called))

@@ -1,0 +1,109 @@
+"""The course gateway: serves the interfaces of the course, on the ports of routers and masters.
+
+Course clients have neither sessions nor cursors, and never repeat a call. The gateway translates their calls into
+writes, reads and timelines of the service (service.py). The service executes each write once, and keeps timelines
+complete.
+"""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Any, TypeAlias
+
+import grpc
+
+from tinysns.course.interfaces import Interface, interfaces
+from tinysns.course.service import Service, Session
+from tinysns.course.streams import Streams
+from tinysns.course.texts import Dialect
+from tinysns.domain.names import Refused
+from tinysns.domain.writes import Login, Outcome, Write, check_write
+from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.raw import Context, parse
+from tinysns.runtime.tasks import Tasks
+
+Unary: TypeAlias = Callable[[bytes, Context], Awaitable[bytes]]
+
+
+class Gateway:
+    """The handlers of all course interfaces.
+
+    `dialect`: the reply texts of csce438.SNSService.
+    `hold_seconds`: the time limit for a unary call without a deadline.
+    `single_login`: reject logins while the user has a timeline open.
+    """
+
+    def __init__(
+        self, service: Service, tasks: Tasks, dialect: Dialect, hold_seconds: float, *, single_login: bool
+    ) -> None:
+        self._service, self._hold_seconds, self._single_login = service, hold_seconds, single_login
+        self._interfaces = interfaces(dialect)
+        self._idle: list[Session] = []  # at most as many as there were concurrent calls
+        self.names = tuple(interface.service for interface in self._interfaces)
+        """full names of the gRPC services, for reflection"""
+        self.streams = Streams(service, tasks)
+
+    def handlers(self) -> tuple[grpc.GenericRpcHandler, ...]:
+        return tuple(
+            grpc.method_handlers_generic_handler(interface.service, self._methods(interface))
+            for interface in self._interfaces
+        )
+
+    async def write(self, write: Write, context: Context) -> Outcome:
+        """Execute a write and return its outcome. Raise CallFailed.
+
+        Concurrent calls use different sessions, so they neither wait for each other nor fail together.
+        """
+        session = self._idle.pop() if self._idle else self._service.session()
+        answer = await session.write(write, self._seconds(context))
+        self._idle.append(session)
+        return answer.outcome
+
+    def _methods(self, interface: Interface) -> "dict[str, grpc.RpcMethodHandler[Any, Any]]":
+        unary: dict[str, Unary] = {name: partial(self._answer_read, interface, name) for name in interface.reads}
+        unary |= {name: partial(self._answer_write, interface, *what) for name, what in interface.writes.items()}
+        return {
+            **{name: grpc.unary_unary_rpc_method_handler(_errors_answered(serve)) for name, serve in unary.items()},
+            interface.timeline: grpc.stream_stream_rpc_method_handler(partial(self.streams.serve, interface)),
+        }
+
+    async def _answer_read(self, interface: Interface, method: str, raw: bytes, context: Context) -> bytes:
+        return await self._service.read(interface, method, raw, self._seconds(context))
+
+    async def _answer_write(
+        self, interface: Interface, make: Callable[[str, str], Write], texts: Dialect, raw: bytes, context: Context
+    ) -> bytes:
+        request = parse(interface.request, raw)
+        write = make(request.username, next(iter(request.arguments), ""))
+        if not _is_valid(write):
+            text = texts.reply(write, Outcome.DENIED)  # such a name cannot exist
+        elif self._single_login and isinstance(write, Login) and await self._has_timeline(write.user, context):
+            text = texts.already_in
+        else:
+            text = texts.reply(write, await self.write(write, context))
+        if text is None:
+            raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_EXECUTED", "there was no room for this write; try again")
+        return interface.reply(msg=text).SerializeToString()
+
+    async def _has_timeline(self, user: str, context: Context) -> bool:
+        return await self._service.has_timeline(user, self._seconds(context))
+
+    def _seconds(self, context: Context) -> float:
+        return context.time_remaining() or self._hold_seconds
+
+
+def _is_valid(write: Write) -> bool:
+    try:
+        check_write(write)
+    except Refused:
+        return False
+    return True
+
+
+def _errors_answered(serve: Unary) -> Unary:
+    async def answered(raw: bytes, context: Context) -> bytes:
+        try:
+            return await serve(raw, context)
+        except CallFailed as e:
+            await e.end(context, definite=True)
+
+    return answered

@@ -1,0 +1,306 @@
+"""A cluster on this machine: a router, and a slave with its master for each host, with all files below one folder.
+
+    with LocalCluster(Path("/tmp/sns"), hosts=3) as cluster:
+        cluster.start()
+        await cluster.ready()
+        async with cluster.client() as client: ...
+
+Programs and settings are those of a deploy. There is no systemd: `revive` starts a slave or router that was killed. All
+processes end with the block, and with the process that started them (keeper.py). The folder keeps data and
+certificates for the next cluster in it.
+"""
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from types import TracebackType
+from typing import Self
+
+import grpc
+
+from tinysns.client import Client, Limits, calls
+from tinysns.local import keeper
+from tinysns.local.local_settings import LocalHost, Table, certificate, settings_files, to_toml
+from tinysns.local.ports import free_ports
+from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
+from tinysns.runtime import pidlock
+from tinysns.runtime.process import CannotStart
+from tinysns.runtime.settings import Tls
+from tinysns.wire.v1 import master_pb2, router_pb2
+
+HOWEVER_SLOW = Limits(deadline_seconds=120.0, connect_seconds=120.0)
+"""For clients: on a busy machine a master takes many seconds to start."""
+
+_CREATE_MEMBERS = """
+import sys
+from pathlib import Path
+from tinysns.master import founding
+from tinysns.runtime.settings import MasterSettings, load
+members = [load(Path(file), MasterSettings) for file in sys.argv[1:]]
+for member in members:
+    founding.invite(member, "local")
+for member in members:
+    founding.confirm(member)
+"""
+_LONGEST_SOCKET_PATH = 107  # unix(7)
+_STOP_SECONDS = 30.0
+_AGAIN_SECONDS = 0.05
+
+
+async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: float = 120.0) -> None:
+    """Ask other processes again and again. Raises TimeoutError, which names `what`."""
+    end = time.monotonic() + seconds
+    while not await condition():
+        if time.monotonic() > end:
+            raise TimeoutError(f"not within {seconds:g} s: {what}")
+        await asyncio.sleep(_AGAIN_SECONDS)
+
+
+class LocalCluster:
+    """`hosts` hosts, named h1, h2 ...; the router belongs to h1, each of the others has a backup router.
+
+    `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
+    ("h2/master"). Those for "router" are for backup routers, too. `run_master`, `run_slave`: what Python runs as such a
+    process. `metrics`: whether each process serves them.
+
+    For another release: `python` is that of its environment, and `adapt` returns what it understands of the settings in
+    a file.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        hosts: int = 4,
+        *,
+        settings: Mapping[str, Table] | None = None,
+        run_master: Sequence[str] = ("-m", "tinysns.master"),
+        run_slave: Sequence[str] = ("-m", "tinysns.slave"),
+        metrics: bool = False,
+        python: str | Path = sys.executable,
+        adapt: Callable[[str, Table], Table] = lambda kind, table: table,
+    ) -> None:
+        """Write the settings. Raises CannotStart if the folder cannot be used."""
+        self.folder, self._run_slave = folder.resolve(), run_slave
+        self._python = (str(python), "-P")  # modules in the current folder are not meant
+        # Where containers forbid to keep byte code, each of the processes would compile the same sources.
+        kept = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
+        self._environment = kept | {keeper.VARIABLE: str(self.folder)}
+        self._processes: dict[str, subprocess.Popen[bytes]] = {}
+        self._keeper: subprocess.Popen[bytes] | None = None
+        self.hosts = {f"h{n}": _host(n, metrics) for n in range(1, hosts + 1)}
+        self.names = list(self.hosts)
+        self.masters = {name: host.master for name, host in self.hosts.items()}
+        self.slaves = {name: host.slave for name, host in self.hosts.items()}
+        self.backup_routers = {name: host.router for name, host in self.hosts.items() if name != "h1"}
+        self.router = self.hosts["h1"].router
+        self.routers = (self.router, *self.backup_routers.values())
+        # Where our clients go.
+        self.ca = self.folder / "pki/ca.pem"
+        self.client_masters = {name: host.tls_master for name, host in self.hosts.items()}
+        self.client_routers = tuple(host.tls_router for host in self.hosts.values())
+        if len(f"{self.folder}/{self.names[-1]}/run/slave.sock") > _LONGEST_SOCKET_PATH:
+            raise CannotStart(f"{self.folder} is too long a path for sockets; use a shorter one")
+        files = settings_files(self.folder, [*self.hosts.values()], settings or {}, (*self._python, *run_master))
+        try:
+            self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)  # it holds keys
+            self._take_folder()  # first: another cluster may be reading its settings
+            for name in self.names:
+                (self.folder / name / "data").mkdir(parents=True, exist_ok=True)
+                (self.folder / name / "run").mkdir(exist_ok=True)
+            for file, table in files.items():
+                (self.folder / file).write_text(to_toml(adapt(Path(file).stem, table)))
+        except BaseException as e:  # Ctrl-C, too
+            self.end()
+            if isinstance(e, OSError):
+                raise CannotStart(f"cannot write to {self.folder}: {e.strerror}") from e
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self.end()
+
+    def start(self) -> None:
+        """Start everything that is not running. Raises CannotStart."""
+        self._take_folder()
+        self.create()
+        for name in ("router", *self.names):
+            self.revive(name)
+
+    def create(self) -> None:
+        """Make certificates and members where there are none yet. Raises CannotStart."""
+        holders = [f"{name}.{role}" for name in self.names for role in (MASTER, ROUTER, OPERATOR)]
+        commands: list[Sequence[str | Path]] = []
+        if not all((self.folder / f"pki/{holder}.pem").exists() for holder in holders):
+            commands.append((sys.executable, "-P", "-m", "tinysns.local.authority", self.folder / "pki", *holders))
+        created = len([*self.folder.glob("h*/data/cluster.json")])
+        if created not in (0, len(self.names)):
+            sentence = f"{self.folder} holds a cluster of {created} hosts, not {len(self.names)}"
+            raise CannotStart(f"{sentence}; use another folder, or delete it")
+        if not created:
+            files = [self.folder / name / "master.toml" for name in self.names]
+            commands.append((*self._python, "-c", _CREATE_MEMBERS, *files))
+        output, environment = subprocess.PIPE, self._environment
+        beside_each_other = [subprocess.Popen(c, stdout=output, stderr=output, env=environment) for c in commands]
+        for process in beside_each_other:
+            _, errors = process.communicate()
+            if process.returncode:
+                raise CannotStart(f"cannot create a cluster in {self.folder}: {_last_line(errors.decode())}")
+
+    def revive(self, name: str) -> None:
+        """Start the slave of a host, or "router", unless it runs."""
+        process = self._processes.get(name)
+        if process is not None and process.poll() is None:
+            return
+        run = ("-m", "tinysns.router", "router.toml") if name == "router" else (*self._run_slave, f"{name}/slave.toml")
+        *program, settings = run
+        with (self.folder / f"{name}.log").open("ab") as log:
+            self._processes[name] = subprocess.Popen(
+                (*self._python, *program, self.folder / settings),
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=self._environment,
+                start_new_session=True,  # Ctrl-C is for the process that started it
+            )
+
+    def _take_folder(self) -> None:
+        """Start the keeper, which holds the lock of the folder. Raises CannotStart if another cluster uses it."""
+        if self._keeper is not None:
+            return
+        while not isinstance(found := pidlock.claim(self.folder / "lock"), pidlock.Claim):
+            if found is not None:
+                os.close(found.pidfd)
+                raise CannotStart(f"process {found.pid} runs a cluster in {self.folder}; end it, or use another folder")
+            time.sleep(_AGAIN_SECONDS)  # that process has ended, and its keeper is about to
+        keeper.kill_all(str(self.folder))  # what is left of a cluster whose keeper was killed
+        self._keeper = subprocess.Popen(
+            (sys.executable, "-I", "-S", keeper.__file__, str(self.folder)),
+            stdin=subprocess.PIPE,
+            pass_fds=(found.descriptor,),
+            start_new_session=True,
+        )
+        found.pass_to(os.getpid())
+
+    def delete_at_end(self, path: Path) -> None:
+        """Let the keeper delete this file or folder once no process is left, even if this process is killed."""
+        assert self._keeper is not None, "it starts with the cluster"
+        assert self._keeper.stdin is not None
+        self._keeper.stdin.write(os.fsencode(path) + b"\0")
+        self._keeper.stdin.flush()
+
+    def end(self) -> None:
+        """Stop all processes in order. The keeper kills what is still there then, like masters without a slave."""
+        try:
+            for process in self._processes.values():
+                process.terminate()
+            for process in self._processes.values():
+                with suppress(subprocess.TimeoutExpired):
+                    process.wait(_STOP_SECONDS)
+        finally:
+            if self._keeper is not None:
+                self._keeper.communicate()
+                self._keeper = None
+            while self._processes:
+                self._processes.popitem()[1].wait()
+
+    def pid(self, name: str) -> int:
+        """Of the slave of a host, or of "router"."""
+        return self._processes[name].pid
+
+    def kill(self, name: str) -> None:
+        """Send SIGKILL to the slave of a host, or to "router"."""
+        process = self._processes.pop(name)
+        process.kill()
+        process.wait()
+
+    def stop_slave(self, name: str) -> int:
+        """Send SIGTERM, as `systemctl stop` does, and return the exit status."""
+        process = self._processes.pop(name)
+        process.terminate()
+        return process.wait()
+
+    def master_pid(self, name: str) -> int:
+        """Raises ValueError while there is none."""
+        return int((self.folder / name / "run/master.lock").read_text())
+
+    def kill_master(self, name: str) -> None:
+        os.kill(self.master_pid(name), signal.SIGKILL)
+
+    def client(self, limits: Limits = HOWEVER_SLOW) -> Client:
+        return Client(self.client_routers, ca=self.ca, limits=limits)
+
+    def to_master(self, address: str) -> grpc.aio.Channel:
+        """A channel of an operator to the master that clients know at this address."""
+        host = next(host for host in self.hosts.values() if host.master == address)
+        return opener(Tls(*certificate(self.folder, f"{host.name}.{OPERATOR}")), MASTER)(host.inner_master)
+
+    async def master_status(self, name: str, seconds: float = 10.0) -> master_pb2.MasterStatus | None:
+        """None if the master does not answer in this time."""
+        async with opener_for_clients(self.ca, MASTER)(self.client_masters[name]) as channel:
+            with suppress(grpc.aio.AioRpcError):
+                return await calls.master_status(channel)(master_pb2.StatusRequest(), timeout=seconds)
+        return None
+
+    async def route(self, router: str) -> router_pb2.Route | None:
+        """What this router returns to a new client; None if it returns an error."""
+        ca = self.ca if router in self.client_routers else None
+        async with opener_for_clients(ca, ROUTER)(router) as channel:
+            with suppress(grpc.aio.AioRpcError):
+                return await calls.route(channel)(router_pb2.RouteRequest(), timeout=10)
+        return None
+
+    async def leader(self) -> str:
+        """The host of the leader, once all masters serve and agree. Raises CannotStart, TimeoutError."""
+        leaders: list[str] = []
+
+        async def agreed() -> bool:
+            self._check_processes()
+            found = []
+            for name in self.names:  # not all at once: while they start, each question takes time from them
+                status = await self.master_status(name)
+                if status is None or not status.serving:
+                    return False
+                found.append(status)
+            leaders[:] = [status.name for status in found if status.role == master_pb2.LEADER]
+            return len(leaders) == 1 == len({status.leader for status in found})
+
+        await until(agreed, f"all masters serve under one leader; see the logs in {self.folder}")
+        return leaders[0]
+
+    async def ready(self) -> None:
+        """Return once clients can use the cluster by any router. Raises CannotStart, TimeoutError."""
+        await self.leader()
+
+        async def routed() -> bool:
+            self._check_processes()
+            routes = await asyncio.gather(*map(self.route, self.client_routers))
+            return all(route is not None and len(route.backups) == len(self.names) - 1 for route in routes)
+
+        await until(routed, f"all routers know all masters; see the logs in {self.folder}")
+
+    def _check_processes(self) -> None:
+        """Raises CannotStart if one has ended by itself."""
+        for name, process in self._processes.items():
+            if process.poll() is not None:
+                log = (self.folder / f"{name}.log").read_text(errors="replace")
+                raise CannotStart(f"{name} has ended: {_last_line(log)}")
+
+
+def _last_line(text: str) -> str:
+    return text.strip().rpartition("\n")[2] or "it wrote nothing"
+
+
+def _host(n: int, metrics: bool) -> LocalHost:
+    kinds = (("master", "slave", "router") if n == 1 else ("master", "slave")) if metrics else ()
+    addresses = [f"127.0.0.1:{port}" for port in free_ports(8 + len(kinds))]
+    return LocalHost(f"h{n}", n, dict(zip(kinds, addresses[8:], strict=True)), *addresses[:8])

@@ -1,0 +1,150 @@
+"""Connect the course gateway of a master with the service in the same process."""
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+
+from tinysns.course.interfaces import Interface, Post
+from tinysns.domain.writes import Answer, Command, Outcome, Write
+from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc.channels import MAX_MESSAGE_BYTES
+from tinysns.rpc.raw import parse
+from tinysns.sns.access import admit
+from tinysns.sns.calls import failed, held, held_for, joined_if_fitting
+from tinysns.sns.counters import Counters
+from tinysns.sns.reads import Reads, in_pieces
+from tinysns.sns.shared import Shared
+from tinysns.sns.timelines import Timelines
+from tinysns.storage.reader import Lists, Neighbours
+from tinysns.wire.csce438.sns_pb2 import MapReply
+
+_FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
+
+
+class LocalService:
+    """The implementation of course.service.Service for masters. `new_id` returns random session ids."""
+
+    def __init__(
+        self,
+        submitter: Submitter,
+        reads: Reads,
+        timelines: Timelines,
+        counters: Counters,
+        new_id: Callable[[], int],
+        hold_seconds: float,
+    ) -> None:
+        self._submitter, self._reads, self._timelines = submitter, reads, timelines
+        self._counters, self._new_id, self._hold_seconds = counters, new_id, hold_seconds
+        self._neighbours = Shared(self._make_neighbours)
+
+    def session(self) -> "_Session":
+        return _Session(self._submitter, self._new_id)
+
+    async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
+        user = parse(interface.request, request).username
+        try:
+            async with held(None, seconds):
+                await self._reads.barrier()
+        except NotServing as e:
+            raise failed(e) from None
+        match method:
+            case "List":
+                await admit(self._reads, user, b"")
+                lists = await self._reads.lists(user, partial(_listed, interface, user))
+                # Read the users last, so that they include all names in the lists.
+                return joined_if_fitting(await self._reads.users(), lists)
+            case "GetFollowerInfo":  # returns all users, whatever the request names
+                return joined_if_fitting(await self._neighbours.get())
+            case _:  # Ping
+                return b""
+
+    async def has_timeline(self, user: str, _: float) -> bool:
+        return self._timelines.is_open(user)
+
+    async def timeline(
+        self, user: str, newest: int, message_of: Callable[[Post], bytes]
+    ) -> AsyncGenerator[Sequence[bytes], None]:
+        """Raise CallFailed if the timeline cannot start in time. Later, pause while this master does not serve."""
+        with self._timelines.timeline(user) as timeline:
+            try:
+                async with held(None, self._hold_seconds):
+                    await timeline.open()
+                    backlog = await timeline.newest(newest)
+                yield [message_of(post) for post in backlog]
+                self._counters.posts_delivered += len(backlog)
+                while True:
+                    with suppress(NotServing):
+                        async for group in timeline.groups():
+                            for batch in group:
+                                yield batch.serialised(message_of)
+                                self._counters.posts_delivered += len(batch.posts)
+                    await timeline.serve_again()
+            except NotServing as e:
+                raise failed(e) from None
+
+    async def _make_neighbours(self) -> bytes | None:
+        neighbours = await self._reads.neighbours(MAX_MESSAGE_BYTES)
+        return None if neighbours is None else await asyncio.to_thread(_map_reply, neighbours)
+
+
+def _listed(interface: Interface, user: str, lists: Lists) -> bytes:
+    return in_pieces(interface.list_reply, interface.listed(user, lists))
+
+
+def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:
+    """Return a serialised MapReply. Its separators ", " and "; " cannot occur in names."""
+    info = [
+        (user, f"followers: {', '.join(of.followers)}; following: {', '.join(of.following)}")
+        for user, of in neighbours.items()
+    ]
+    return in_pieces(lambda piece: MapReply(info=dict(piece)), info)
+
+
+class _Session:
+    """The implementation of course.service.Session for masters.
+
+    A write keeps its session and number until it is answered: after NotServing, it can still be in the log.
+    """
+
+    def __init__(self, submitter: Submitter, new_id: Callable[[], int]) -> None:
+        self._submitter, self._new_id = submitter, new_id
+        self._id, self._last = new_id(), 0
+
+    async def write(self, write: Write, seconds: float | None = None) -> Answer:
+        """Without `seconds`, wait while this master does not serve. With `seconds`, fail at once in this case, because
+        the caller can try another master."""
+        try:
+            async with asyncio.timeout(seconds):
+                return await self._write(write, patient=seconds is None)
+        except (NotServing, Overloaded) as e:
+            raise failed(e, definite=False) from None
+        except TimeoutError:
+            raise failed(held_for(seconds or 0.0), definite=False) from None
+
+    async def _write(self, write: Write, *, patient: bool) -> Answer:
+        command, in_doubt = self._next(write), False
+        while True:
+            try:
+                answer = await self._submitter.submit(command)
+            except (NotServing, Overloaded) as e:
+                if not patient:
+                    raise
+                if isinstance(e, Overloaded):
+                    await asyncio.sleep(_FULL_SECONDS)
+                await self._submitter.serving(writes=True)
+                in_doubt = True
+                continue
+            if answer.outcome not in _NOT_EXECUTED:
+                self._last = command.number
+                return answer
+            if answer.outcome is Outcome.SESSION_EXPIRED and in_doubt and not answer.expected:
+                raise NotServing("so many writes have passed since its last try that nobody knows what became of it")
+            self._id, self._last = self._new_id(), 0
+            command, in_doubt = self._next(write), False
+
+    def _next(self, write: Write) -> Command:
+        return Command(self._id, self._last + 1, write, since=max(1, self._submitter.applied_index))
+
+
+_NOT_EXECUTED = (Outcome.GAP, Outcome.SESSION_EXPIRED, Outcome.INVALID)

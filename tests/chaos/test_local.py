@@ -1,0 +1,62 @@
+"""`sns-chaos run --local` tests a running playground."""
+
+import dataclasses
+import getpass
+import json
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+from chaos.errors import CannotRun
+from chaos.faults import on_host
+from chaos.hosts import Remotes
+from chaos.inventory import Inventory
+from chaos.local_inventory import read_playground
+from chaos.preflight import read_faults, sort_out
+from tests.chaos.here import HOSTS
+from tests.chaos.test_kill import like_a_router
+from tests.play import running
+
+_DAEMON = 1  # other tests find the playground of their own user
+
+
+def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
+    if os.getuid() == 0:
+        monkeypatch.setattr(running, "_USER", {"user": _DAEMON, "group": _DAEMON, "extra_groups": []})
+    with running.Playground("--hosts", "3", "--no-page") as playground:
+        monkeypatch.setenv("SNS_CONFIG", str(playground.folder / "h1/client.toml"))
+        monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
+        output = playground.folder / "reports"
+        faults = "kill:available,pause:standby,restart:router"
+        load = "--writers 1 --followers 1"
+        run = f"sns-chaos run --local --faults {faults} --windows 3 --window-seconds 4 {load} -o {output}"
+        printed = playground.type(f"{run} 2>&1; echo exit status $?")
+        report = json.loads((output / "latest/report.json").read_text())
+        assert (output / "latest/report.html").exists()
+    assert report["verdict"] in ("pass", "no verdict"), printed  # a busy machine may do too little for a result
+    assert {fault["kind"]: fault["problem"] for fault in report["faults"]} == {"kill": "", "pause": "", "restart": ""}
+
+
+def test_faults_of_hosts_are_rejected() -> None:
+    host = dataclasses.replace(HOSTS[0], playground="/x")
+    with pytest.raises(CannotRun, match=r"^partition, power: only possible on real hosts"):
+        sort_out(Remotes(Inventory(Path("/x"), (host,))), read_faults("partition,kill,power"))
+
+
+def test_settings_of_another_cluster_are_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SNS_CONFIG", str(tmp_path / "client.toml"))
+    with pytest.raises(CannotRun, match="unset SNS_CONFIG"):
+        read_playground()
+
+
+def test_a_process_outside_of_the_playground_gets_no_signal() -> None:
+    process = like_a_router()
+    try:
+        with pytest.raises(SystemExit, match="does not have TINYSNS_LOCAL_CLUSTER=/x"):
+            on_host.main("SIGKILL", str(process.pid), "tinysns.router", getpass.getuser(), "TINYSNS_LOCAL_CLUSTER=/x")
+        assert process.poll() is None
+    finally:
+        process.send_signal(signal.SIGKILL)
+        process.wait()

@@ -1,0 +1,74 @@
+"""`sns play` as a user starts it, who is not root."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Self
+
+from tinysns.local import keeper
+
+_NOBODY = 65534
+_USER = {"user": _NOBODY, "group": _NOBODY, "extra_groups": []} if os.getuid() == 0 else {}
+
+
+class Playground:
+    """Runs from `with` on, and is killed at the end of the block. `commands`: what it tells its user to type."""
+
+    def __init__(self, *options: str) -> None:
+        command = (sys.executable, "-m", "tinysns.cli", "play", *options)
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, **_USER)
+        assert self.process.stdout is not None
+        self.output = ""
+        for line in self.process.stdout:
+            self.output += line
+            if "Ctrl-C" in line:
+                break
+        self.commands = [
+            line.strip() for line in self.output.splitlines() if line.startswith("  ") and line[2] not in " h"
+        ]
+        self.address = next((word for word in self.output.split() if word.startswith("http://")), "")
+        self.folder = Path(self.commands[-1].partition("$(cat ")[2].partition(")")[0]).parent
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.kill()
+        self.process.wait()
+        self.process.stdout.close()
+
+    def type(self, command: str) -> str:
+        """In another terminal of the same user."""
+        environment = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+        done = subprocess.run(command, shell=True, capture_output=True, text=True, env=environment, **_USER)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def left(self) -> list[object]:
+        """Processes and files."""
+        return [*keeper._processes(str(self.folder)), *([self.folder] if self.folder.exists() else [])]
+
+    def wait_until_nothing_is_left(self) -> None:
+        deadline = time.monotonic() + 120
+        while left := self.left():
+            assert time.monotonic() < deadline, left
+            time.sleep(0.05)
+
+
+@contextmanager
+def watch(playground: Playground) -> Iterator[str]:
+    """Run `sns watch` for this playground. Yields the address of its page."""
+    command = (sys.executable, "-m", "tinysns.cli", "watch")
+    environment = os.environ | {"SNS_CONFIG": str(playground.folder / "h1/client.toml")}
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment, **_USER) as process:
+        assert process.stdout is not None
+        try:
+            yield next(line.strip() for line in process.stdout if "http://" in line)
+        finally:
+            process.send_signal(signal.SIGINT)
+            assert process.wait(60) == 130

@@ -1,0 +1,47 @@
+"""`sns play` starts a cluster for any user, which survives kills and leaves nothing behind."""
+
+import signal
+from pathlib import Path
+
+import pytest
+
+from tests.play.running import Playground
+from tinysns.play import registration
+
+
+def test_what_it_tells_to_type_kills_the_leader_and_posts_arrive_before_and_after() -> None:
+    with Playground("--hosts", "3") as playground:
+        timeline, post, kill = playground.commands
+        playground.type(post)
+        playground.type(kill)
+        playground.type(post)
+        assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
+        playground.process.send_signal(signal.SIGTERM)
+        assert playground.process.wait() == 0
+        assert not playground.left()
+
+
+def test_nothing_is_left_if_it_is_killed() -> None:
+    with Playground("--hosts", "3") as playground:
+        assert playground.left()
+        playground.process.kill()
+        playground.wait_until_nothing_is_left()
+
+
+def test_the_first_of_two_playgrounds_is_the_one_that_sns_finds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(registration, "_link", lambda: tmp_path / "link")
+    first, second = (tmp_path / name / "h1/client.toml" for name in ("first", "second"))
+    for settings in (first, second):
+        settings.parent.mkdir(parents=True)
+        settings.touch()
+    assert registration.find() is None
+    assert registration.register(first)
+    assert registration.find() == first
+    monkeypatch.setattr(registration, "_runs", lambda settings: settings == first)
+    assert registration.register(second) is None
+    assert registration.find() == first
+    monkeypatch.setattr(registration, "_runs", lambda settings: False)  # it was killed together with its keeper
+    assert registration.register(second)
+    assert registration.find() == second
