@@ -10,7 +10,7 @@ from rich.console import Console
 from chaos.errors import CannotRun
 from chaos.hosts import RemoteError
 from tinysns.client import SnsError
-from tinysns.runtime import output
+from tinysns.runtime import stdio
 
 COULD_NOT_RUN = 4  # differs from the exit status of every verdict
 
@@ -33,7 +33,7 @@ class Screen(Console):
 
     def on_broken_pipe(self) -> None:
         self.quiet = True
-        output.let_go()
+        stdio.discard_output()
 
 
 def run_cli(name: str, command: click.Command) -> None:
@@ -41,7 +41,7 @@ def run_cli(name: str, command: click.Command) -> None:
 
     SIGTERM and SIGHUP interrupt it like Ctrl-C, so that it can undo its faults.
     """
-    output.keep_places()
+    stdio.reopen_closed()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:  # nohup ignores SIGHUP
             signal.signal(number, signal.default_int_handler)
@@ -53,7 +53,7 @@ def run_cli(name: str, command: click.Command) -> None:
     except click.exceptions.Exit as e:
         sys.exit(e.exit_code)
     except BrokenPipeError:
-        output.let_go()
+        stdio.discard_output()
         sys.exit(COULD_NOT_RUN)
     except click.ClickException as e:
         e.show()

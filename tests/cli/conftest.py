@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from tests.client.double import Cluster
-from tinysns.cli import settings
+from tinysns.cli import client_config
 from tinysns.cli.__main__ import main
 from tinysns.client import status
 
@@ -50,6 +50,6 @@ def service(monkeypatch: pytest.MonkeyPatch) -> Iterator[Service]:
 @pytest.fixture
 def sns(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Callable[..., Result]:
     """Runs a command line; this machine's own settings do not count."""
-    monkeypatch.setattr(settings, "CONFIG", tmp_path / "client.toml")
+    monkeypatch.setattr(client_config, "CONFIG", tmp_path / "client.toml")
     monkeypatch.setattr(status, "_ANSWER_SECONDS", 60.0)  # the dead refuse at once, and who is late is not dead
     return lambda *arguments, **more: CliRunner().invoke(main, arguments, **more)

@@ -163,15 +163,15 @@ def test_input_of_an_unknown_user_is_not_posted(service: Service, sns: Sns) -> N
 
 
 def test_settings_come_from_the_file_last(service: Service, sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
-    from tinysns.cli import settings
+    from tinysns.cli import client_config
 
     monkeypatch.delenv("SNS_ROUTERS")
     result = sns("login", "ada")
     assert result.exit_code == 2
     assert "no router is known" in result.stderr
-    settings.CONFIG.write_text("router = 1")
+    client_config.CONFIG.write_text("router = 1")
     assert "must hold a line like" in sns("login", "ada").stderr
-    settings.CONFIG.write_text(f"routers = {json.dumps(service.cluster.router_addresses)}")
+    client_config.CONFIG.write_text(f"routers = {json.dumps(service.cluster.router_addresses)}")
     assert sns("login", "ada").exit_code == 0
 
 

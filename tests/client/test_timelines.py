@@ -12,7 +12,7 @@ from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client import links as links_module
 from tinysns.client import routes as routes_module
-from tinysns.client.codec import TimelinePost
+from tinysns.client.results import TimelinePost
 
 PATIENT = Limits(
     deadline_seconds=120.0, try_seconds=120.0, connect_seconds=60.0

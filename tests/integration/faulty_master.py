@@ -29,7 +29,7 @@ import raftnode
 
 from tinysns.codec import write_from_wire
 from tinysns.domain.writes import Command, Effect, Post
-from tinysns.master import app, member
+from tinysns.master import master_process, member_data
 from tinysns.master.__main__ import main
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.entries import decode_entry
@@ -127,8 +127,8 @@ def _command(data: bytes) -> Command:
 
 
 def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[_State, _Node]:
-    """As tinysns.master.member has it, with a fault in both."""
-    state, node = member.open_member(settings, cluster_id, incarnation)
+    """As tinysns.master.member_data has it, with a fault in both."""
+    state, node = member_data.open_member(settings, cluster_id, incarnation)
     fault = Fault(settings.data.parent, incarnation)
     return _State(state, node, fault), _Node(node, fault)
 
@@ -141,5 +141,5 @@ def stand_still(*_: object) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGUSR2, stand_still)
-    app.open_member = open_member
+    master_process.open_member = open_member
     sys.exit(main(sys.argv[1:]))

@@ -21,7 +21,7 @@ import os, sys
 from pathlib import Path
 from tests.master.test_founding import settings
 from tinysns.master import founding
-from tinysns.master.member import open_member
+from tinysns.master.member_data import open_member
 from tinysns.runtime.access import no_access
 
 host = settings(Path(sys.argv[1]))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.storage.making import Log, lose_first_page
 from tinysns.master import founding
-from tinysns.master.member import Damaged, mark_damage, open_member
+from tinysns.master.member_data import Damaged, mark_damage, open_member
 from tinysns.replication.interface import RolledBack
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, Member

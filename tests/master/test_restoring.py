@@ -11,7 +11,7 @@ from tests.master.test_founding import Interrupted, settings
 from tests.storage.making import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
-from tinysns.master.member import ROLLED_BACK
+from tinysns.master.member_data import ROLLED_BACK
 from tinysns.master.restoring import held
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings

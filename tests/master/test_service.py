@@ -14,9 +14,9 @@ import pytest
 
 from tests.master.test_founding import settings
 from tests.waiting import until
-from tinysns.master import state_copies
-from tinysns.master.service import LEAST_LEADING_SECONDS, MasterService
-from tinysns.master.state_copies import MOST_READERS
+from tinysns.master import snapshot_sender
+from tinysns.master.master_service import LEAST_LEADING_SECONDS, MasterService
+from tinysns.master.snapshot_sender import MOST_READERS
 from tinysns.replication.interface import View
 from tinysns.sns.counters import Counters
 from tinysns.storage.state import StateMachine
@@ -93,7 +93,7 @@ async def test_all_who_ask_at_a_moment_get_one_copy_that_leaves_nothing_behind(
         return copy_to(target)
 
     monkeypatch.setattr(state, "copy_to", counted)
-    monkeypatch.setattr(state_copies, "CHUNK_BYTES", 4096)
+    monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", 4096)
     master, folder = service(tmp_path, state, Standing()), settings(tmp_path).data / "state"
     before = set(folder.rglob("*"))
     slow = [Context(takes=1) for _ in range(MOST_READERS)]
@@ -170,7 +170,7 @@ async def test_a_copy_without_readers_is_closed_once_it_is_made(
 async def test_a_reader_that_stands_still_is_dropped(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(state_copies, "STILL_SECONDS", 0.05)
+    monkeypatch.setattr(snapshot_sender, "STILL_SECONDS", 0.05)
     master = service(tmp_path, state, Standing())
     with pytest.raises(Ended, match="nothing was read of the state"):
         await master.FetchState(REQUEST, Context(takes=0))
@@ -180,7 +180,7 @@ async def test_a_reader_that_stands_still_is_dropped(
 async def test_who_waits_for_a_large_copy_hears_that_it_is_being_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(state_copies, "LIFE_SECONDS", 0.01)
+    monkeypatch.setattr(snapshot_sender, "LIFE_SECONDS", 0.01)
     heard, copy_to, reader = threading.Event(), state.copy_to, Context()
 
     def large(target: Path) -> int:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tests.master.test_founding import settings
 from tinysns.course.texts import DIALECTS
 from tinysns.master import founding
-from tinysns.master.member import open_member
+from tinysns.master.member_data import open_member
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import DIALECTS as DIALECT_NAMES
 from tinysns.runtime.settings import Consensus, MasterSettings, SettingsError, load

@@ -15,7 +15,7 @@ import raftnode
 from tests.replication.network import Network
 from tinysns.domain.writes import Answer, Command, Write
 from tinysns.local.ports import free_ports
-from tinysns.master.state_copies import StateCopies
+from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication.replica import Replica
 from tinysns.rpc.server import Server
 from tinysns.runtime import settings
@@ -40,7 +40,7 @@ class _Service(master_pb2_grpc.MasterServicer):
         self._member = member
 
     async def FetchState(self, request, context):
-        copies = StateCopies(self._member.state.copy_to, self._member.folder / "state")
+        copies = SnapshotSender(self._member.state.copy_to, self._member.folder / "state")
         await copies.send(request.at_least_index, context.write)
 
 

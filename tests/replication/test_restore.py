@@ -11,7 +11,7 @@ import pytest
 
 from tests.replication.cluster import Cluster, Member, running, until
 from tinysns.domain.writes import Answer, Login, Outcome, Post
-from tinysns.replication import replica, state_copies
+from tinysns.replication import replica, snapshot_fetcher
 from tinysns.replication.interface import NotServing
 
 
@@ -56,14 +56,14 @@ class Fetching:
 @asynccontextmanager
 async def fetching(folder: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Fetching]:
     monkeypatch.setattr(replica, "CHECKPOINT_SECONDS", 0.05)
-    go_on, begun, fetch = asyncio.Event(), asyncio.Event(), state_copies.fetch
+    go_on, begun, fetch = asyncio.Event(), asyncio.Event(), snapshot_fetcher.fetch
 
     async def held(*arguments):
         begun.set()
         await go_on.wait()
         return await fetch(*arguments)
 
-    monkeypatch.setattr(state_copies, "fetch", held)
+    monkeypatch.setattr(snapshot_fetcher, "fetch", held)
     limits = {"compact_every_entries": 50, "keep_entries": 5, "election_ms": 200, "heartbeat_ms": 50}
     async with running(folder, 3, with_network=True, **limits) as cluster:
         leader = await cluster.settled()

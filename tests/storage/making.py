@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
-from tinysns.storage.copies import Staged
 from tinysns.storage.entries import encode_command
 from tinysns.storage.reader import Reader
+from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
 

@@ -10,8 +10,8 @@ import pytest
 from tests.storage.applier import ENTRIES, long_log
 from tests.storage.making import CLUSTER, Log, digest, entry, stage
 from tinysns.domain.writes import Command, Login, Outcome
-from tinysns.storage.copies import BadCopy
 from tinysns.storage.reader import Reader
+from tinysns.storage.snapshots import BadCopy
 from tinysns.storage.state import StateMachine
 
 

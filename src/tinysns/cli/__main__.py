@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 import click
 
 from tinysns import __version__
-from tinysns.cli import completing, play, running, settings
-from tinysns.runtime import output
+from tinysns.cli import client_config, completing, play, running
+from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
     from tinysns.client import Client, Listing, TimelinePost
@@ -41,7 +41,7 @@ _json = click.option("--json", "as_json", is_flag=True, help="Answer in JSON.")
 
 class _Commands(click.Group):
     def invoke(self, ctx: click.Context) -> object:
-        output.keep_places()
+        stdio.reopen_closed()
         try:
             result = super().invoke(ctx)
             sys.stdout.flush()
@@ -49,10 +49,10 @@ class _Commands(click.Group):
         except KeyboardInterrupt:  # click would say "Aborted!" and exit with 1, which means something else here
             sys.exit(running.EXIT_INTERRUPTED)
         except BrokenPipeError:  # the same
-            output.let_go()
+            stdio.discard_output()
             sys.exit()
         except OSError as e:  # what was to be done may be done, and only the answer found no place
-            output.let_go()
+            stdio.discard_output()
             running.fail(f"{e.filename or 'standard output'}: {e.strerror or e}", running.EXIT_UNKNOWN)
 
 
@@ -85,7 +85,7 @@ def main() -> None:
 def login(user: str, routers: tuple[str, ...]) -> None:
     """Log USER in. The first time makes the user known."""
 
-    from tinysns.cli.shell.course import welcome
+    from tinysns.cli.shell.course_texts import welcome
 
     async def work(client: "Client") -> None:
         answer = await client.session().login(user)
@@ -241,12 +241,12 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
         raise click.UsageError("--watch is for people; ask again for another --json")
 
     async def work() -> None:
-        found = await cluster_status(*settings.entrance(routers))
+        found = await cluster_status(*client_config.entrance(routers))
         status_table.show(found, as_json)
         if problems := found.problems():
             running.fail("not well: " + "; ".join(problems), running.EXIT_UNKNOWN)
 
-    running.run(status_table.watch(settings.entrance(routers)) if watch else work())
+    running.run(status_table.watch(client_config.entrance(routers)) if watch else work())
 
 
 @main.command()
@@ -262,7 +262,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
     from tinysns.runtime.process import CannotStart
 
     try:
-        running.run(watch_.serve(settings.entrance(routers), port or 0))
+        running.run(watch_.serve(client_config.entrance(routers), port or 0))
     except CannotStart as e:
         running.fail(str(e), play.EXIT_CANNOT_START)
 
@@ -273,7 +273,7 @@ def why(as_json: bool) -> None:
     """On a host of the service: who leads and why, and what happened here. Needs no other host."""
     from tinysns.cli import why as why_
 
-    found = list(why_.lines(why_.look(settings.CONFIG.parent)))
+    found = list(why_.lines(why_.look(client_config.CONFIG.parent)))
     if as_json:
         click.echo(json_.dumps(found))
     else:
@@ -288,7 +288,7 @@ def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
     """On a host of the service: what the masters and slaves of all hosts said, in one order of time."""
     from tinysns.cli import logs as logs_
 
-    lines, missing = running.run(logs_.collect(settings.CONFIG.parent, hosts, logs_.span_seconds(since)))
+    lines, missing = running.run(logs_.collect(client_config.CONFIG.parent, hosts, logs_.span_seconds(since)))
     for line in lines:
         click.echo(logs_.shown(line, as_json))
     if missing:
@@ -303,9 +303,9 @@ def backup(at_least: int, file: Path) -> None:
 
     playbooks/backup.yml does it for you, on a standby, and brings the file home.
     """
-    from tinysns.cli import hosts
+    from tinysns.cli import host_backup
 
-    click.echo(json_.dumps(hosts.back_up(settings.CONFIG.parent, file, at_least)))
+    click.echo(json_.dumps(host_backup.back_up(client_config.CONFIG.parent, file, at_least)))
 
 
 @main.command()
@@ -325,9 +325,9 @@ def probe(file: Path, routers: tuple[str, ...]) -> None:
 @click.argument("file", type=click.Path(path_type=Path), required=False)
 def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
     """One phase of playbooks/restore.yml on this host; see master/restoring.py."""
-    from tinysns.cli import hosts
+    from tinysns.cli import host_backup
 
-    click.echo(json_.dumps(hosts.restore(settings.CONFIG.parent, phase, cluster, begin, file)))
+    click.echo(json_.dumps(host_backup.restore(client_config.CONFIG.parent, phase, cluster, begin, file)))
 
 
 @main.command()
@@ -341,11 +341,11 @@ def members(dismiss: int | None, admit: int | None, seconds: float, as_json: boo
 
     A master that lost its data is replaced by playbooks/replace.yml, which does this and the rest.
     """
-    from tinysns.cli import members as table
+    from tinysns.cli import members_table as table
     from tinysns.client import members as group
 
     async def work() -> None:
-        known, ca = settings.entrance(routers)
+        known, ca = client_config.entrance(routers)
         if dismiss is not None:
             await group.dismiss(known, dismiss, seconds, table.to_masters(), ca)
         if admit is not None:
@@ -369,7 +369,7 @@ def shell(user: str, routers: tuple[str, ...]) -> None:
     """
     from tinysns.cli.shell.commands import run_shell
 
-    sys.exit(running.run(run_shell(settings.entrance(routers), user)))
+    sys.exit(running.run(run_shell(client_config.entrance(routers), user)))
 
 
 @main.command()

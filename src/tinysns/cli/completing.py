@@ -8,7 +8,7 @@ import contextlib
 
 import click
 
-from tinysns.cli import settings
+from tinysns.cli import client_config
 
 _ANSWER_SECONDS = 0.2
 _MOST = 200  # more help nobody
@@ -17,13 +17,13 @@ _MOST = 200  # more help nobody
 def users(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """For `shell_complete` of an argument that is a user's name."""
     try:
-        entrance = settings.entrance(ctx.params.get("routers") or ())
-    except settings.SettingsMissing:
+        entrance = client_config.entrance(ctx.params.get("routers") or ())
+    except client_config.SettingsMissing:
         return []
     return [name for name in _all_users(entrance) if name.startswith(incomplete)][:_MOST]
 
 
-def _all_users(entrance: settings.Entrance) -> list[str]:
+def _all_users(entrance: client_config.Entrance) -> list[str]:
     import grpc
 
     from tinysns.rpc.channels import target

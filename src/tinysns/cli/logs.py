@@ -26,7 +26,7 @@ _COLOURS = {"WARNING": "yellow", "ERROR": "red", "CRITICAL": "red"}
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class LogLine:
     host: str
     entry: recent_log.Entry
 
@@ -38,7 +38,7 @@ def span_seconds(text: str) -> int:
     return int(found[1]) * _UNIT_SECONDS[found[2]]
 
 
-async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tuple[list[Line], list[str]]:
+async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tuple[list[LogLine], list[str]]:
     """All lines, oldest first, and a sentence for each host that gave none. `hosts`: only these, if any.
 
     `config`: the folder that deployment wrote. Raises click.ClickException where there is none.
@@ -54,19 +54,19 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
         raise click.UsageError(f"there is no host {', '.join(sorted(unknown))}; there are {', '.join(slaves)}")
     since, missing = time.time() - ago_seconds, []
 
-    async def ask(host: str) -> list[Line]:
+    async def ask(host: str) -> list[LogLine]:
         try:
             entries = recent_log.read(here.runtime) if host == here.name else await diary_of(slaves[host])
         except Unreachable as e:
             missing.append(f"{host} is missing: {e}")
             return []
-        return [Line(host, entry) for entry in entries if entry.at >= since]
+        return [LogLine(host, entry) for entry in entries if entry.at >= since]
 
     found = await asyncio.gather(*map(ask, hosts or slaves))
     return sorted(itertools.chain(*found), key=lambda line: line.entry.at), missing
 
 
-def shown(line: Line, as_json: bool) -> str:
+def shown(line: LogLine, as_json: bool) -> str:
     """For people, or as one JSON object."""
     entry = line.entry
     if as_json:

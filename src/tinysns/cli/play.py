@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from tinysns.cli import running, settings
+from tinysns.cli import client_config, running
 
 EXIT_CANNOT_START = 2
 _LIBRARIES = ("cryptography", "starlette", "uvicorn")  # requirements/play.in
@@ -38,7 +38,7 @@ def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) 
         remedy = "install Tiny SNS again, on a file system that is not mounted with noexec"
         running.fail(f"cannot load a library: {e}; {remedy}", EXIT_CANNOT_START)
     try:
-        other = os.environ.get("SNS_ROUTERS") or os.environ.get("SNS_CONFIG") or settings.CONFIG.exists()
+        other = os.environ.get("SNS_ROUTERS") or os.environ.get("SNS_CONFIG") or client_config.CONFIG.exists()
         playground.run(hosts, keep, None if no_page else port or 0, _program(), found_by_sns=not other)
     except (CannotStart, TimeoutError, SnsError) as e:
         running.fail(str(e), EXIT_CANNOT_START)

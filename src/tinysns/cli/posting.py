@@ -13,13 +13,13 @@ import click
 
 from tinysns.cli.lines import Line
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
-from tinysns.client.flow import Flow, packed
+from tinysns.client.post_pipeline import PostPipeline, packed
 from tinysns.domain.writes import SESSION_WINDOW
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
     """Posts all lines that are not empty, in order; returns how many. Raises SnsError."""
-    flow, sent = Flow(client.session(), user), _Sent()
+    flow, sent = PostPipeline(client.session(), user), _Sent()
     try:
         async for some in lines:
             texts, problem = _texts(some)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NoReturn, TypeVar
 
 import click
 
-from tinysns.cli import settings, tokens
+from tinysns.cli import client_config, tokens
 
 if TYPE_CHECKING:  # the real import costs more than --help should
     from tinysns.client import Client, SnsError
@@ -27,7 +27,7 @@ def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaita
     from tinysns.client import Client
 
     async def main() -> None:
-        routers, ca = settings.entrance(given_routers)
+        routers, ca = client_config.entrance(given_routers)
         async with Client(routers, ca=ca, token=tokens.find(user) if ca and user else "") as client:
             await work(client)
 
@@ -36,7 +36,7 @@ def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaita
 
 def with_tls_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str) -> None:
     """The same for what others must not read."""
-    if settings.entrance(given_routers).ca is None:
+    if client_config.entrance(given_routers).ca is None:
         raise click.UsageError("tokens go over TLS only: name the certificate of the service's authority in SNS_CA")
     with_client(given_routers, work, user)
 
@@ -53,7 +53,7 @@ def run(main: Coroutine[None, None, T]) -> T:
     try:
         return uvloop.run(main)
     except SnsError as e:
-        outside = isinstance(e, Unreachable) and e.nobody_there and not settings.CONFIG.exists()
+        outside = isinstance(e, Unreachable) and e.nobody_there and not client_config.CONFIG.exists()
         fail(f"{e}; {_OUTSIDE}" if outside else str(e), status_of(e))
 
 

@@ -12,7 +12,7 @@ from rich.live import Live
 from rich.table import Table
 from rich.text import Text
 
-from tinysns.cli.settings import Entrance
+from tinysns.cli.client_config import Entrance
 from tinysns.client import Unreachable
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
 

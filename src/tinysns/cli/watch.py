@@ -4,16 +4,16 @@ import asyncio
 
 import click
 
-from tinysns.cli import settings
+from tinysns.cli import client_config
 from tinysns.play.playground import listen
-from tinysns.play.watcher import Watcher
-from tinysns.play.web import Page
+from tinysns.play.remote_cluster import RemoteCluster
+from tinysns.play.web import WebPage
 
 
-async def serve(entrance: settings.Entrance, port: int) -> None:
+async def serve(entrance: client_config.Entrance, port: int) -> None:
     """Serve the page until the caller is interrupted. `port`: 0: any. Raise CannotStart, Unreachable."""
-    watcher = Watcher(*entrance, on_host=(settings.CONFIG.parent / "slave.toml").exists())
+    watcher = RemoteCluster(*entrance, on_host=(client_config.CONFIG.parent / "slave.toml").exists())
     await watcher.look()
-    page = Page(watcher, listen(port))
+    page = WebPage(watcher, listen(port))
     click.echo(f"Watch the cluster there:\n\n  {page.address}\n\nCtrl-C ends the page, not the cluster.")
     await asyncio.gather(page.serve(), watcher.watch())

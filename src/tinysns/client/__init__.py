@@ -2,9 +2,9 @@
 
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.client import Client
-from tinysns.client.codec import Listing, TimelinePost
 from tinysns.client.errors import CursorAhead, Definite, Indefinite, Refusal, SnsError, Unreachable
 from tinysns.client.limits import Limits
+from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.routes import Route
 from tinysns.client.session import Session
 from tinysns.client.waits import Wait

@@ -17,9 +17,9 @@ from types import TracebackType
 from typing import Any, Self, TypeVar
 
 from tinysns.client.client import Client
-from tinysns.client.codec import Listing, TimelinePost
-from tinysns.client.flow import Flow, packed
 from tinysns.client.limits import Limits
+from tinysns.client.post_pipeline import PostPipeline, packed
+from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.session import Session
 from tinysns.client.waits import Wait
 from tinysns.domain.writes import Answer
@@ -91,7 +91,7 @@ class BlockingClient:
 
         If this raises SnsError, its `posted` is the number of posts that certainly took effect: the first ones.
         """
-        flow = Flow(self._session, author)
+        flow = PostPipeline(self._session, author)
         for batch in packed(texts):
             self._wait(flow.add(batch))
         return self._wait(flow.finish())

@@ -20,12 +20,12 @@ from types import TracebackType
 from typing import Self
 from weakref import WeakSet
 
-from tinysns.client import calls, codec
-from tinysns.client.codec import Listing, TimelinePost
+from tinysns.client import calls, results
 from tinysns.client.errors import Definite, Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
+from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.retrying import read
 from tinysns.client.routes import Route, Routes
 from tinysns.client.session import Session
@@ -206,7 +206,7 @@ class Client:
             try:
                 async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
                     reply = await read(self._masters, waiting, calls.list_users, request, self._limits.try_seconds)
-                    return codec.decode_listing(reply)
+                    return results.decode_listing(reply)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 

@@ -36,7 +36,7 @@ async def dismiss(
     `ca`: as in `Client`.
     Raise Definite if the change is unsafe or not permitted, and Indefinite at the deadline.
     """
-    return await _Group(routers, ca, to_master).within(deadline_seconds, [(node, Part.NONE)])
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, [(node, Part.NONE)])
 
 
 async def admit(
@@ -50,15 +50,17 @@ async def admit(
 
     Its master must be running. Steps that are done already are skipped. For parameters and errors, see `dismiss`.
     """
-    return await _Group(routers, ca, to_master).within(deadline_seconds, [(node, Part.LEARNER), (node, Part.VOTER)])
+    return await _MemberCalls(routers, ca, to_master).within(
+        deadline_seconds, [(node, Part.LEARNER), (node, Part.VOTER)]
+    )
 
 
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
     """Return the status as soon as there is a leader. Raise Indefinite at the deadline."""
-    return await _Group(routers, ca).within(deadline_seconds, [])
+    return await _MemberCalls(routers, ca).within(deadline_seconds, [])
 
 
-class _Group:
+class _MemberCalls:
     """The consensus group, as its leader reports it. `_obstacle`: why the current step is not done, for people."""
 
     def __init__(self, routers: Sequence[str], ca: str | Path | None, to_master: Opener = open_channel) -> None:

@@ -19,13 +19,13 @@ from hashlib import sha256
 
 import grpc
 
-from tinysns.client import codec
+from tinysns.client import results
 from tinysns.client.errors import Definite, Unreachable, refusal
-from tinysns.client.flow import Flow, packed
 from tinysns.client.limits import Limits
 from tinysns.client.links import Link, cancelled_from_outside
 from tinysns.client.masters import Backoff, Masters
 from tinysns.client.outbox import Item, Next, Outbox
+from tinysns.client.post_pipeline import PostPipeline, packed
 from tinysns.client.waits import Waits
 from tinysns.client.writing import WriteStream
 from tinysns.domain.names import Refused
@@ -117,7 +117,7 @@ class Session:
         Raise SnsError. Its `posted` is the number of posts that certainly took effect: the first ones. The error is
         Definite only if all others certainly had no effect.
         """
-        flow = Flow(self, author)
+        flow = PostPipeline(self, author)
         for batch in packed(texts):
             await flow.add(batch)
         return await flow.finish()
@@ -236,7 +236,7 @@ class Session:
                 self._backoff.answered()
                 for a in answers.answers:
                     self._masters.heard_of(entry_of(a.position))
-                    if self._outbox.answered(a.number, codec.decode_answer(a), a.detail) is Next.NEW_STREAM:
+                    if self._outbox.answered(a.number, results.decode_answer(a), a.detail) is Next.NEW_STREAM:
                         return _End.AGAIN
                 self._waiting.begin()
                 self._settled()

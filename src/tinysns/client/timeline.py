@@ -5,11 +5,11 @@ from collections.abc import AsyncGenerator, Sequence
 
 import grpc
 
-from tinysns.client import codec
-from tinysns.client.codec import TimelinePost
+from tinysns.client import results
 from tinysns.client.errors import CursorAhead, Definite
 from tinysns.client.links import Link, cancelled_from_outside
 from tinysns.client.masters import Backoff, Masters
+from tinysns.client.results import TimelinePost
 from tinysns.client.waits import Waiting
 from tinysns.rpc.errors import info
 from tinysns.wire.v1 import sns_pb2
@@ -61,7 +61,7 @@ async def batches_of(
             async for message in stream.call:
                 heard = True
                 backoff.answered()
-                posts = codec.decode_posts(message, request.after_position)
+                posts = results.decode_posts(message, request.after_position)
                 if posts or message.cursor:  # the next stream continues after this message
                     request.after_position = message.cursor or posts[-1].position
                     request.newest, request.backlog = 0, False

@@ -14,7 +14,7 @@ from tinysns.domain.names import MAX_BATCH_BYTES
 from tinysns.domain.writes import Outcome, Post
 from tinysns.rpc.errors import CallFailed
 from tinysns.rpc.refusals import denied, unknown_user
-from tinysns.runtime.seldom import Seldom
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.tasks import Tasks
 
 log = logging.getLogger(__name__)
@@ -32,7 +32,7 @@ class Room:
         self.held_bytes = 0
         self.writers = set[asyncio.Task[None]]()
         """one for each stream with held posts, even if its client has disconnected"""
-        self.lost = Seldom(log)
+        self.lost = LogLimit(log)
 
 
 class HeldPosts:

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.master import founding
-from tinysns.master.app import Master
+from tinysns.master.master_process import Master
 from tinysns.runtime.access import no_access
-from tinysns.runtime.patience import cannot_start
+from tinysns.runtime.failed_starts import cannot_start
 from tinysns.runtime.process import CannotStart, Process, run
 from tinysns.runtime.settings import MasterSettings, SettingsError, load
 

@@ -21,7 +21,7 @@ from pathlib import Path
 import msgspec
 import raftnode
 
-from tinysns.master.member import check_not_rolled_back
+from tinysns.master.member_data import check_not_rolled_back
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from tinysns.master import founding
 from tinysns.master.lock import hold_lock
-from tinysns.master.member import ROLLED_BACK
+from tinysns.master.member_data import ROLLED_BACK
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups

@@ -36,7 +36,7 @@ class Fault:
 
 
 @dataclass(frozen=True, slots=True)
-class View:
+class PageState:
     """`now` is Unix time. `writes`: those that are newer than the last view. `waiting_since`: see Users.
 
     The page shows only what is here. Without `posts`, it has nothing with which a visitor can change the cluster.
@@ -75,8 +75,8 @@ class Live:
         await self.leader_known.wait()
         self._tasks.start("writer", self._write())
 
-    def view(self, after_write: int) -> View:
-        return View(
+    def view(self, after_write: int) -> PageState:
+        return PageState(
             time.time(),
             self._observer.leader,
             [*self._observer.hosts.values()],

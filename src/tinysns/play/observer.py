@@ -19,7 +19,7 @@ _RESTART_SECONDS = 0.2  # for a process that ends at once, again and again
 
 
 @dataclass(slots=True)
-class Process:
+class ShownProcess:
     """`pid` is 0 while it does not run. `since`: Unix time of its last start or end."""
 
     kind: str
@@ -30,7 +30,7 @@ class Process:
 @dataclass(slots=True)
 class Host:
     name: str
-    processes: dict[str, Process]
+    processes: dict[str, ShownProcess]
     serving_since: float = 0.0  # Unix time; 0: its master does not serve clients
 
 
@@ -45,7 +45,9 @@ class Observer:
         on_end: Callable[[str, str, int], None],
     ) -> None:
         self._cluster, self._tasks, self._on_change, self._on_end = cluster, tasks, on_change, on_end
-        self.hosts = {name: Host(name, {kind: Process(kind) for kind in (MASTER, SLAVE)}) for name in cluster.names}
+        self.hosts = {
+            name: Host(name, {kind: ShownProcess(kind) for kind in (MASTER, SLAVE)}) for name in cluster.names
+        }
         self.leader, self.term = "", 0
         self._logs: dict[str, list[recent_log.Entry]] = {}
         self._versions: dict[str, list[tuple[int, int]]] = {}
@@ -53,7 +55,7 @@ class Observer:
             tasks.start(f"master of {name}", self._watch(host, MASTER, partial(cluster.master_pid, name)))
             tasks.start(f"slave of {name}", self._watch(host, SLAVE, partial(cluster.pid, name), name))
         first = self.hosts[cluster.names[0]]
-        first.processes[ROUTER] = Process(ROUTER)
+        first.processes[ROUTER] = ShownProcess(ROUTER)
         tasks.start("router", self._watch(first, ROUTER, partial(cluster.pid, ROUTER), ROUTER))
         tasks.start("recent logs", self._read_logs())
 

@@ -25,7 +25,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from tinysns.client import SnsError
 from tinysns.play.live import Live
-from tinysns.play.watcher import Watcher
+from tinysns.play.remote_cluster import RemoteCluster
 
 _LOCAL = ("127.0.0.1", "localhost")  # with any port: it can be another one at the near end of an SSH tunnel
 _NOTHING_SAVED = '<script type="application/json" id="saved">null</script>'
@@ -33,19 +33,19 @@ _MAX_BODY_BYTES = 1024 * 1024
 _REST_SECONDS = 0.03  # between two views
 
 
-class _Kill(msgspec.Struct):
+class _KillRequest(msgspec.Struct):
     host: str
     kind: str
 
 
-class _Post(msgspec.Struct):
+class _PostRequest(msgspec.Struct):
     text: str
 
 
-class Page:
+class WebPage:
     """Shows a cluster. `actions`: routes with which visitors can change it."""
 
-    def __init__(self, shown: Live | Watcher, listener: socket.socket, actions: Sequence[Route] = ()) -> None:
+    def __init__(self, shown: Live | RemoteCluster, listener: socket.socket, actions: Sequence[Route] = ()) -> None:
         self._shown, self._listener = shown, listener
         token = secrets.token_urlsafe(16)
         self.address = f"http://127.0.0.1:{listener.getsockname()[1]}/{token}/"
@@ -58,14 +58,16 @@ class Page:
             *actions,
         ]
         errors = {msgspec.DecodeError: _malformed, Exception: _unexpected}
-        self._app = _Guard(Starlette(routes=[Mount(f"/{token}", routes=routes)], exception_handlers=errors), token)
+        self._app = _OriginCheck(
+            Starlette(routes=[Mount(f"/{token}", routes=routes)], exception_handlers=errors), token
+        )
 
     async def serve(self) -> None:
         """Until it is cancelled."""
         config = uvicorn.Config(
             self._app, http="h11", ws="none", lifespan="off", log_config=None, log_level="critical", server_header=False
         )
-        await _Server(config).serve(sockets=[self._listener])
+        await _WebServer(config).serve(sockets=[self._listener])
 
     async def _page(self, request: Request) -> Response:
         return HTMLResponse(self._html, headers=self._headers)
@@ -94,7 +96,7 @@ class Page:
             self._shown.pages -= 1
 
 
-class PlaygroundPage(Page):
+class PlaygroundPage(WebPage):
     """Lets visitors kill processes, and post."""
 
     def __init__(self, live: Live, listener: socket.socket) -> None:
@@ -103,7 +105,7 @@ class PlaygroundPage(Page):
         super().__init__(live, listener, actions)
 
     async def _kill(self, request: Request) -> Response:
-        wanted = msgspec.json.decode(await request.body(), type=_Kill)
+        wanted = msgspec.json.decode(await request.body(), type=_KillRequest)
         try:
             self._live.kill(wanted.host, wanted.kind)
         except (KeyError, ProcessLookupError):
@@ -112,13 +114,13 @@ class PlaygroundPage(Page):
 
     async def _post(self, request: Request) -> Response:
         try:
-            await self._live.post(msgspec.json.decode(await request.body(), type=_Post).text)
+            await self._live.post(msgspec.json.decode(await request.body(), type=_PostRequest).text)
         except SnsError as e:
             return PlainTextResponse(str(e), 409)
         return Response(status_code=204)
 
 
-class _Guard:
+class _OriginCheck:
     """Refuses requests of other sites."""
 
     def __init__(self, app: ASGIApp, token: str) -> None:
@@ -144,7 +146,7 @@ class _Guard:
         return ""
 
 
-class _Server(uvicorn.Server):
+class _WebServer(uvicorn.Server):
     @contextmanager
     def capture_signals(self) -> Generator[None, None, None]:
         """They are for the command that serves the page."""

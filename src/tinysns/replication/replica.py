@@ -18,7 +18,7 @@ import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.writes import Answer, Command, Effect
-from tinysns.replication import state_copies
+from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier
 from tinysns.replication.compaction import Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
@@ -293,7 +293,7 @@ class Replica:
         """Replace the state with a snapshot of another member, at `index` or later."""
         log.info("the log of the others begins behind %d: fetching the state", index)
         leader, stage = self.view.leader, self._state.stage
-        staged = await state_copies.fetch(self._settings, leader, self._cluster_id, index, stage)
+        staged = await snapshot_fetcher.fetch(self._settings, leader, self._cluster_id, index, stage)
         await self._applier.run(functools.partial(self._state.install, staged))
         self.snapshots_installed += 1
         self._wanted_index = 0

@@ -5,7 +5,7 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from tinysns.runtime.patience import cannot_start, run_release
+from tinysns.runtime.failed_starts import cannot_start, run_release
 
 
 def _serve(config: Path) -> int:

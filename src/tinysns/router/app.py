@@ -2,7 +2,7 @@
 
 from tinysns.routing.serving import RoutingServer
 from tinysns.rpc.server import PortInUse
-from tinysns.runtime import metrics, patience, systemd
+from tinysns.runtime import failed_starts, metrics, systemd
 from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import RouterSettings
 from tinysns.runtime.tasks import Tasks
@@ -18,7 +18,7 @@ async def run_router(settings: RouterSettings, process: Process) -> None:
         raise CannotStart(str(e)) from e
     try:
         metrics.serve(settings.metrics, server.figures)
-        patience.started()
+        failed_starts.started()
         await process.stopping.wait()
         systemd.notify("STOPPING=1")
     finally:

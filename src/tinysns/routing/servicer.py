@@ -23,7 +23,7 @@ from tinysns.routing.table import Table
 from tinysns.routing.tls_addresses import TlsAddresses
 from tinysns.rpc.errors import abort
 from tinysns.rpc.tls import holder
-from tinysns.runtime.seldom import Seldom
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
@@ -66,7 +66,7 @@ class Routing:
         self.me = me
         self._certified = certified
         self.table = Table(members, silence_seconds, self._changed)
-        self._refused = Seldom(log)
+        self._refused = LogLimit(log)
         self._silence_seconds = silence_seconds
         self._chance = chance
         self._sent = Counter[str]()  # see `route`

@@ -16,7 +16,7 @@ from google.protobuf.message import Message
 
 from tinysns.rpc.errors import abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
-from tinysns.runtime.seldom import Seldom
+from tinysns.runtime.log_limit import LogLimit
 
 log = logging.getLogger(__name__)
 
@@ -69,7 +69,7 @@ class Guard(grpc.aio.ServerInterceptor):
     def __init__(self, hosts: Iterable[str], certified: bool, callers: Mapping[str, str] = CALLERS) -> None:
         self._hosts = frozenset(_host(address) for address in hosts)
         self._certified, self._callers = certified, callers
-        self._refused = Seldom(log)
+        self._refused = LogLimit(log)
 
     async def intercept_service(
         self,

@@ -19,8 +19,8 @@ import uvloop
 
 from tinysns.runtime import recent_log, systemd
 from tinysns.runtime.access import no_access
-from tinysns.runtime.patience import cannot_start
-from tinysns.runtime.seldom import Seldom
+from tinysns.runtime.failed_starts import cannot_start
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.tasks import EXIT_CRASH
 
 log = logging.getLogger(__name__)
@@ -103,7 +103,7 @@ def set_up_logging(name: str) -> None:
     )
     # gRPC writes a traceback for each call that it cannot read, and for some clients that disconnect.
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
-    grpc_log.addFilter(Seldom(grpc_log))
+    grpc_log.addFilter(LogLimit(grpc_log))
 
 
 async def _feed_watchdog() -> None:

@@ -15,8 +15,8 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 from prometheus_client import CollectorRegistry, ProcessCollector, make_wsgi_app
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.metrics import Figure, Read
-from tinysns.runtime.seldom import Seldom
 
 log = logging.getLogger(__name__)
 
@@ -31,7 +31,7 @@ def answer(address: str, read: Read) -> None:
     registry.register(_Collector(asyncio.get_running_loop(), read))
     host, _, port = address.rpartition(":")
     try:
-        server = _Server((host, int(port)), _Scrape)
+        server = _MetricsServer((host, int(port)), _Scrape)
     except OSError as e:
         log.error("there are no metrics: cannot listen on %s: %s; see `ss -ltnp` and the settings", address, e.strerror)
         return
@@ -39,9 +39,9 @@ def answer(address: str, read: Read) -> None:
     threading.Thread(target=server.serve_forever, name="metrics", daemon=True).start()
 
 
-class _Server(WSGIServer):
+class _MetricsServer(WSGIServer):
     def __init__(self, address: tuple[str, int], handler: type[WSGIRequestHandler]) -> None:
-        self._broken_off = Seldom(log)
+        self._broken_off = LogLimit(log)
         super().__init__(address, handler)
 
     def server_bind(self) -> None:

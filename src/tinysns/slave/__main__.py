@@ -13,16 +13,16 @@ _MODES = {"announce-stop": stopping.announce_stop, "stop-master": stopping.stop_
 
 def _serve(config: Path) -> int:
     # Imported here and below, to keep announce-stop and stop-master fast: a new slave has to wait for them.
-    from tinysns.runtime.patience import run_release
+    from tinysns.runtime.failed_starts import run_release
 
     return run_release("slave", partial(_watch, config))
 
 
 def _watch(config: Path) -> int:
-    from tinysns.runtime.patience import cannot_start
+    from tinysns.runtime.failed_starts import cannot_start
     from tinysns.runtime.process import Process, run
     from tinysns.runtime.settings import SettingsError, SlaveSettings, load
-    from tinysns.slave.app import run_slave
+    from tinysns.slave.slave_process import run_slave
 
     try:
         settings = load(config, SlaveSettings)

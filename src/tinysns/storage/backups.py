@@ -18,10 +18,10 @@ import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from tinysns.storage.copies import copy_state
 from tinysns.storage.disk import replace_durably, sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING, database_in_force, put_in_force, remove_leftovers
 from tinysns.storage.schema import FOREVER, StateError, connect, read_applied_index, read_cluster_id
+from tinysns.storage.snapshots import copy_state
 
 _FOLDER, _PLAN = "restoring", "plan.json"
 _LOOK_SECONDS = 0.02

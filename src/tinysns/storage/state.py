@@ -18,8 +18,7 @@ from pathlib import Path
 from typing import Self
 
 from tinysns.domain.writes import Effect
-from tinysns.runtime.seldom import Seldom
-from tinysns.storage.copies import Staged, Staging, copy_state
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.storage.disk import check_access, sync_file, sync_folder
 from tinysns.storage.entries import decode_entry
 from tinysns.storage.layout import (
@@ -32,7 +31,7 @@ from tinysns.storage.layout import (
     remove_leftovers,
 )
 from tinysns.storage.ledger import Changes, Ledger
-from tinysns.storage.lockers import other_lockers
+from tinysns.storage.lock_holders import other_lockers
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
@@ -50,6 +49,7 @@ from tinysns.storage.schema import (
     write_empty,
 )
 from tinysns.storage.sessions import SessionRecord
+from tinysns.storage.snapshots import Staged, Staging, copy_state
 
 log = logging.getLogger(__name__)
 
@@ -87,7 +87,7 @@ class StateMachine:
         self._cluster_id = cluster_id
         self._applied_index = self._installed_index = 0
         self._broken = self._told_unreadable = False
-        self._long_log = Seldom(log)
+        self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
         self._switching = threading.Lock()
         database = database_in_force(folder)

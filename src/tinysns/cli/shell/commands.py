@@ -6,11 +6,11 @@ import sys
 from collections.abc import Coroutine
 
 from tinysns.cli import running, tokens
-from tinysns.cli.settings import Entrance
-from tinysns.cli.shell import course
-from tinysns.cli.shell.names import Names
+from tinysns.cli.client_config import Entrance
+from tinysns.cli.shell import course_texts
+from tinysns.cli.shell.name_cache import Names
 from tinysns.cli.shell.screen import EndOfInput, Interrupt, Plain, Screen
-from tinysns.cli.shell.timeline import TimelineMode
+from tinysns.cli.shell.timeline_mode import TimelineMode
 from tinysns.client import Client, Definite, Indefinite, Refusal, SnsError, Unreachable, Wait
 from tinysns.domain.writes import Outcome
 
@@ -64,8 +64,8 @@ class Shell:
         Raises SnsError if the login fails.
         """
         answer = await self._session.login(self._user)
-        await self._screen.show(course.welcome(self._user, answer.outcome))
-        await self._screen.show(course.TITLE)
+        await self._screen.show(course_texts.welcome(self._user, answer.outcome))
+        await self._screen.show(course_texts.TITLE)
         try:
             while True:
                 await self._one()
@@ -78,7 +78,7 @@ class Shell:
         try:
             line = await self._screen.command()
         except Definite as e:  # not text
-            await self._screen.show(course.INVALID_COMMAND)
+            await self._screen.show(course_texts.INVALID_COMMAND)
             await self._failed(e)
             return
         try:
@@ -99,20 +99,20 @@ class Shell:
             case "TIMELINE", "":
                 await self._timeline()
             case (("FOLLOW" | "UNFOLLOW"), ""):
-                await self._misunderstood(course.NO_ARGUMENT if space else course.NO_SUCH_COMMAND)
+                await self._misunderstood(course_texts.NO_ARGUMENT if space else course_texts.NO_SUCH_COMMAND)
             case "FOLLOW", target:
                 await self._wait_for(self._change(self._session.follow(self._user, target)))
             case "UNFOLLOW", target:
                 await self._wait_for(self._change(self._session.unfollow(self._user, target)))
             case _, "":
-                await self._misunderstood(course.NO_SUCH_COMMAND)
+                await self._misunderstood(course_texts.NO_SUCH_COMMAND)
             case _:
-                await self._misunderstood(course.INVALID_COMMAND)
+                await self._misunderstood(course_texts.INVALID_COMMAND)
 
     async def _list(self) -> None:
         listing = await self._client.list(self._user)
         self._names.learn(listing)
-        await self._screen.show(f"{course.COMPLETED}\n{course.listing(listing)}")
+        await self._screen.show(f"{course_texts.COMPLETED}\n{course_texts.listing(listing)}")
 
     async def _change(self, write: Coroutine[None, None, object]) -> None:
         try:
@@ -121,10 +121,10 @@ class Shell:
             await self._screen.remark("sns: interrupted; it may take effect all the same")
             raise
         self._names.expire()
-        await self._screen.show(course.COMPLETED)
+        await self._screen.show(course_texts.COMPLETED)
 
     async def _timeline(self) -> None:
-        await self._screen.show(f"{course.COMPLETED}\n{course.IN_THE_TIMELINE}")
+        await self._screen.show(f"{course_texts.COMPLETED}\n{course_texts.IN_THE_TIMELINE}")
         mode = TimelineMode(self._client, self._session, self._user, self._screen)
         try:
             with contextlib.suppress(Interrupt):  # back to the commands
@@ -149,8 +149,8 @@ class Shell:
 def _in_course_words(error: SnsError) -> str:
     match error:
         case Refusal(outcome=Outcome.ALREADY_FOLLOWING):
-            return course.ALREADY_EXISTS
+            return course_texts.ALREADY_EXISTS
         case Unreachable() | Indefinite():
-            return course.UNKNOWN_REASON
+            return course_texts.UNKNOWN_REASON
         case _:
-            return course.INVALID_USERNAME
+            return course_texts.INVALID_USERNAME

@@ -7,7 +7,7 @@ from types import TracebackType
 from typing import BinaryIO, ClassVar, Protocol, Self, TypeVar
 
 from tinysns.cli.lines import Line, lines
-from tinysns.cli.shell import course
+from tinysns.cli.shell import course_texts
 
 T = TypeVar("T")
 
@@ -65,7 +65,7 @@ class Plain:
         pass
 
     async def command(self) -> str:
-        print(course.PROMPT, end="", flush=True)
+        print(course_texts.PROMPT, end="", flush=True)
         try:
             return await self.post()
         except EndOfInput:

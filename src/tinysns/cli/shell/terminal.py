@@ -28,8 +28,8 @@ from prompt_toolkit.key_binding.bindings.completion import display_completions_l
 from prompt_toolkit.output.vt100 import Vt100_Output
 from prompt_toolkit.shortcuts import CompleteStyle
 
-from tinysns.cli.shell import course
-from tinysns.cli.shell.names import Names
+from tinysns.cli.shell import course_texts
+from tinysns.cli.shell.name_cache import Names
 from tinysns.cli.shell.screen import EndOfInput, Interrupt
 
 _POST_PROMPT = "> "
@@ -67,7 +67,7 @@ class Terminal:
         output.enable_cpr = False
         self._names = names
         self._commands = PromptSession[str](
-            _written_out(course.PROMPT),
+            _written_out(course_texts.PROMPT),
             input=self._input,
             output=output,
             history=_history("commands"),

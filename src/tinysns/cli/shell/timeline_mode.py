@@ -10,7 +10,7 @@ from contextlib import aclosing
 from typing import TypeVar
 
 from tinysns.cli import running
-from tinysns.cli.shell import course
+from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.screen import EndOfInput, Interrupt, Screen
 from tinysns.client import Client, Session, SnsError, TimelinePost
 from tinysns.client.errors import refusal
@@ -86,7 +86,7 @@ class TimelineMode:
         self._unanswered += 1
 
     async def _read(self, began: int) -> None:
-        old = (await self._client.history(self._user, newest=course.BACKLOG_POSTS))[-course.BACKLOG_POSTS :]
+        old = (await self._client.history(self._user, newest=course_texts.BACKLOG_POSTS))[-course_texts.BACKLOG_POSTS :]
         # On a terminal the newest stands next to what comes; the course's client has it first.
         await self._show(old if self._screen.interactive else old[::-1])
         self._caught_up.set()
@@ -96,7 +96,7 @@ class TimelineMode:
 
     async def _show(self, posts: list[TimelinePost]) -> None:
         if posts:
-            await self._screen.show("\n".join(course.post(post) for post in posts))
+            await self._screen.show("\n".join(course_texts.post(post) for post in posts))
 
     async def _settle(self) -> None:
         while True:

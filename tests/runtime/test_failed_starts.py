@@ -8,24 +8,24 @@ from pathlib import Path
 import pytest
 
 from tinysns.domain.supervision import FOR_A_PERSON_SECONDS
-from tinysns.runtime import patience
+from tinysns.runtime import failed_starts
 
 
 @pytest.fixture
 def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """What was waited; nothing really waits."""
     waited: list[float] = []
-    monkeypatch.setattr(patience.time, "sleep", waited.append)
+    monkeypatch.setattr(failed_starts.time, "sleep", waited.append)
     return waited
 
 
 def test_each_try_in_a_row_waits_longer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     for _ in range(len(FOR_A_PERSON_SECONDS) + 1):
-        assert patience.cannot_start("router", "the port is taken") == 2
+        assert failed_starts.cannot_start("router", "the port is taken") == 2
     assert waits == [*FOR_A_PERSON_SECONDS, FOR_A_PERSON_SECONDS[-1]]
-    patience.started()
-    patience.cannot_start("router", "the port is taken")
+    failed_starts.started()
+    failed_starts.cannot_start("router", "the port is taken")
     assert waits[-1] == FOR_A_PERSON_SECONDS[0]
 
 
@@ -33,21 +33,21 @@ def test_without_a_service_manager_nobody_waits(
     monkeypatch: pytest.MonkeyPatch, waits: list[float], capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("RUNTIME_DIRECTORY", raising=False)
-    assert patience.cannot_start("router", "the port is taken") == 2
+    assert failed_starts.cannot_start("router", "the port is taken") == 2
     assert (waits, capsys.readouterr().err) == ([], "router: the port is taken\n")
 
 
 def test_a_count_that_was_cut_off_is_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    (tmp_path / patience.COUNT_NAME).touch()
-    patience.cannot_start("router", "the port is taken")
+    (tmp_path / failed_starts.COUNT_NAME).touch()
+    failed_starts.cannot_start("router", "the port is taken")
     assert waits == [FOR_A_PERSON_SECONDS[0]]
 
 
 def test_who_cannot_count_waits_longest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    (tmp_path / patience.COUNT_NAME).mkdir()
-    patience.cannot_start("router", "the port is taken")
+    (tmp_path / failed_starts.COUNT_NAME).mkdir()
+    failed_starts.cannot_start("router", "the port is taken")
     assert waits == [FOR_A_PERSON_SECONDS[-1]]
 
 

@@ -7,7 +7,7 @@ import msgspec
 from rich.console import Console
 from rich.table import Table
 
-from tinysns.cli import settings
+from tinysns.cli import client_config
 from tinysns.client.status import ClusterStatus, MasterState
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.tls import opener_to_members
@@ -21,7 +21,7 @@ def to_masters() -> Opener:
     Raises click.ClickException.
     """
     try:
-        here = load(settings.CONFIG.parent / "master.toml", MasterSettings)
+        here = load(client_config.CONFIG.parent / "master.toml", MasterSettings)
     except SettingsError:
         return open_channel  # no host of the service: the master says what it thinks of that
     if here.tls is None:

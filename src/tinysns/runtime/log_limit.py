@@ -7,7 +7,7 @@ from collections.abc import Callable
 PAUSE_SECONDS = 10.0
 
 
-class Seldom:
+class LogLimit:
     """The rate limit for one kind of line: one in PAUSE_SECONDS, with the number of lines that it stands for."""
 
     def __init__(self, log: logging.Logger, clock: Callable[[], float] = time.monotonic) -> None:

@@ -14,8 +14,8 @@ import grpc
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings
-from tinysns.storage.copies import Staged, Staging
 from tinysns.storage.schema import StateError
+from tinysns.storage.snapshots import Staged, Staging
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc as services
 

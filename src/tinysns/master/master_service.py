@@ -10,10 +10,10 @@ import grpc
 
 from tinysns import __version__
 from tinysns.domain.membership import Part
-from tinysns.master import state_copies
-from tinysns.master.members import Members
+from tinysns.master import snapshot_sender
+from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
-from tinysns.master.state_copies import StateCopies, TooManyReaders
+from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
 from tinysns.replication.replica import Replica
 from tinysns.rpc.errors import CallFailed, abort
 from tinysns.runtime.metrics import Figure
@@ -50,7 +50,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._replica, self._members, self._state = replica, members, state
         self._counters, self._router_links = counters, router_links
         self._digest = Shared(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
-        self._copies = StateCopies(state.copy_to, settings.data / "state")
+        self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
     async def FetchState(
@@ -86,7 +86,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"{name}: {e}; ask another master, or again in a moment"
             await abort(context, grpc.StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence)
         except TimeoutError:
-            sentence = f"{name}: nothing was read of the state for {state_copies.STILL_SECONDS:g} s; ask again"
+            sentence = f"{name}: nothing was read of the state for {snapshot_sender.STILL_SECONDS:g} s; ask again"
             await abort(context, grpc.StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence)
 
     def _has_room_for_a_copy(self) -> bool:

@@ -5,15 +5,15 @@ from collections.abc import Iterable
 
 from tinysns.domain.supervision import Rules
 from tinysns.rpc.server import PortInUse, Server
-from tinysns.runtime import metrics, patience, recent_log, systemd
+from tinysns.runtime import failed_starts, metrics, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import SlaveSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave.backup_router import BackupRouter
-from tinysns.slave.heartbeats import HeartbeatSocket, somebody_listens
-from tinysns.slave.service import SlaveService
+from tinysns.slave.heartbeat_socket import HeartbeatSocket, somebody_listens
+from tinysns.slave.slave_service import SlaveService
 from tinysns.slave.stopping import MARK_NAME
 from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
@@ -55,7 +55,7 @@ async def run_slave(settings: SlaveSettings, process: Process) -> None:
         if backup_router is not None:  # after the master, which is more urgent
             tasks.start("backup router", backup_router.run())
         metrics.serve(settings.metrics, all_figures)
-        patience.started()
+        failed_starts.started()
         await process.stopping.wait()
         systemd.notify("STOPPING=1")
         watcher.stop()

@@ -4,14 +4,14 @@ import logging
 
 import pytest
 
-from tinysns.runtime.seldom import PAUSE_SECONDS, Seldom
+from tinysns.runtime.log_limit import PAUSE_SECONDS, LogLimit
 
 
 def test_the_first_line_is_said_at_once_and_the_next_one_tells_how_many_there_were(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     now = [0.0]
-    strangers = Seldom(logging.getLogger("test"), lambda: now[0])
+    strangers = LogLimit(logging.getLogger("test"), lambda: now[0])
     for n in range(1000):
         strangers.warn(f"refused {n}")
     assert [r.getMessage() for r in caplog.records] == ["refused 0"]

@@ -8,14 +8,14 @@ from pathlib import Path
 from tinysns.client.errors import Unreachable
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status, diary_of
 from tinysns.domain.events import Event
-from tinysns.play.live import View
-from tinysns.play.observer import MASTER, ROUTER, SLAVE, Host, Process
+from tinysns.play.live import PageState
+from tinysns.play.observer import MASTER, ROUTER, SLAVE, Host, ShownProcess
 from tinysns.play.slow_motion import Failover, logged_failover
 
 _LOOK_SECONDS = 1.0
 
 
-class Watcher:
+class RemoteCluster:
     """`routers` and `ca`: as in `cluster_status`.
 
     `on_host`: whether this machine is a host of the cluster. Slaves return their recent logs to no other machine, and
@@ -34,8 +34,8 @@ class Watcher:
         self.pages = 0
         """How many are open."""
 
-    def view(self, after_write: int) -> View:
-        return View(time.time(), self._leader, self._hosts, failover=self.failover, problems=self._problems)
+    def view(self, after_write: int) -> PageState:
+        return PageState(time.time(), self._leader, self._hosts, failover=self.failover, problems=self._problems)
 
     async def watch(self) -> None:
         """Query the cluster until this is cancelled, but only while a page is open."""
@@ -92,5 +92,5 @@ async def _events(slave: SlaveState) -> list[Event]:
         return []
 
 
-def _process(kind: str, state: MasterState | SlaveState | RouterState) -> Process:
-    return Process(kind, state.pid, state.started_unix_ns / 1e9)
+def _process(kind: str, state: MasterState | SlaveState | RouterState) -> ShownProcess:
+    return ShownProcess(kind, state.pid, state.started_unix_ns / 1e9)

@@ -14,10 +14,10 @@ from tinysns.course.texts import DIALECTS
 from tinysns.master import founding
 from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
-from tinysns.master.member import mark_damage, open_member, shortage
-from tinysns.master.members import Members
+from tinysns.master.master_service import MasterService
+from tinysns.master.member_changes import Members
+from tinysns.master.member_data import mark_damage, open_member, shortage
 from tinysns.master.reporting import RouterLinks
-from tinysns.master.service import MasterService
 from tinysns.replication.replica import Replica
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.server import PortInUse, Server

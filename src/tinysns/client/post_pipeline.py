@@ -27,7 +27,7 @@ class Window(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class _Batch:
+class _SentBatch:
     post: Post
     answer: asyncio.Future[Answer]
 
@@ -41,13 +41,13 @@ class _Batch:
         return error
 
 
-class Flow:
+class PostPipeline:
     """The posts of one author on their way through a session. Do not use it after an error."""
 
     def __init__(self, window: Window, author: str) -> None:
         self._window = window
         self._author = author
-        self._flying: deque[_Batch] = deque()
+        self._flying: deque[_SentBatch] = deque()
         self._posted = 0
 
     async def add(self, texts: Sequence[str]) -> None:
@@ -59,7 +59,7 @@ class Flow:
             post = Post(self._author, tuple(texts))
             answer = self._window.submit(post)
             answer.add_done_callback(_looked_at)
-            self._flying.append(_Batch(post, answer))
+            self._flying.append(_SentBatch(post, answer))
         except SnsError as e:
             raise await self._account(e) from None
 

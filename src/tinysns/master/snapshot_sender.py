@@ -40,7 +40,7 @@ class TooManyReaders(Exception):
     """The reader must wait for others; the message says why."""
 
 
-class StateCopies:
+class SnapshotSender:
     """The current snapshot and its readers.
 
     `copy_to(path)`: writes a snapshot, and returns its applied index. `folder`: the folder of the state.
