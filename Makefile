@@ -8,51 +8,60 @@ WINDOWS ?= 12
 WINDOW_SECONDS ?= 8
 SEEDS ?= 0..2000
 RUST := --manifest-path native/Cargo.toml
+# The defaults above are for the demos. Chaos runs get only the values that you set.
+is_set = $(filter-out file,$(origin $(1)))
+window_options = $(if $(call is_set,WINDOWS),--windows $(WINDOWS)) \
+  $(if $(call is_set,WINDOW_SECONDS),--window-seconds $(WINDOW_SECONDS))
+
+# Ansible needs a UTF-8 locale that is installed.
+ifneq ($(shell locale charmap 2>&1),UTF-8)
+export LC_ALL := C.UTF-8
+endif
 
 .PHONY: help play demo demo-three test sim fuzz setup setup-test wheel wire lab deploy deploy-profile chaos chaos-hour evaluation \
-  bench bench-loopback lint format clean
+  figures bench bench-loopback lint format clean
 
-help:  ## this list, and the playbooks
+help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 	@grep -HLiE '^# .*(a|last) part of' deploy.yml playbooks/*.yml | xargs awk \
 	  'FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}'
 
-play:  ## a cluster on this machine, without root, and a page on which you kill its processes (PLAY="--hosts 3")
+play:  ## start a local cluster without root, with a page where you kill processes (PLAY="--hosts 3")
 	@scripts/play $(PLAY)
 
 demo: export ANSIBLE_INVENTORY := inventory/lab.yml
-demo: setup  ## everything: four hosts, deployed, clients, kills, a report
+demo: setup  ## start four hosts, deploy, kill processes while clients post, and write a report
 	@echo "==> four hosts"; lab/hosts up
 	@echo "==> deploy"; ansible-playbook deploy.yml
-	@echo "==> $(WINDOWS) kills, one in each $(WINDOW_SECONDS) s, while clients post and read"
+	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 
 demo-three: export LAB_PREFIX := tinysns-lab-three
-demo-three: setup  ## the same with three hosts, in a lab of its own beside the other one
+demo-three: setup  ## run the demo on three hosts, in a separate lab
 	@echo "==> three hosts"; lab/hosts up --hosts 3
 	@echo "==> deploy"; ansible-playbook -i inventory/lab-three.yml deploy.yml
-	@echo "==> $(WINDOWS) kills, one in each $(WINDOW_SECONDS) s, while clients post and read"
+	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run -i inventory/lab-three.yml \
 	  --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
 
-test: setup-test  ## all tests: unit, native, loopback, lab
+test: setup-test  ## run all tests: unit, native, loopback, lab
 	scripts/run_tests
 
-sim: setup  ## the consensus members through seeded faults in virtual time (SEEDS=0..2000)
+sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)
 
 fuzz: export FUZZ ?= 60
-fuzz: setup-test  ## random bytes and messages, to every method of every port (FUZZ=60 times as many as `make test`)
+fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as `make test`)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_doors.py -k harm
 
-setup:  ## install what running needs
+setup:  ## install everything needed to deploy and run
 	@scripts/setup run
 
-setup-test:  ## install what tests and lint need
+setup-test:  ## install everything needed to test and lint
 	@scripts/setup test
 
-wheel: setup  ## this package as a wheel in build/wheels, with the consensus member compiled for this type of machine
+wheel: setup  ## build a wheel for this machine type in build/wheels
 	rm -rf build/lib*  # setuptools would put deleted modules into the wheel
 	$(VENV)/python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir build/wheels .
 
@@ -66,33 +75,36 @@ deploy: setup  ## deploy to the default inventory (the lab)
 	ansible-playbook deploy.yml
 
 deploy-profile: export ANSIBLE_CALLBACK_PLUGINS := playbooks/callback_plugins
-deploy-profile: setup  ## the same, and where its time went, compared with a task that does nothing
+deploy-profile: setup  ## deploy, and show which tasks took longest
 	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \
 	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) ANSIBLE_CALLBACKS_ENABLED=durations ansible-playbook deploy.yml
 
-chaos: setup  ## every fault that the lab's hosts can have, one in each 30 s (CHAOS="--faults kill --windows 12")
-	lab/hosts exec $(VENV)/sns-chaos run --faults all $(CHAOS)
+chaos: setup  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
+	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
 
-chaos-hour: setup  ## the assignment's own rules: one kill per 30 s, of any process, for an hour
-	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(CHAOS)
+chaos-hour: setup  ## kill a random process every 30 s for an hour, as the assignment specifies
+	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
 
-evaluation: setup  ## the assignment's own evaluation of what is deployed, into docs/evaluation.md (about five minutes)
+evaluation: setup  ## run the assignment's evaluation and write docs/evaluation.md (about five minutes)
 	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
 
-bench: setup  ## figures into build/bench
+figures: setup  ## measure all figures and write docs/figures.md
+	lab/hosts exec $(VENV)/python -m chaos.figures $(FIGURES)
+
+bench: setup  ## benchmark the lab's cluster and write the results to build/bench
 	lab/hosts exec $(VENV)/python -m chaos.bench
 
-bench-loopback: setup  ## figures of nine processes on this machine, no lab (BENCH="--against COMMIT --quick")
+bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m chaos.bench.loopback $(BENCH)
 
-lint: setup-test  ## every linter
+lint: setup-test  ## run all linters
 	scripts/run_lint
 
-format: setup-test  ## let the formatters write
+format: setup-test  ## format Python and Rust code
 	ruff format .
 	ruff check --fix .
 	cargo fmt $(RUST)
 
-clean:  ## remove what was built (not the lab)
+clean:  ## remove build output and .venv; keep the lab
 	rm -rf build .venv native/target src/tinysns.egg-info src/raftnode.abi3.so
 	-git worktree prune
