@@ -1,5 +1,5 @@
 # Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: playbooks/preflight.yml
 
 - name: Build
@@ -8,11 +8,11 @@
 - name: Install
   ansible.builtin.import_playbook: playbooks/install.yml
 
-- name: Refresh
+- name: Restart outdated processes
   ansible.builtin.import_playbook: playbooks/refresh.yml
 
 - name: Verify
   ansible.builtin.import_playbook: playbooks/verify.yml
 
-- name: Remove what is no longer needed
+- name: Clean up
   ansible.builtin.import_playbook: playbooks/tidy.yml

@@ -1,6 +1,6 @@
 # Collects the logs of all hosts in build/logs/. Each host has a file, and all.log has the lines of all hosts by time.
 # To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
-- name: Journals are collected
+- name: Collect the journals
   hosts: router:masters
   gather_facts: false
   become: true
@@ -8,7 +8,7 @@
     collect_logs_since: -1h
     collect_logs_folder: "{{ playbook_dir }}/../build/logs"
   tasks:
-    - name: The journal is read
+    - name: Read the journal
       ansible.builtin.command:
         argv:
           - journalctl
@@ -20,7 +20,7 @@
       register: collect_logs_journal
       changed_when: false
 
-    - name: The folder is there
+    - name: Create the log folder
       ansible.builtin.file:
         path: "{{ collect_logs_folder }}"
         state: directory
@@ -32,7 +32,7 @@
         ansible_become: false
         ansible_connection: local
 
-    - name: The journal is kept here
+    - name: Save the journal
       ansible.builtin.copy:
         content: "{{ collect_logs_journal.stdout }}\n"
         dest: "{{ collect_logs_folder }}/{{ inventory_hostname }}.log"
@@ -41,7 +41,7 @@
       become: false
       vars: *here
 
-    - name: They are merged
+    - name: Merge the journals by time
       ansible.builtin.shell:
         cmd: LC_ALL=C sort --merge {{ ansible_play_hosts | map('regex_replace', '$', '.log') | join(' ') }} > all.log
         chdir: "{{ collect_logs_folder }}"
@@ -51,7 +51,7 @@
       run_once: true
       changed_when: true
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "logs  {{ collect_logs_folder | realpath }}/all.log, and one for each host beside it"

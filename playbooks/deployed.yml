@@ -1,15 +1,15 @@
 # Checks that the service is installed on all hosts. A part of playbooks that need it.
-- name: There is a service
+- name: Check that the service is deployed
   hosts: router:masters
   gather_facts: false
   tasks:
-    - name: The command sns is looked for
+    - name: Look for the command sns
       ask:
         command: test -e /usr/local/bin/sns
       register: deployed_sns
       failed_when: false
 
-    - name: It is there
+    - name: Require the command sns
       ansible.builtin.assert:
         that: deployed_sns.rc == 0
         fail_msg: "Nothing is deployed on {{ inventory_hostname }} yet: run ansible-playbook deploy.yml"

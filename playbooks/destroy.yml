@@ -1,9 +1,9 @@
 # Removes the service and ALL ITS DATA from all hosts: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
 # It also removes the certificate authority from this machine, unless you use --limit or a host is down.
-- name: Nobody else is at work
+- name: Lock the service
   ansible.builtin.import_playbook: lock.yml
 
-- name: The service is removed
+- name: Remove the service
   hosts: router:masters
   gather_facts: false
   become: true
@@ -12,7 +12,7 @@
   roles:
     - cluster  # for the paths to remove
   tasks:
-    - name: It is meant
+    - name: Require a confirmation
       ansible.builtin.assert:
         that: destroy_confirm | default('no') | string | lower in ['yes', 'true']
         fail_msg: >-
@@ -21,20 +21,20 @@
         quiet: true
       run_once: true
 
-    - name: The units that are there are found
+    - name: List the installed units
       ask:
         command: cd /etc/systemd/system && ls -d tinysns-*.service
       register: destroy_units
       failed_when: false  # there may be none
 
-    - name: They are stopped and disabled
+    - name: Stop and disable the units
       run_units:
         units: "{{ destroy_units.stdout_lines }}"
         state: stopped
         enabled: false
       when: destroy_units.stdout != ''
 
-    - name: Everything that a deploy made is removed
+    - name: Remove all files and data
       put_files:
         files:
           - {path: /etc/systemd/system/tinysns-slave.service, gone: true}
@@ -48,17 +48,17 @@
           - {path: /usr/local/bin/sns-sql, gone: true}
           - {path: /usr/local/share/bash-completion/completions/sns, gone: true}
 
-    - name: Systemd forgets the units
+    - name: Reload systemd
       run_units: {}
       when: destroy_units.stdout != ''
 
-    - name: The authority goes with the last host
+    - name: Remove the CA with the last host
       ansible.builtin.import_role:
         name: pki
         tasks_from: remove.yml
       when: ansible_limit is not defined and destroy_left | length == 0
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "removed    the service and all its data, from {{ ansible_play_hosts | join(', ') }}"

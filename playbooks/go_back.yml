@@ -1,25 +1,25 @@
 # Restores the release and settings from before the last upgrade. A part of rollback.yml and upgrade.yml.
-- name: What ran before is put back
+- name: Return to the previous release
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Its files are put back
+    - name: Restore the saved files
       ansible.builtin.import_role:
         name: release
         tasks_from: put_back.yml
 
-- name: Renew
+- name: Restart outdated processes
   ansible.builtin.import_playbook: renew.yml
 
-- name: The way back ends
+- name: Finish the rollback
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The next upgrade keeps what runs then
+    - name: Mark the upgrade as finished
       ansible.builtin.import_role:
         name: release
         tasks_from: kept.yml

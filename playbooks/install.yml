@@ -1,50 +1,50 @@
 # Installs the release and its settings, creates the cluster once, and starts processes that do not run.
 # A part of deploy.yml, upgrade.yml and replace.yml. Running processes stay as they are until a later play.
 # The roles do not check their settings again, because preflight.yml has done it.
-- name: The hosts have the release
+- name: Install the release
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The hosts are prepared
+    - name: Prepare the hosts
       ansible.builtin.import_role:
         name: base
         rolespec_validate: false
 
-    - name: The hosts have the release
+    - name: Install the release
       ansible.builtin.import_role:
         name: release
         rolespec_validate: false
 
-    - name: The hosts have their certificates
+    - name: Install the certificates
       ansible.builtin.import_role:
         name: pki
         rolespec_validate: false
 
-- name: Masters and slaves are configured, founded and started
+- name: Set up masters and slaves
   hosts: masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The master is configured and founded
+    - name: Configure the master and create its data
       ansible.builtin.import_role:
         name: master
         rolespec_validate: false
 
-    - name: The slave is configured and started, and starts the master
+    - name: Configure and start the slave
       ansible.builtin.import_role:
         name: slave
         rolespec_validate: false
 
-- name: The router is configured and started
+- name: Set up the router
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The router is configured and started
+    - name: Configure and start the router
       ansible.builtin.import_role:
         name: router
         rolespec_validate: false

@@ -2,13 +2,13 @@
 # A part of preflight.yml, and of playbooks that do not run preflight.yml, because hosts may be down.
 # It must come before all other plays that connect to hosts. If one of them lost the first host, no host would
 # take the lock.
-- name: Nobody else changes the service meanwhile
+- name: Lock the service
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The lock is taken
+    - name: Take the lock
       hold_lock:
         path: /run/tinysns-deploy
         who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}, since {{ now().strftime('%H:%M') }},"
@@ -23,7 +23,7 @@
         not ansible_check_mode and inventory_hostname == ansible_play_hosts_all | first
         and (lock_taken is not defined or lock_taken is unreachable)
 
-    - name: Nobody else has it
+    - name: Require the lock
       ansible.builtin.assert:
         that: lock_refused | length == 0
         fail_msg: "{{ lock_refused | join }}"

@@ -1,28 +1,28 @@
 # Restarts processes that are older than their files. Each master must serve before the next one restarts.
 # A part of deploy.yml and replace.yml, after install.yml, and of renew.yml.
-- name: The router is as its files say
+- name: Restart the router if it is outdated
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The router is refreshed
+    - name: Refresh the router
       ansible.builtin.import_role:
         name: router
         tasks_from: refresh.yml
 
-- name: Masters that do not serve are as their files say
+- name: Restart outdated masters that do not serve
   hosts: slaves:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The slave is revived
+    - name: Revive the slave
       ansible.builtin.import_role:
         name: slave
         tasks_from: revive.yml
 
-- name: All masters are as their files say
+- name: Restart outdated masters one at a time
   hosts: "{{ slave_turns }}"
   vars_files: roles/slave/vars/main.yml
   gather_facts: false
@@ -30,7 +30,7 @@
   become: true
   serial: 1
   tasks:
-    - name: The slave is refreshed
+    - name: Refresh the slave
       ansible.builtin.import_role:
         name: slave
         tasks_from: refresh.yml

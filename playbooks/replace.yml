@@ -1,12 +1,12 @@
 # Replaces a host or its data disk while the other masters serve:
 #   ansible-playbook playbooks/replace.yml -e replace_host=h3
 # If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
-- name: One host is named
+- name: Check replace_host
   hosts: localhost:all
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: It is one of the masters
+    - name: Require the name of a master
       ansible.builtin.assert:
         that: replace_host | default('') in groups['masters'] | default([])
         fail_msg: >-
@@ -15,15 +15,15 @@
         quiet: true
       run_once: true
 
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
-- name: The host is there
+- name: Check the host to replace
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: It takes part
+    - name: Require that the host is reachable
       ansible.builtin.assert:
         that: replace_host in groups['taking_part']
         fail_msg: >-
@@ -35,56 +35,56 @@
 - name: Build
   ansible.builtin.import_playbook: build.yml
 
-- name: The lost member is dismissed
+- name: Remove the lost member
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: It is judged and dismissed
+    - name: Check and remove the member
       ansible.builtin.import_role:
         name: master
         tasks_from: dismiss.yml
 
-- name: Its host gets all that a master needs, under a new node id
+- name: Set up the host with a new node id
   hosts: "{{ replace_host | default('nobody') }}"
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The host is prepared
+    - name: Prepare the host
       ansible.builtin.import_role:
         name: base
 
-    - name: The host has the release
+    - name: Install the release
       ansible.builtin.import_role:
         name: release
 
-    - name: The host has its certificates
+    - name: Install the certificates
       ansible.builtin.import_role:
         name: pki
 
-    - name: The master is configured
+    - name: Configure the master
       ansible.builtin.import_role:
         name: master
         tasks_from: configure.yml
 
-    - name: The master can be admitted
+    - name: Create the data of the new member
       ansible.builtin.import_role:
         name: master
         tasks_from: join.yml
 
-    - name: The slave is configured, and starts the master
+    - name: Configure and start the slave
       ansible.builtin.import_role:
         name: slave
 
-- name: The new member is admitted
+- name: Add the new member
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: It gets the data, and then a vote
+    - name: Copy the data and promote the member
       ansible.builtin.import_role:
         name: master
         tasks_from: admit.yml
@@ -92,11 +92,11 @@
 - name: Install
   ansible.builtin.import_playbook: install.yml
 
-- name: Refresh
+- name: Restart outdated processes
   ansible.builtin.import_playbook: refresh.yml
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
-- name: Remove what is no longer needed
+- name: Clean up
   ansible.builtin.import_playbook: tidy.yml

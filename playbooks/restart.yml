@@ -1,31 +1,31 @@
 # Restarts all processes, one host at a time: the router, the standbys, and then the leader.
 # If it is interrupted, run it or deploy.yml again. Both restart the processes that are older than their files.
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
-- name: There is something to restart
+- name: Check that the service is deployed
   ansible.builtin.import_playbook: deployed.yml
 
-- name: Everything is to be restarted
+- name: Mark all processes as outdated
   hosts: router:slaves:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The files are newer than the processes
+    - name: Touch the unit files
       ansible.builtin.command:
         cmd: find /etc/systemd/system -name "tinysns-*.service" -exec touch {} +
       changed_when: true
 
-- name: Renew
+- name: Restart outdated processes
   ansible.builtin.import_playbook: renew.yml
 
-- name: The end
+- name: Finish the restart
   hosts: router:&taking_part
   vars_files: roles/slave/vars/main.yml
   gather_facts: false
   tasks:
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "restarted  the router, then {{ slave_turns | join(', ') }}"

@@ -1,13 +1,13 @@
 # Restores a backup into a new cluster: ansible-playbook playbooks/restore.yml -e restore_from=FILE
 # Run deploy.yml on the hosts first. If they hold a cluster with users, confirm with -e restore_replaces=CLUSTER_ID. The
 # old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
-- name: Nobody else is at work
+- name: Lock the service
   ansible.builtin.import_playbook: lock.yml
 
-- name: There is something to restore it to
+- name: Check that the service is deployed
   ansible.builtin.import_playbook: deployed.yml
 
-- name: Everything is looked at before anything is changed
+- name: Check and prepare the restore
   hosts: masters
   gather_facts: false
   any_errors_fatal: true
@@ -32,7 +32,7 @@
          and restore_hosts | map(attribute='restore_held.cluster_id') | unique | length == 1 }}
     restore_absent: "{{ groups['masters'] | difference(ansible_play_hosts) | join(', ') }}"
   tasks:
-    - name: The backup is looked for
+    - name: Look for the backup file
       ansible.builtin.stat:
         path: "{{ restore_path }}"
         checksum_algorithm: sha256
@@ -44,7 +44,7 @@
       run_once: true
       register: restore_file
 
-    - name: There is one
+    - name: Require a backup file
       ansible.builtin.assert:
         that: restore_file.stat.isreg | default(false)
         fail_msg: >-
@@ -53,7 +53,7 @@
         quiet: true
       run_once: true
 
-    - name: All hosts answer
+    - name: Require all masters
       ansible.builtin.assert:
         that: ansible_play_hosts | length == groups['masters'] | length
         fail_msg: >-
@@ -64,17 +64,17 @@
         quiet: true
       run_once: true
 
-    - name: Each host says what it holds
+    - name: Inspect the data of each host
       ask:
         command: /usr/local/bin/sns restore look
       become: true
       register: restore_look
 
-    - name: What they said has names
+    - name: Parse the answers
       ansible.builtin.set_fact:
         restore_held: "{{ restore_look.stdout | from_json }}"
 
-    - name: Nothing is replaced that was not named
+    - name: Require a confirmation before replacing users
       ansible.builtin.assert:
         that: restore_unnamed | length == 0
         fail_msg: >-
@@ -97,7 +97,7 @@
 
     # The new log starts after every index that these hosts can reach before they stop, so that clients never see an
     # index twice.
-    - name: The new cluster has an id and a beginning
+    - name: Choose the id and the first log index of the new cluster
       ansible.builtin.set_fact:
         restore_plan: "{{ restore_plans | first | default(restore_new, true) }}"
       run_once: true
@@ -106,7 +106,7 @@
           cluster_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
           applied_index: "{{ restore_hosts | map(attribute='restore_held.applied_index') | max + 100000 }}"
 
-    - name: The backup comes to every host
+    - name: Upload the backup
       ansible.builtin.copy:
         src: "{{ restore_path }}"
         dest: "{{ restore_held.data }}/backup.db"
@@ -114,7 +114,7 @@
       become: true
       when: not restore_planned
 
-    - name: It is read there from end to end, and given to the new cluster
+    - name: Check the backup and assign it to the new cluster
       ansible.builtin.command: >-
         /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
         --begin {{ restore_plan.applied_index }} {{ restore_held.data }}/backup.db
@@ -122,43 +122,43 @@
       changed_when: true
       when: not restore_planned
 
-- name: All processes stop
+- name: Stop the service
   ansible.builtin.import_playbook: stop.yml
 
-- name: What is there is put aside
+- name: Move the old data aside
   hosts: masters
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The host is invited into the new cluster
+    - name: Invite the host to the new cluster
       ansible.builtin.command: /usr/local/bin/sns restore replace --cluster "{{ restore_replaces | default('') }}"
       changed_when: true
 
-- name: The new cluster is founded
+- name: Create the new cluster
   hosts: masters
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The log begins behind the backup
+    - name: Start the log after the backup
       ansible.builtin.command: /usr/local/bin/sns restore confirm
       changed_when: true
 
-- name: It starts, and answers
+- name: Start the service
   ansible.builtin.import_playbook: start.yml
 
-- name: The restore ends
+- name: Finish the restore
   hosts: masters
   gather_facts: false
   become: true
   tasks:
-    - name: The prepared copy is removed
+    - name: Remove the prepared copy
       ansible.builtin.command: /usr/local/bin/sns restore end
       register: restore_end
       changed_when: true
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "cluster   {{ restore_plan.cluster_id }}, {{ (restore_end.stdout | from_json).users }} users"

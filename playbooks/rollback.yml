@@ -1,15 +1,15 @@
 # Returns to the release and settings from before the last upgrade. Masters restart one at a time. All data stays.
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
-- name: Go back
+- name: Roll back
   ansible.builtin.import_playbook: go_back.yml
 
-- name: The end
+- name: Report the rollback
   hosts: router
   gather_facts: false
   tasks:
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "release    the one before the last upgrade"

@@ -2,15 +2,15 @@
 # Processes restart one at a time, in three rounds. If the playbook is interrupted, run it again. You can deploy in
 # between. Clients with TLS on other machines need the new ca.pem before the second round. For them, first run the
 # playbook with -e rotate_until=introduce. Then copy ca.pem to the clients, and run it without this option.
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
-- name: All hosts take part
+- name: Check that certificates can be rotated
   hosts: masters
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Nobody is left behind with an authority that nobody else believes
+    - name: Require TLS and all hosts
       ansible.builtin.assert:
         that:
           - cluster_seen.tls == '1'
@@ -22,28 +22,28 @@
         quiet: true
       run_once: true
 
-- name: All is well before it begins
+- name: Check that the cluster is healthy
   ansible.builtin.import_playbook: verify.yml
 
-- name: A new authority is believed beside the old one
+- name: Trust a new CA beside the old one
   ansible.builtin.import_playbook: certify.yml
   vars: {pki_step: introduce}
 
-- name: All certificates are of the new one
+- name: Switch to certificates of the new CA
   ansible.builtin.import_playbook: certify.yml
   vars: {pki_step: change}
   when: rotate_until | default('') != 'introduce'
 
-- name: The old one is not believed any more
+- name: Stop trusting the old CA
   ansible.builtin.import_playbook: certify.yml
   vars: {pki_step: retire}
   when: rotate_until | default('') != 'introduce'
 
-- name: The end
+- name: Finish the rotation
   hosts: router
   gather_facts: false
   tasks:
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg: "{{ rotate_begun if rotate_until | default('') == 'introduce' else rotate_done }}"
       vars:

@@ -1,27 +1,27 @@
 # Starts stopped processes with the installed settings, and waits until the service answers.
-- name: Nobody else is at work
+- name: Lock the service
   ansible.builtin.import_playbook: lock.yml
   when: restore_from is not defined  # restore.yml has the lock already
 
-- name: There is something to start
+- name: Check that the service is deployed
   ansible.builtin.import_playbook: deployed.yml
 
-- name: Slaves and masters are started
+- name: Start slaves and masters
   hosts: slaves
   gather_facts: false
   become: true
   tasks:
-    - name: The slave is started, which starts its master
+    - name: Start the slave, which starts its master
       run_units:
         units: [tinysns-slave]
         state: started
 
-- name: The router is started
+- name: Start the router
   hosts: router
   gather_facts: false
   become: true
   tasks:
-    - name: The router is started
+    - name: Start the router
       run_units:
         units: [tinysns-router]
         state: started

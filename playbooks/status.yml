@@ -1,5 +1,5 @@
 # Shows the status of all processes, from the first host that answers.
-- name: The service is looked at
+- name: Show the status
   hosts: router:masters
   gather_facts: false
   vars:
@@ -12,14 +12,14 @@
       ansible-playbook playbooks/start.yml.
       {{ status_answers | map(attribute='stderr') | select | reject('search', 'sns: not found') | first | default('') }}
   tasks:
-    - name: The command sns asks every process
+    - name: Run sns status
       ask:
         command: /usr/local/bin/sns status
       register: status
       failed_when: false
       ignore_unreachable: true
 
-    - name: One of them has an answer
+    - name: Require an answer from one host
       ansible.builtin.assert:
         that: status_tables | length > 0
         fail_msg: >-
@@ -27,7 +27,7 @@
         quiet: true
       run_once: true
 
-    - name: The table is shown
+    - name: Show the table
       ansible.builtin.debug:
         msg: "{{ (status_tables | first).stdout_lines + (status_tables | first).stderr_lines }}"
       run_once: true

@@ -1,36 +1,36 @@
 # Stops all processes. Data and settings stay. The masters and slaves stop first, and then the router.
-- name: Nobody else is at work
+- name: Lock the service
   ansible.builtin.import_playbook: lock.yml
   when: restore_from is not defined  # restore.yml has the lock already
 
-- name: There is something to stop
+- name: Check that the service is deployed
   ansible.builtin.import_playbook: deployed.yml
 
-- name: Slaves and masters are stopped
+- name: Stop slaves and masters
   hosts: slaves
   gather_facts: false
   become: true
   tasks:
-    - name: The slave is stopped, which stops its master first
+    - name: Stop the slave, which stops its master first
       run_units:
         units: [tinysns-slave]
         state: stopped
 
-- name: The router is stopped
+- name: Stop the router
   hosts: router
   gather_facts: false
   become: true
   tasks:
-    - name: The router is stopped
+    - name: Stop the router
       run_units:
         units: [tinysns-router]
         state: stopped
 
-- name: The end
+- name: Report the stop
   hosts: router:masters
   gather_facts: false
   tasks:
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "stopped    all processes on {{ ansible_play_hosts | join(', ') }}; data and configuration stay"

@@ -1,23 +1,23 @@
 # Removes old releases, and lists the hosts that were skipped. The last part of deploy.yml and replace.yml.
-- name: Nothing is left over
+- name: Clean up
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Old releases are removed
+    - name: Remove old releases
       ansible.builtin.import_role:
         name: release
         tasks_from: prune.yml
 
     # On all hosts or on none. Otherwise, the next rollback would give them different releases.
-    - name: An upgrade that was interrupted is over
+    - name: Mark an interrupted upgrade as finished
       ansible.builtin.import_role:
         name: release
         tasks_from: kept.yml
       when: cluster_seen.upgrading != '' and ansible_limit is not defined and groups['left_out'] is not defined
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg: "{{ [tidy_clients, tidy_next] + ([tidy_left_out] if groups['left_out'] is defined else []) }}"
       run_once: true

@@ -1,15 +1,15 @@
 # Upgrades a running cluster to the release of this checkout. It upgrades one host at a time, the leader last.
 # A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
 # back, all hosts return to the previous release.
-- name: Look at everything before changing anything
+- name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
-- name: All hosts take part
+- name: Check that the cluster can be upgraded
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: No master is away, and the client that looks on has its place
+    - name: Require all hosts
       ansible.builtin.assert:
         that:
           - (groups['router'] + groups['masters']) | difference(groups['taking_part']) == []
@@ -23,16 +23,16 @@
 - name: Build
   ansible.builtin.import_playbook: build.yml
 
-- name: All is well before it begins
+- name: Check that the cluster is healthy
   ansible.builtin.import_playbook: verify.yml
 
-- name: What runs now is kept
+- name: Save the running release
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Its files are kept for rollback.yml
+    - name: Save its files for rollback.yml
       ansible.builtin.import_role:
         name: release
         tasks_from: keep.yml
@@ -40,21 +40,21 @@
 - name: Install
   ansible.builtin.import_playbook: install.yml
 
-- name: A client looks on, and the router is of the new release
+- name: Start the probe client and upgrade the router
   hosts: router:&taking_part
   gather_facts: false
   become: true
   tasks:
-    - name: Both work
+    - name: Upgrade the router, or abort
       block:
-        - name: The client of an interrupted upgrade does not look on any more
+        - name: Stop the probe client of an interrupted upgrade
           run_units:
             units: [tinysns-probe]
             state: stopped
           failed_when: false  # it may not exist
           changed_when: false
 
-        - name: It asks for something all the time
+        - name: Start the probe client
           ansible.builtin.shell:
             cmd: |
               rm -f /run/tinysns-probe.json
@@ -62,54 +62,54 @@
                 /usr/local/bin/sns probe /run/tinysns-probe.json
           changed_when: false
 
-        - name: It has answers
+        - name: Wait for its first result
           ansible.builtin.wait_for:
             path: /run/tinysns-probe.json
             timeout: 60
 
-        - name: The router is refreshed
+        - name: Refresh the router
           ansible.builtin.import_role:
             name: router
             tasks_from: refresh.yml
       rescue:
-        - name: The masters stay as they are
+        - name: Abort the upgrade
           ansible.builtin.import_role:
             name: release
             tasks_from: give_up.yml
 
-- name: It is known who stands by
+- name: Find the leader
   hosts: slaves:&taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
   tasks:
-    - name: The masters are looked at
+    - name: Inspect the masters
       ansible.builtin.import_role:
         name: slave
         tasks_from: revive.yml
 
-- name: Every master is of the new release, the leader's last
+- name: Upgrade the masters, the leader last
   hosts: "{{ slave_turns }}"
   vars_files: roles/slave/vars/main.yml
   gather_facts: false
   become: true
   serial: 1
   tasks:
-    - name: This one, unless one before it has failed
+    - name: Upgrade this master unless an earlier step failed
       when: groups['upgrade_failed'] is not defined
       block:
-        - name: The slave is refreshed
+        - name: Refresh the slave
           ansible.builtin.import_role:
             name: slave
             tasks_from: refresh.yml
 
-        - name: The client is asked what it has seen
+        - name: Read the result of the probe client
           ask:
             command: cat /run/tinysns-probe.json
           delegate_to: "{{ groups['router'] | first }}"
           register: upgrade_seen
 
-        - name: It has not waited for too long
+        - name: Require a pause within upgrade_budget_ms
           ansible.builtin.assert:
             that:
               - (upgrade_seen.stdout | from_json).failure == ''
@@ -119,19 +119,19 @@
               {{ upgrade_budget_ms | default(5000) }}; {{ (upgrade_seen.stdout | from_json).failure }}
             quiet: true
       rescue:
-        - name: The masters after it stay as they are
+        - name: Abort the upgrade
           ansible.builtin.import_role:
             name: release
             tasks_from: give_up.yml
 
-- name: Go back if it has failed
+- name: Roll back after a failure
   ansible.builtin.import_playbook: go_back.yml
   when: groups['upgrade_failed'] is defined
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
-- name: The end
+- name: Finish the upgrade
   hosts: router:masters:&taking_part
   gather_facts: false
   any_errors_fatal: true
@@ -139,12 +139,12 @@
   vars:
     upgrade_problem: "{{ groups['upgrade_failed'] | default([]) | map('extract', hostvars, 'release_problem') | join }}"
   tasks:
-    - name: The next upgrade keeps what runs then
+    - name: Mark the upgrade as finished
       ansible.builtin.import_role:
         name: release
         tasks_from: kept.yml
 
-    - name: The client has left what it saw
+    - name: Read the final result of the probe client
       ask:
         command: cat /run/tinysns-probe.json
       delegate_to: "{{ groups['router'] | first }}"
@@ -152,7 +152,7 @@
       register: upgrade_seen
       failed_when: false  # the client itself may have failed
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'that of this checkout' }}"
@@ -162,7 +162,7 @@
       vars:
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"
 
-    - name: It was rolled back
+    - name: Report the rollback
       ansible.builtin.fail:
         msg: "The upgrade was rolled back, and the service runs as before. {{ upgrade_problem }}"
       when: groups['upgrade_failed'] is defined

@@ -1,5 +1,5 @@
 # Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
-- name: The service answers
+- name: Verify the service
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true
@@ -23,11 +23,11 @@
       The service did not answer as it should within {{ verify_seconds }} s; the journals of its hosts are above. If it
       was stopped, playbooks/start.yml starts it. {{ verify_status.stderr }}
   tasks:
-    - name: It answers, or says why not
+    - name: Wait for a healthy cluster, or show the journals
       # With --check, the service may not be installed. The status of one host is enough.
       when: not ansible_check_mode and inventory_hostname == verify_asker
       block:
-        - name: Every process is up, one master leads, all serve, and every backup router answers
+        - name: Wait until all processes are healthy
           ask:
             command: /usr/local/bin/sns status --json
           register: verify_status
@@ -36,11 +36,11 @@
           retries: "{{ verify_seconds }}"
           delay: 1
 
-        - name: What was found is shown
+        - name: Show the leader
           ansible.builtin.debug:
             msg: "{{ verify_found.leader }} leads, and {{ verify_serving | join(', ') }} serve"
       rescue:
-        - name: The journals are read
+        - name: Read the journals
           ask:
             command: journalctl --unit=tinysns-* --lines=25 --no-pager --output=short
           loop: "{{ (groups['router'] + groups['masters']) | unique }}"
@@ -51,7 +51,7 @@
           any_errors_fatal: false
           when: not verify_missing
 
-        - name: The journals are shown
+        - name: Show the journals
           ansible.builtin.debug:
             msg: "{{ item.stdout_lines | default(['does not answer']) }}"
           loop: "{{ verify_journals.results }}"
@@ -59,7 +59,7 @@
             label: "{{ item.item }}"
           when: not verify_missing
 
-        - name: The service does not answer as it should
+        - name: Report the unhealthy service
           ansible.builtin.fail:
             msg: >-
               {{ 'Nothing is deployed there yet: run ansible-playbook deploy.yml' if verify_missing else verify_said }}

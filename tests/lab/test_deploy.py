@@ -112,7 +112,7 @@ def test_two_deploys_at_once_are_refused_also_while_the_first_host_is_down(tmp_p
             outcome = play("playbooks/preflight.yml", *arguments)
         assert outcome.status != 0
         assert "ann is changing this service: wait for its end." in outcome.prose
-        assert "The hosts are looked at" not in outcome.output  # nothing is done on any other host either
+        assert "Inspect the hosts" not in outcome.output  # nothing is done on any other host either
 
 
 @pytest.fixture

@@ -88,7 +88,7 @@ def _deployed(three: str) -> Iterator[None]:
             good("ssh", host, f"sudo mkdir -m 755 /home/sns && {ONLY_ROOT_READS}")
         dry = deploy(three, "--check", "--diff")
         assert dry.status == 0, dry.output
-        for task in ("The release is unpacked", "Every master is founded", "The slave is enabled and runs"):
+        for task in ("Unpack the release", "Create the data of every master", "Enable and start the slave"):
             kill_deploy_in(task, three)
         outcome = deploy(three)
         assert outcome.status == 0, outcome.output

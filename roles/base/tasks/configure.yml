@@ -1,4 +1,4 @@
-- name: Folders are there, and whoever logs in learns what runs here and what to ask first
+- name: Write the folders, the client configuration and the login message
   put_files:
     files:
       - {path: "{{ tinysns_config }}", mode: "0755"}

@@ -1,4 +1,4 @@
-- name: The service has its own user
+- name: Create the system user
   ansible.builtin.user:
     name: "{{ tinysns_user }}"
     system: true
@@ -7,7 +7,7 @@
     create_home: false
   when: cluster_seen.user == ''
 
-- name: Packages that were asked for are installed
+- name: Install base_packages
   ansible.builtin.apt:
     name: "{{ cluster_seen.packages.split() }}"
     update_cache: true  # a new host may have no package lists

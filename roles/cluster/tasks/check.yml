@@ -1,5 +1,5 @@
 # Runs scripts/preflight on the control machine, which prints one sentence for each problem.
-- name: It is checked
+- name: Run the preflight checks
   ask:
     command: "cd {{ (role_path ~ '/../../scripts') | quote }} && {{ ansible_playbook_python | quote }} -m preflight"
     input: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
@@ -11,7 +11,7 @@
     ansible_become: false
     ansible_connection: local
 
-- name: Nothing stands against a deploy
+- name: Require that all checks pass
   ansible.builtin.assert:
     that: cluster_check.stdout == ""
     fail_msg: "{{ cluster_check.stdout }}"

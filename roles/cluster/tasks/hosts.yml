@@ -1,5 +1,5 @@
 # Checks the hosts, and changes nothing there. One shell command collects everything, and needs no Python on the host.
-- name: The hosts are looked at
+- name: Inspect the hosts
   ansible.builtin.raw: "{{ lookup('ansible.builtin.template', 'look.sh.j2') }}"
   register: cluster_probe
   changed_when: false
@@ -8,7 +8,7 @@
   ignore_unreachable: true
   any_errors_fatal: false  # the next task reports unreachable hosts
 
-- name: Every host answers
+- name: Require that every host is reachable
   ansible.builtin.assert:
     that: cluster_probe is not unreachable or skip_unreachable | default(false) | bool
     fail_msg: >-
@@ -21,7 +21,7 @@
     cluster_try_ssh: >-
       Try `ssh {{ ansible_host | default(inventory_hostname) }}`, which must let you in without a question.
 
-- name: Every host lets us become root
+- name: Require that the inspection succeeded
   ansible.builtin.assert:
     that: cluster_probe is unreachable or cluster_probe.rc | default(1) == 0
     fail_msg: >-
@@ -29,21 +29,21 @@
       ({{ cluster_probe.msg | default('') }} {{ cluster_probe.stderr | default('') | trim }}).
     quiet: true
 
-- name: Who answers takes part
+- name: Group the hosts by reachability
   ansible.builtin.group_by:
     key: "{{ 'left_out' if cluster_probe is unreachable else 'taking_part' }}"
   changed_when: false
 
-- name: The hosts are ones that can run the service
+- name: Check that the hosts can run the service
   ansible.builtin.import_tasks: check.yml
 
-- name: What was seen has names
+- name: Parse the inspection
   ansible.builtin.set_fact:
     cluster_seen: "{{ dict(cluster_probe.stdout_lines | map('trim') | select('search', '=') | map('split', '=', 1)) }}"
   when: cluster_probe is not unreachable
 
 # A node id is the master's place in the group at first. A replaced host gets a new, higher id.
-- name: Every master has its node id
+- name: Assign the node ids
   ansible.builtin.set_fact:
     cluster_nodes: "{{ cluster_nodes | default({}) | combine({item: cluster_id}) }}"
   vars:

@@ -1,3 +1,3 @@
 # Checks the inventory and the settings, without a connection to the hosts.
-- name: The inventory and the settings are ones that work
+- name: Check the inventory and the settings
   ansible.builtin.import_tasks: check.yml

@@ -1,4 +1,4 @@
-- name: The master is configured, and people can ask its state
+- name: Write master.toml and the command sns-sql
   put_files:
     files:
       - path: "{{ tinysns_config }}/master.toml"

@@ -1,5 +1,5 @@
 # Part of playbooks/replace.yml: removes a member that has lost its data. All other masters must serve.
-- name: The members are known
+- name: List the members
   ask:
     command: /usr/local/bin/sns members --json
   register: master_members
@@ -7,7 +7,7 @@
   run_once: true
   delegate_to: "{{ master_witness }}"
 
-- name: A quorum lives
+- name: Require a quorum
   ansible.builtin.assert:
     that: master_members.rc == 0
     fail_msg: >-
@@ -16,7 +16,7 @@
     quiet: true
   run_once: true
 
-- name: No other master is away
+- name: Require that all other masters serve
   ansible.builtin.assert:
     that: master_others_down | length == 0
     fail_msg: >-
@@ -25,7 +25,7 @@
     quiet: true
   run_once: true
 
-- name: Its data is lost
+- name: Require that the data of the host is lost
   ansible.builtin.assert:
     that: master_is_lost or master_is_unfinished
     fail_msg: >-
@@ -34,25 +34,25 @@
     quiet: true
   run_once: true
 
-- name: The cluster is known
+- name: Record the cluster id
   ansible.builtin.set_fact:
     master_cluster_id: "{{ master_group.cluster_id }}"
 
-- name: It gets a node id that was never used
+- name: Choose an unused node id
   ansible.builtin.import_role:
     name: cluster
     tasks_from: renumber.yml
   vars:
     cluster_node: "{{ master_new_node if master_is_lost else master_node }}"
 
-- name: What is left of the old one does not run
+- name: Stop the old member
   ansible.builtin.shell: "! systemctl cat tinysns-slave >/dev/null 2>&1 || systemctl stop tinysns-slave"
   changed_when: true
   run_once: true
   delegate_to: "{{ replace_host }}"
   when: master_is_lost
 
-- name: Its data is gone
+- name: Delete the data of the old member
   ansible.builtin.file:
     path: "{{ tinysns_data }}"
     state: absent
@@ -60,7 +60,7 @@
   delegate_to: "{{ replace_host }}"
   when: master_is_lost
 
-- name: It is no member any more
+- name: Remove the old member from the cluster
   ansible.builtin.command: "/usr/local/bin/sns members --dismiss {{ item }}"
   loop: "{{ (master_group.voters + master_group.learners) | difference(cluster_nodes.values() | map('int')) }}"
   changed_when: true

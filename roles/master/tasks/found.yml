@@ -2,17 +2,17 @@
 # An interrupted first deploy can therefore continue, and a host that lost its disk is never taken for a new one. No
 # master starts before all hosts have their data. `raw` is used, because `command` would double the time.
 # preflight has checked that no two hosts have different cluster ids.
-- name: The cluster has an id
+- name: Choose the cluster id
   ansible.builtin.set_fact:
     master_cluster_id: "{{ master_clusters | first | default(master_fresh_id, true) }}"
   run_once: true
 
-- name: Every master is invited
+- name: Store the cluster id on every master
   ansible.builtin.raw: "{{ master_found }} --invite {{ master_cluster_id }} {{ tinysns_config }}/master.toml"
   changed_when: true
   when: cluster_seen.founded == ''
 
-- name: Every master is founded
+- name: Create the data of every master
   ansible.builtin.raw: "{{ master_found }} --confirm {{ tinysns_config }}/master.toml"
   changed_when: true
   when: cluster_seen.founded != 'founded'

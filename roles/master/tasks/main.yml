@@ -1,6 +1,6 @@
 - name: Configure
   ansible.builtin.import_tasks: configure.yml
 
-- name: Found the cluster, once
+- name: Create the cluster, once
   ansible.builtin.include_tasks: found.yml
   when: master_states != ['founded'] and not ansible_check_mode  # with --check, the user may not exist

@@ -1,4 +1,4 @@
-- name: The certificates that are missing are made
+- name: Create missing certificates
   ask:
     command: "{{ (pki_command + pki_stepwise + [pki_folder] + pki_names) | map('quote') | join(' ') }}"
   register: pki_make

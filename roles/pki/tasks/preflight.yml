@@ -1,6 +1,6 @@
 # Runs after hosts.yml of the role `cluster`. Masters cannot connect to each other if only some of them use TLS, or if
 # they trust different certificate authorities.
-- name: Members are not switched over one by one
+- name: Require a stop before TLS is switched on or off
   ansible.builtin.assert:
     that: cluster_seen.runs != 'active' or cluster_seen.tls in ['', tinysns_mutual_tls | bool | int | string]
     fail_msg: >-
@@ -10,7 +10,7 @@
     quiet: true
   when: cluster_seen is defined and inventory_hostname in groups['masters']
 
-- name: The authority that the running masters believe in is here
+- name: Require the CA that the running masters trust
   ansible.builtin.assert:
     that: cluster_seen.runs != 'active' or not pki_believed or pki_believed | select('in', pki_file) | length > 0
     fail_msg: >-

@@ -1,5 +1,5 @@
 # Builds one release for each Python version and machine type of the hosts, on the control machine.
-- name: The releases are built
+- name: Build the releases
   ask:
     command: >-
       {{ ansible_playbook_python | quote }} {{ (role_path ~ '/../../scripts/build_release') | quote }}
@@ -19,12 +19,12 @@
     release_pythons: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'python']) }}"
     release_machines: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'machine']) }}"
 
-- name: There is one for every host
+- name: Require a release for every host
   ansible.builtin.assert:
     that: release_build.rc == 0
     fail_msg: "{{ release_build.stderr }}"
     quiet: true
 
-- name: Every host knows its own
+- name: Record the release of each host
   ansible.builtin.set_fact:
     release_built: "{{ release_build.stdout | from_json }}"

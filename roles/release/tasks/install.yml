@@ -1,4 +1,4 @@
-- name: The release is unpacked
+- name: Unpack the release
   unpack:
     archive: "{{ release_archive }}"
     into: "{{ release_root }}"
@@ -8,7 +8,7 @@
 
 # Without byte code, processes start slowly. The options are those of scripts/build_release. `zz-complete` comes
 # last, because it marks a complete release.
-- name: The release is compiled, if the control machine has another Python
+- name: Compile the release if the control machine has another Python
   ansible.builtin.raw: >-
     umask 022 && cd {{ release_path }} &&
     {{ tinysns_python }} -m compileall -qq --invalidation-mode unchecked-hash -x /pygments/ site && touch zz-complete
@@ -18,7 +18,7 @@
     - release_built.id not in cluster_seen.releases.split()
     - not ansible_check_mode
 
-- name: The command sns is of this release, and bash completes it
+- name: Install the command sns and its bash completion
   put_files:
     files:
       - {path: /usr/local/bin/sns, content: "{{ lookup('ansible.builtin.template', 'sns.j2') }}", mode: "0755"}

@@ -1,5 +1,5 @@
 # Saves the current files for a rollback. After an interrupted upgrade, the files that it saved stay.
-- name: The files of this release are kept
+- name: Save the files of the running release
   ansible.builtin.shell:
     cmd: |
       set -e

@@ -1,5 +1,5 @@
 # Ends an upgrade. The next upgrade then saves the files for its own rollback.
-- name: The client that looked on may go  # an interrupted upgrade leaves one as well
+- name: Stop the probe client  # an interrupted upgrade leaves one as well
   run_units:
     units: [tinysns-probe]
     state: stopped
@@ -7,7 +7,7 @@
   changed_when: false
   failed_when: false  # it may not exist
 
-- name: The upgrade is over
+- name: Remove the upgrade marker
   put_files:
     files:
       - {path: "{{ tinysns_config }}/upgrading", gone: true}

@@ -1,4 +1,4 @@
-- name: Old releases are removed  # except the one that rollback.yml needs
+- name: Remove old releases  # except the one that rollback.yml needs
   ansible.builtin.shell:
     cmd: |
       set -o pipefail

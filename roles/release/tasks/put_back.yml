@@ -1,6 +1,6 @@
 # Restores the files that keep.yml has saved. refresh.yml then restarts the processes that are older than their files.
 # The members must be unchanged: a master does not start with an old node id or at an old address.
-- name: It is known whether there is a release to go back to, and whether its masters speak with those that run
+- name: Look for a compatible previous release
   ask:
     command: |
       cd {{ tinysns_config }} || exit
@@ -11,7 +11,7 @@
   register: release_previous
   failed_when: false
 
-- name: There is one, and they do
+- name: Require a compatible previous release
   ansible.builtin.assert:
     that: release_previous.rc == 0
     fail_msg: >-
@@ -22,7 +22,7 @@
 
 # The files keep their old times. `touch` marks the units that have started since the files were saved, so that only
 # these restart.
-- name: The files are as they were
+- name: Restore the saved files
   ansible.builtin.shell:
     cmd: |
       set -e

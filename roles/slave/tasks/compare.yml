@@ -1,5 +1,5 @@
 # Compares file times on the host. A handler would be lost if a deploy was interrupted between a file and its restart.
-- name: What is newer than the running processes is found
+- name: Find files that are newer than the running processes
   ask:
     command: |
       unit=tinysns-slave

@@ -1,4 +1,4 @@
-- name: The slave is configured and has its unit
+- name: Write slave.toml and the unit
   put_files:
     files:
       - path: "{{ tinysns_config }}/slave.toml"

@@ -1,3 +1,3 @@
-- name: The slave is restarted if it is older than its files
+- name: Restart the slave if it is outdated
   ansible.builtin.include_tasks: restart.yml
   when: slave_outdated

@@ -1,7 +1,7 @@
-- name: Another one that is down is not made two
+- name: Protect the quorum
   when: not ansible_check_mode
   block:
-    - name: Who does not serve gets the time to come back
+    - name: Wait until the other masters serve
       ask:
         command: /usr/local/bin/sns status --json
       register: slave_status
@@ -10,12 +10,12 @@
       retries: "{{ slave_settle_seconds }}"
       delay: 1
 
-    - name: The others can do without this one
+    - name: Require that no other master is down
       ansible.builtin.assert:
         that: slave_others_down | length == 0
         quiet: true
   rescue:
-    - name: It is not restarted  # without a leader it is: writes wait anyway
+    - name: Refuse the restart  # unless there is no leader: writes wait anyway
       ansible.builtin.fail:
         msg: >-
           {{ inventory_hostname }} was not restarted and runs on as before, because
@@ -24,11 +24,11 @@
           ~ slave_status.stderr | default('it has no answer') }}; mend that and run the same playbook again.
       when: not slave_leaderless
 
-- name: The slave and its master are restarted  # a leader hands over leadership first
+- name: Restart the slave and its master  # a leader hands over leadership first
   run_units:
     units: [tinysns-slave]
     state: restarted
 
-- name: The master serves again and has caught up
+- name: Wait for the restarted master
   ansible.builtin.import_tasks: settle.yml
   when: not ansible_check_mode

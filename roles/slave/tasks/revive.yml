@@ -1,23 +1,23 @@
 # Restarts a master that does not serve, if it is older than its files. Clients lose nothing, and the other masters can
 # restart one by one only after it serves again.
-- name: What does not serve is found
+- name: Read the status of the masters
   ask:
     command: /usr/local/bin/sns status --json
   register: slave_status
   failed_when: slave_answer is not match('{')
   when: slave_outdated and not ansible_check_mode
 
-- name: What does not serve is restarted
+- name: Restart the master if it does not serve
   run_units:
     units: [tinysns-slave]
     state: restarted
   when: slave_outdated and not slave_own.serving and not ansible_check_mode
 
-- name: It is known whether it runs what is installed
+- name: Compare the processes with their files
   ansible.builtin.import_tasks: compare.yml
   when: slave_outdated and not ansible_check_mode
 
-- name: It is known whose master leads
+- name: Record the leader
   ansible.builtin.group_by:
     key: leads
   changed_when: false

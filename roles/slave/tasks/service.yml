@@ -1,7 +1,7 @@
-- name: It is known whether it runs, and what is installed
+- name: Compare the processes with their files
   ansible.builtin.import_tasks: compare.yml
 
-- name: The slave is enabled and runs
+- name: Enable and start the slave
   run_units:
     units: [tinysns-slave]
     enabled: true

@@ -1,6 +1,6 @@
-- name: It settles, or says why not
+- name: Wait for the master, or show its journal
   block:
-    - name: The master serves and has caught up with the others
+    - name: Wait until the master serves and has caught up
       ask:
         command: /usr/local/bin/sns status --json
       register: slave_status
@@ -9,16 +9,16 @@
       retries: "{{ slave_settle_seconds }}"
       delay: 1
   rescue:
-    - name: Its journal is read
+    - name: Read the journal
       ask:
         command: journalctl --unit=tinysns-slave --lines=40 --no-pager --output=short
       register: slave_journal
 
-    - name: Its journal is shown
+    - name: Show the journal
       ansible.builtin.debug:
         msg: "{{ slave_journal.stdout_lines }}"
 
-    - name: No other host is touched
+    - name: Stop before the next host
       ansible.builtin.fail:
         msg: >-
           {{ inventory_hostname }}: the restarted master did not serve and catch up within {{ slave_settle_seconds }} s;
