@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tinysns.cli.why import Known, disk, lines
+from tinysns.cli.why import Known, crashes_in_journal, disk, lines
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 from tinysns.domain.events import Elected, Ended
 from tinysns.runtime.recent_log import Entry
@@ -29,7 +29,7 @@ def known(**changes: object) -> Known:
             "b:1", name="h2", pid=41, incarnation=5, serving=True, leader=3, started_unix_ns=int(NOW * 1e9)
         ),
         router=RouterState("b:0", masters=masters),
-        diary=(
+        log=(
             Entry(NOW - 90, "slave", 20, "WARNING", str(ENDED)),
             Entry(NOW - 60, "master", 41, "INFO", str(ELECTED), "h3", 7),
         ),
@@ -54,7 +54,7 @@ def test_it_shows_lines_that_an_earlier_release_logged() -> None:
     story = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
     ended = "the master (pid 40) has ended: killed by SIGKILL; starting the next one"
     elected = Entry(NOW - 60, "master", 41, "INFO", story, "h3", 7)
-    found = said(known(diary=(Entry(NOW - 90, "slave", 20, "WARNING", ended), elected)))
+    found = said(known(log=(Entry(NOW - 90, "slave", 20, "WARNING", ended), elected)))
     assert found["leads"].endswith(" (1m00s), term 7")
     assert found["because"] == story
     assert found["matters"].endswith(f"slave: {ended}")
@@ -65,32 +65,32 @@ def test_it_says_what_happened_here_last() -> None:
     assert "pid 41" in found["master"]
     assert found["master"].endswith(": killed by SIGKILL")
     assert found["matters"].endswith(f"slave: {ENDED.sentence}")
-    assert found["log"] == "h1 90 (10 behind, when it was last heard), h2 100, h3 100"
+    assert found["log"] == "h1 90 (10 behind, not connected), h2 100, h3 100"
 
 
 def test_with_all_processes_dead_it_still_answers() -> None:
     dead = "nothing listens there"
     host = known(slave=SlaveState("b:2", dead), master=MasterState("b:1", dead), router=RouterState("b:0", dead))
     found = said(host)
-    assert found["leads"].startswith("h3 since ")
+    assert found["leads"].startswith("unknown: the master of this host does not answer; the last one was h3 since ")
     assert found["slave"] == f"does not answer: {dead}"
     assert found["master"].startswith(f"does not answer: {dead}; the last one ended ")
-    assert "nothing is known" in found["log"]
+    assert "other masters unknown" in found["log"]
 
 
 def test_a_master_that_cannot_start_says_why_once() -> None:
     why = "cannot access /data/log: Permission denied; run `chown -R tinysns: /data/log`"
     ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0))
     slave = replace(known().slave, state="backing-off", master_problem=why, next_start_in_seconds=12.0)
-    diary = (Entry(NOW - 18, "master", 41, "ERROR", why), Entry(NOW - 18, "slave", 20, "WARNING", ended))
-    found = list(lines(known(slave=slave, master=MasterState("b:1", "nothing listens there"), diary=diary)))
+    log = (Entry(NOW - 18, "master", 41, "ERROR", why), Entry(NOW - 18, "slave", 20, "WARNING", ended))
+    found = list(lines(known(slave=slave, master=MasterState("b:1", "nothing listens there"), log=log)))
     assert [name for name, sentence in found if why in sentence] == ["master"]
     assert dict(found)["master"].startswith(f"does not serve: {why}; the next one starts in 12 s")
 
 
 def test_a_data_folder_that_is_gone_is_said_and_ends_nothing(tmp_path: Path) -> None:
     assert disk(tmp_path).endswith(f" GiB free for {tmp_path}")
-    assert disk(tmp_path / "gone") == f"{tmp_path}/gone cannot be looked at: No such file or directory"
+    assert disk(tmp_path / "gone") == f"cannot access {tmp_path}/gone: No such file or directory"
 
 
 def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
@@ -100,8 +100,25 @@ def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
     assert "refuses clients: h2 has had no contact" in found["master"]
 
 
-@pytest.mark.parametrize("diary", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])
-def test_nothing_has_happened_yet(diary: tuple[Entry, ...]) -> None:
-    found = said(known(diary=diary))
+@pytest.mark.parametrize("log", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])
+def test_nothing_has_happened_yet(log: tuple[Entry, ...]) -> None:
+    found = said(known(log=log))
     assert found["leads"].startswith("unknown")
     assert found["matters"].startswith("no warnings")
+
+
+def test_after_a_reboot_the_last_crashes_come_from_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert crashes_in_journal() == [], "journalctl is missing"
+    stop_for_reboot, slave_crash = Ended(kind="master", pid=41, status=0), Ended(kind="slave", signal="SIGABRT")
+    journal = "\n".join(
+        f"{NOW - age:.6f} h2 tinysns-slave[20]: WARNING slave tinysns.slave.watcher: {event}"
+        for age, event in enumerate((stop_for_reboot, slave_crash, ENDED))
+    )
+    (tmp_path / "journalctl").write_text(f"#!/bin/sh\necho '-- Boot 1f --\n{journal}'\n")
+    (tmp_path / "journalctl").chmod(0o755)
+    crashes = crashes_in_journal()
+    assert crashes == [(NOW - 1, slave_crash), (NOW - 2, ENDED)]
+    found = said(known(log=(), crashes=crashes))
+    assert found["master"].endswith(": killed by SIGKILL")
+    assert found["slave"].endswith(": killed by SIGABRT")

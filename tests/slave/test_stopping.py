@@ -56,7 +56,9 @@ async def test_a_crash_of_the_slave_leaves_the_master_alone(host: Host) -> None:
     host.start_slave()
     master = (await host.serving()).master_pid
     host.kill_slave()
-    assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="KILL", MAINPID="12").returncode == 0
+    stopped = host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="KILL", MAINPID="12")
+    assert stopped.returncode == 0
+    assert str(Ended(kind="slave", pid=12, signal="SIGKILL")) in stopped.stderr, "for the journal"
     assert is_alive(master)
     assert recent_log.read(host.folder)[-1].event == Ended(kind="slave", pid=12, signal="SIGKILL")
 

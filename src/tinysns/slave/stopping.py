@@ -59,13 +59,13 @@ def announce_stop(config: Path) -> int:
 def stop_master(config: Path) -> int:
     """Stop the master after a real stop, for ExecStopPost. Return the exit status."""
     settings = _load(config)
-    _say_how_it_ended(settings.runtime)
+    _log_slave_exit(settings.runtime)
     if (settings.runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
         return _end(settings)
     return 0
 
 
-def _say_how_it_ended(runtime: Path) -> None:
+def _log_slave_exit(runtime: Path) -> None:
     """Log how the slave ended, according to systemd, for `sns why`."""
     code, status = os.environ.get("EXIT_CODE", ""), os.environ.get("EXIT_STATUS", "")
     if not code or (code, status) == ("exited", "0"):
@@ -80,6 +80,7 @@ def _say_how_it_ended(runtime: Path) -> None:
         status=int(status) if exited else None,
         signal="" if exited else f"SIG{status}",
     )
+    print(f"WARNING slave {__name__}: {ended}", file=sys.stderr)  # the journal keeps it after a reboot
     with contextlib.suppress(OSError):  # no runtime folder: there is no recent log
         recent_log.write(runtime, recent_log.Entry(time.time(), "slave", os.getpid(), "WARNING", str(ended)))
 
