@@ -120,6 +120,8 @@ EXPECTED = {
             "voters": [36],
             "learners": [37],
             "router_problems": ["router_problems"],
+            "trouble": "problem",
+            "fsync": True,
         }
     ],
     "slaves": [
@@ -138,10 +140,12 @@ EXPECTED = {
             "started_unix_ns": 10,
             "release": "release",
             "master_problem": "master_problem",
+            "master_trouble": "master_problem",
         }
     ],
     "backup_routers": [],
 }
+EXPECTED |= {"troubles": EXPECTED["problems"], "deputies": []}
 
 
 def test_programs_find_each_field_under_its_name_and_in_its_place(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.client.double import Cluster
-from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, blocking, routes
+from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking, routes
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.routes import Routes
 
@@ -174,3 +174,16 @@ def test_without_a_service_it_gives_up_after_the_limit_that_it_was_given(monkeyp
     ):
         pass
     assert asked == [2.0]
+
+
+def test_on_wait_can_use_a_second_client(cluster: Cluster) -> None:
+    notices: list[bool] = []
+
+    def on_wait(wait: Wait) -> None:
+        with BlockingClient(cluster.router_addresses) as second:
+            second.login("monitor")
+        notices.append(wait.over)
+
+    with BlockingClient(cluster.router_addresses, limits=Limits(notice_seconds=0.0), on_wait=on_wait) as client:
+        assert notices == [False, True], "connecting was a wait, and both notices came before it returned"
+        assert client.list("monitor").users == ("monitor",)

@@ -183,10 +183,19 @@ async def test_without_its_context_one_sentence_says_what_to_do() -> None:
             pass
         for client in (never, left):
             with pytest.raises(RuntimeError, match="works within its context"):
-                client.session()
+                await client.session().login("ada")
             for call in (client.list("ada"), client.history("ada"), anext(client.timeline("ada"))):
                 with pytest.raises(RuntimeError, match="works within its context"):
                     await call
+
+
+async def test_a_session_can_be_created_before_the_context() -> None:
+    async with Cluster() as cluster:
+        client = Client(cluster.router_addresses)
+        session = client.session()
+        async with client:
+            await session.login("ada")
+            assert (await client.list("ada")).users == ("ada",)
 
 
 async def _enter(router: str) -> None:

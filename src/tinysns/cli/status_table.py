@@ -5,6 +5,7 @@ import dataclasses
 import json
 import sys
 import time
+from typing import Any
 
 import click
 from rich.console import Console, Group
@@ -22,18 +23,27 @@ _WATCH_SECONDS = 1.0
 
 
 def show(status: ClusterStatus, as_json: bool) -> None:
-    if as_json:
-        leader = status.leader
-        click.echo(
-            json.dumps({
-                "leader": leader.name if leader else None,
-                "term": leader.term if leader else None,
-                "problems": status.problems(),
-                **dataclasses.asdict(status),
-            })
-        )  # fmt: skip
+    if not as_json:
+        _console().print(_table(status))
         return
-    _console().print(_table(status))
+    leader = status.leader
+    found = {
+        "leader": leader.name if leader else None,
+        "term": leader.term if leader else None,
+        "problems": status.problems(),
+        **dataclasses.asdict(status),
+    }
+    _add_aliases(found)
+    click.echo(json.dumps(found))
+
+
+def _add_aliases(found: dict[str, Any]) -> None:
+    """Add the keys that scripts for older releases read."""
+    found.update(troubles=found["problems"], deputies=found["backup_routers"])
+    for master in found["masters"]:
+        master.update(trouble=master["problem"], fsync=True)
+    for slave in found["slaves"]:
+        slave.update(master_trouble=slave["master_problem"])
 
 
 async def watch(entrance: Entrance) -> None:

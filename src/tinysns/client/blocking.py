@@ -26,22 +26,25 @@ from tinysns.domain.writes import Answer
 
 T = TypeVar("T")
 
+_NOTICE_THREAD = "tinysns notices"
+
 
 @functools.cache
-def _loop_of(_pid: int) -> asyncio.AbstractEventLoop:
-    """Return the event loop that all clients of this process share.
+def _loop_of(_pid: int, thread_name: str = "tinysns clients") -> asyncio.AbstractEventLoop:
+    """Return the event loop of the thread with this name, which all clients of this process share.
 
     It is never stopped, because gRPC still uses it after all channels are closed, and otherwise logs errors.
     """
     loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, name="tinysns clients", daemon=True).start()
+    threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
     return loop
 
 
 class BlockingClient:
     """A client with one session. Its methods do the same as those of Client and Session, and raise the same errors.
 
-    You can call them from any thread. `on_wait` runs on a thread that all clients share, so it must not block.
+    You can call them from any thread. That includes `on_wait`, which runs on a thread that all clients share for their
+    notices. A call returns only after its notices were delivered, so keep `on_wait` short.
     """
 
     def __init__(
@@ -53,7 +56,9 @@ class BlockingClient:
         limits: Limits | None = None,
         on_wait: Callable[[Wait], None] | None = None,
     ) -> None:
-        self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=on_wait)
+        notify = functools.partial(self._notify, on_wait) if on_wait else None
+        self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
+        self._notice_delivered: threading.Event | None = None  # of the newest notice
         self._entered: Session | None = None
         self._pid = os.getpid()
 
@@ -116,6 +121,13 @@ class BlockingClient:
     def list(self, user: str) -> Listing:
         return self._wait(self._client.list(user))
 
+    def _notify(self, on_wait: Callable[[Wait], None], wait: Wait) -> None:
+        """Call `on_wait` on another thread. On the clients' event loop, a blocking call would wait for itself."""
+        loop, delivered = _loop_of(self._pid, _NOTICE_THREAD), threading.Event()
+        loop.call_soon_threadsafe(on_wait, wait)
+        loop.call_soon_threadsafe(delivered.set)
+        self._notice_delivered = delivered
+
     async def _enter(self) -> Session:
         await self._client.__aenter__()
         return self._client.session()
@@ -159,4 +171,6 @@ class BlockingClient:
             loop.call_soon_threadsafe(lambda: tasks[0].cancel())
             ended.wait()
             raise
+        if self._notice_delivered and threading.current_thread().name != _NOTICE_THREAD:
+            self._notice_delivered.wait()
         return tasks[0].result()

@@ -69,6 +69,7 @@ class Client:
         self._waits = Waits(on_wait, self._limits.notice_seconds)
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._entered = False
+        self._ever_entered = False
 
     async def __aenter__(self) -> Self:
         """Connect. Raise Unreachable, with the reply of each router, if none answers or knows a master."""
@@ -80,7 +81,7 @@ class Client:
             await self._tasks.stop()
             raise
         self._tasks.start("watch the route", self._routes.watch())
-        self._entered = True
+        self._entered = self._ever_entered = True
         return self
 
     async def __aexit__(
@@ -108,10 +109,21 @@ class Client:
     def session(self, window: int = SESSION_WINDOW) -> Session:
         """Return a new session. It ends with the client, or when nothing refers to it.
 
+        You can create it before `async with`, but it writes only inside.
+
         `window`: the maximum number of writes in flight.
         """
-        self._check_entered()
-        session = Session(self._masters, self._tasks, self._limits, self._waits, Outbox(random_session), window)
+        if self._ever_entered:
+            self._check_entered()
+        session = Session(
+            self._masters,
+            self._tasks,
+            self._limits,
+            self._waits,
+            Outbox(random_session),
+            window,
+            on_submit=self._check_ever_entered,
+        )
         self._sessions.add(session)
         return session
 
@@ -220,6 +232,10 @@ class Client:
     def _check_entered(self) -> None:
         if not self._entered:  # outside the context, no task looks for masters: a timeline would wait forever
             raise RuntimeError("a Client works within its context: async with Client(...) as client")
+
+    def _check_ever_entered(self) -> None:
+        if not self._ever_entered:  # after the context, a session is closed and raises its own error
+            self._check_entered()
 
     def _crashed(self, error: BaseException) -> None:
         """Fail all pending calls after a bug in a background task, because their answers would never arrive."""

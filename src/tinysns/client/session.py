@@ -13,7 +13,7 @@ prevents retry storms.
 
 import asyncio
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from hashlib import sha256
 
@@ -52,6 +52,7 @@ class Session:
     The methods that write raise SnsError. After 10 s without writes, the session closes its stream until the next one.
 
     `rests`: close the stream after `Limits.try_seconds` instead, for processes with thousands of idle sessions.
+    `on_submit`: called before each write. It can reject the write by raising an error.
     """
 
     def __init__(
@@ -64,10 +65,12 @@ class Session:
         window: int,
         *,
         rests: bool = False,
+        on_submit: Callable[[], None] = lambda: None,
     ) -> None:
         if not 1 <= window <= SESSION_WINDOW:
             raise ValueError(f"a window has room for 1 to {SESSION_WINDOW} writes, not {window}")
         self._masters, self._tasks, self._limits, self._outbox, self._window = masters, tasks, limits, outbox, window
+        self._on_submit = on_submit
         self._backoff = Backoff(masters)
         self._waiting = waits.waiting("a write")
         self._runner: asyncio.Task[None] | None = None
@@ -156,6 +159,7 @@ class Session:
         """
         if self._closed:
             raise Definite("this session is closed")
+        self._on_submit()
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await session.room() before each submit")
         _check(write)

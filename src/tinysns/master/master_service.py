@@ -133,6 +133,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             free_inodes=status.free_inodes,
             resident_bytes=_resident_bytes(),
             release=__version__,
+            fsync=True,
             started_unix_ns=self._started_unix_ns,
             fsyncs=status.fsyncs,
             turns=status.turns,
