@@ -15,7 +15,7 @@ tests:
         alertname: TinySNSNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: 'No master leads, so writes wait'}
+            exp_annotations: {summary: 'The cluster has no leader, so writes wait'}
       - eval_time: 7m
         alertname: TinySNSProcessDown
         exp_alerts:
@@ -38,7 +38,7 @@ tests:
         alertname: TinySNSMasterNotServing
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
-            exp_annotations: {summary: The master of h3 does not serve; one more loss may stop writes}
+            exp_annotations: {summary: The master of h3 does not serve; one more failure may stop writes}
       - eval_time: 15m
         alertname: TinySNSMasterBehind
         exp_alerts:
@@ -48,7 +48,7 @@ tests:
         alertname: TinySNSMasterRestarts
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
-            exp_annotations: {summary: The master that h3 watches ends again and again}
+            exp_annotations: {summary: The slave h3 keeps restarting its master}
       - eval_time: 15m
         alertname: TinySNSElections
         exp_alerts:
@@ -58,7 +58,7 @@ tests:
         alertname: TinySNSSlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
-            exp_annotations: {summary: A write of the log takes 250ms on h3}
+            exp_annotations: {summary: A log write takes 250ms on h3}
       - eval_time: 15m
         alertname: TinySNSDiskNearlyFull
         exp_alerts:

@@ -8,14 +8,14 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: No master leads, so writes wait
+          summary: The cluster has no leader, so writes wait
 
       - alert: TinySNSMasterNotServing
         expr: tinysns_master_serving == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The master of {{ $labels.instance }} does not serve; one more loss may stop writes
+          summary: The master of {{ $labels.instance }} does not serve; one more failure may stop writes
 
       - alert: TinySNSProcessDown
         expr: up{job="tinysns"} == 0
@@ -28,7 +28,7 @@ groups:
         expr: increase(tinysns_slave_master_restarts_total[15m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: The master that {{ $labels.instance }} watches ends again and again
+          summary: The slave {{ $labels.instance }} keeps restarting its master
 
       - alert: TinySNSMasterBehind
         expr: scalar(max(tinysns_master_commit_index)) - tinysns_master_applied_index > 10000
@@ -48,7 +48,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A write of the log takes {{ $value | humanizeDuration }} on {{ $labels.instance }}
+          summary: A log write takes {{ $value | humanizeDuration }} on {{ $labels.instance }}
 
       - alert: TinySNSDiskNearlyFull  # below master_reserve_mb (64), the master cannot lead
         expr: tinysns_master_disk_free_bytes < 256 * 1024 * 1024

@@ -36,7 +36,7 @@ def test_login_follow_post_and_read(service: Service, sns: Sns) -> None:
         "user": "ada", "users": ["ada", "bob"], "followers": ["ada", "bob"], "following": [],
     }  # fmt: skip
     assert "followers: ada bob" in sns("list", "ada").output
-    assert sns("unfollow", "bob", "ada").output == "bob no longer follows ada\n"
+    assert sns("unfollow", "bob", "ada").output == "bob has unfollowed ada\n"
 
 
 def test_every_line_of_standard_input_is_a_post(service: Service, sns: Sns) -> None:
@@ -130,7 +130,7 @@ def test_where_else_to_look_is_said_to_whom_nothing_better_was_said(
 ) -> None:
     assert "playbooks/status.yml" in sns(*command, "--router", "127.0.0.1:1").stderr
     wrong_port = sns(*command, "--router", service.cluster.masters[0].address, "--router", "127.0.0.1:1").stderr
-    assert "is it the right port?" in wrong_port
+    assert "check the port" in wrong_port
     assert "playbooks/status.yml" not in wrong_port
 
 
@@ -146,7 +146,7 @@ def test_failed_input_says_with_which_line_to_go_on(service: Service, sns: Sns, 
     sns("login", "ada")
     result = sns("post", "ada", "-", input=b"good\n\ngood\ngood\n" + bad)
     assert result.exit_code == 1
-    assert result.stderr == f"sns: {sentence}; posted: 3, up to line 4; go on with line 5\n"
+    assert result.stderr == f"sns: {sentence}; posted: 3, up to line 4; continue with line 5\n"
     assert [p.text for p in service.cluster.model.posts] == ["good"] * 3
 
 
@@ -159,7 +159,7 @@ def test_longest_line_is_a_post(service: Service, sns: Sns) -> None:
 def test_input_of_an_unknown_user_is_not_posted(service: Service, sns: Sns) -> None:
     result = sns("post", "eve", "-", input="x\n")
     assert result.exit_code == 1
-    assert result.stderr == "sns: 'eve' has never logged in; nothing was posted; go on with line 1\n"
+    assert result.stderr == "sns: 'eve' has never logged in; nothing was posted; continue with line 1\n"
 
 
 def test_settings_come_from_the_file_last(service: Service, sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,7 +16,7 @@ def test_the_members_are_shown(service: Service, sns: Sns) -> None:
     result = sns("members")
     assert result.exit_code == 0, result.stderr
     assert [line.strip().split(maxsplit=2) for line in result.output.splitlines()[1:]] == [
-        ["1", "h1", "leads"], ["2", "h2", "votes"], ["3", "h3", "no member"], ["7", "(none", "answers)  votes"],
+        ["1", "h1", "leader"], ["2", "h2", "voter"], ["3", "h3", "not a member"], ["7", "(no", "answer)  voter"],
     ]  # fmt: skip
     found = json.loads(sns("members", "--json").output)
     hosts = {"h1": 1, "h2": 2, "h3": 3}

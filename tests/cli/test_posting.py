@@ -38,5 +38,5 @@ async def test_with_a_full_window_it_is_still_known_which_line_was_posted_last(
             await posting
         for master in cluster.masters:
             master.resume()
-    said = "posted: 3, up to line 3; whether lines 4 to 68 were posted is not known"
+    said = "posted: 3, up to line 3; lines 4 to 68 may have been posted"
     assert said in capsys.readouterr().err

@@ -182,9 +182,9 @@ def test_interrupted_input_says_how_far_it_came(service: Service) -> None:
         service.do(_posted(service, 2))
         poster.send_signal(signal.SIGINT)
         assert poster.stderr.read() in (
-            "sns: interrupted; posted: 2, up to line 3; go on with line 4\n",
-            "sns: interrupted; nothing was posted; whether lines 1 to 3 were posted is not known:"
-            " look before you go on\n",  # the answer was still on its way
+            "sns: interrupted; posted: 2, up to line 3; continue with line 4\n",
+            "sns: interrupted; nothing was posted; lines 1 to 3 may have been posted:"
+            " check a timeline before you continue\n",  # the answer was still on its way
         )
         assert poster.wait(60) == 130
 

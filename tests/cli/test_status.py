@@ -1,4 +1,4 @@
-"""`sns status` shows every process, and fails with a sentence when something is not well."""
+"""`sns status` shows every process, and fails with a sentence when something is unhealthy."""
 
 import json
 from collections.abc import Callable
@@ -21,8 +21,8 @@ def test_healthy_service(service: Service, sns: Sns) -> None:
     assert (result.exit_code, result.stderr) == (0, "")
     lines = [line.split() for line in result.output.splitlines()]
     assert [line[1] for line in lines[1:]] == ["router", "master", "slave", "master", "slave", "master", "slave"]
-    assert lines[2][:6] == ["h1", "master", "4000", "1", "leads", "1"]
-    assert lines[4][:6] == ["h2", "master", "4000", "1", "stands", "by"]
+    assert lines[2][:6] == ["h1", "master", "4000", "1", "leader", "1"]
+    assert lines[4][:6] == ["h2", "master", "4000", "1", "standby", "1"]
     assert max(len(line) for line in result.output.splitlines()) <= 80
 
 
@@ -40,14 +40,14 @@ def test_dead_processes_are_listed_with_the_reason(service: Service, sns: Sns) -
     result = sns("status")
     assert result.exit_code == 3
     assert result.stdout.count("no answer") == 2
-    assert "refuses" in result.stdout
+    assert "not serving" in result.stdout
     assert result.stderr == (
-        "sns: not well: the master h2 does not serve: its disk is full; the master h3 does not answer: nothing listens"
+        "sns: unhealthy: the master h2 does not serve: its disk is full; the master h3 does not answer: nothing listens"
         " there; the slave h2 does not answer: nothing listens there\n"
     )
 
 
-def test_no_leader_is_not_well(service: Service, sns: Sns) -> None:
+def test_no_leader_is_unhealthy(service: Service, sns: Sns) -> None:
     service.do(service.cluster.masters[0].kill())
     result = sns("status")
     assert result.exit_code == 3
@@ -84,7 +84,7 @@ EXPECTED = {
     "term": 12,
     "problems": [
         "the master name cannot report to a router: router_problems",
-        "the slave name says that its master is state: master_problem",
+        "the slave name reports that its master is state: master_problem",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],
     "masters": [

@@ -47,19 +47,19 @@ def slave_lines(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> li
 
 
 def test_a_backup_router_is_a_word_beside_its_slave(capsys: pytest.CaptureFixture[str]) -> None:
-    assert slave_lines(healthy(), capsys) == ["watches", "watches, backup router", "watches, backup router"]
+    assert slave_lines(healthy(), capsys) == ["up", "up, backup router", "up, backup router"]
     assert healthy().problems() == ()
 
 
 def test_a_backup_router_that_does_not_answer_is_seen_and_said(capsys: pytest.CaptureFixture[str]) -> None:
     status = without("h3")
-    assert slave_lines(status, capsys) == ["watches", "watches, backup router", "watches, no backup router"]
+    assert slave_lines(status, capsys) == ["up", "up, backup router", "up, no backup router"]
     assert status.problems() == ("the backup router 10.0.0.3:3010 does not answer: nothing listens there",)
 
 
 def test_the_router_is_not_one_of_the_backup_routers(capsys: pytest.CaptureFixture[str]) -> None:
     status = without("h1")
-    assert slave_lines(status, capsys) == ["watches", "watches, backup router", "watches, backup router"]
+    assert slave_lines(status, capsys) == ["up", "up, backup router", "up, backup router"]
     assert status.problems() == ("the router 10.0.0.1:3010 does not answer: nothing listens there",)
 
 
@@ -67,7 +67,7 @@ def test_a_master_that_no_router_has_heard_of_is_missed() -> None:
     status = healthy()
     leader = dataclasses.replace(status.masters[0], voters=(1, 2, 3, 4))
     (problem,) = dataclasses.replace(status, masters=(leader, *status.masters[1:])).problems()
-    assert "only 3 of 4 masters were heard of" in problem
+    assert "only 3 of 4 masters have reported" in problem
 
 
 def test_a_master_that_cannot_report_to_a_router_says_why() -> None:

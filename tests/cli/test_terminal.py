@@ -130,7 +130,7 @@ def test_interrupt_ends_waiting_for_an_answer(service: Service, bob: Callable[[]
     terminal.type("follow ann\r")
     terminal.sees(": a write waits;")
     terminal.interrupt()
-    terminal.sees("sns: interrupted; it may take effect all the same\n")
+    terminal.sees("sns: interrupted; the command may still take effect\n")
     terminal.sees("Cmd> ")
     service.cluster.faults = {}
 

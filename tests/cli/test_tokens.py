@@ -14,7 +14,7 @@ def test_one_that_could_not_be_written_is_made_anew(tmp_path: Path, monkeypatch:
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (0, hard))  # as on a full disk
     try:
-        with pytest.raises(click.ClickException, match="cannot be kept"):
+        with pytest.raises(click.ClickException, match="cannot store the token"):
             tokens.prepare("ada")
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))

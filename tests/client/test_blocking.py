@@ -91,7 +91,7 @@ def test_a_timeline_that_outlives_its_client_ends_without_noise(cluster: Cluster
     with BlockingClient(cluster.router_addresses) as client:
         posts = _begun(client)
     del posts
-    with pytest.raises(RuntimeError, match="within its context"):
+    with pytest.raises(RuntimeError, match="is not connected"):
         client.login("ada")
 
 
@@ -137,7 +137,7 @@ with BlockingClient(sys.argv[1:]) as client:
 def test_behind_a_fork_one_sentence_says_what_to_do_and_the_parent_goes_on(cluster: Cluster) -> None:
     command = (sys.executable, "-c", _FORKS, *cluster.router_addresses)
     ran = subprocess.run(command, capture_output=True, text=True, timeout=120)
-    assert "RuntimeError: a BlockingClient does not survive os.fork: make one in each process" in ran.stderr
+    assert "RuntimeError: a BlockingClient does not survive os.fork: create one in each process" in ran.stderr
     assert (ran.returncode, ran.stdout) == (0, "the child ended with 1\n")
     assert set(cluster.model.users) == {"ada", "cid"}
 
@@ -145,7 +145,7 @@ def test_behind_a_fork_one_sentence_says_what_to_do_and_the_parent_goes_on(clust
 def test_without_its_context_one_sentence_says_what_to_do() -> None:
     client = BlockingClient(["127.0.0.1:1"])
     for call in (lambda: client.login("ada"), lambda: client.list("ada"), lambda: next(client.timeline("ada"))):
-        with pytest.raises(RuntimeError, match="works within its context"):
+        with pytest.raises(RuntimeError, match="is not connected; use: with"):
             call()
 
 

@@ -145,7 +145,7 @@ async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pyt
         empty.empty = True
         hung.hang()
         wrong = {
-            master: f"no router answers (tried {master}: what listens there does not know",
+            master: f"no router answers (tried {master}: another kind of server listens there",
             "127.0.0.1:1": "127.0.0.1:1: nothing listens there",
             empty.address: "no router knows a master, is the service running",
             hung.address: "no answer in time",
@@ -163,7 +163,7 @@ async def test_something_else_that_listens_on_the_port_is_called_that() -> None:
     server = await asyncio.start_server(greet, "127.0.0.1", 0, family=socket.AF_INET)
     async with server:
         port = server.sockets[0].getsockname()[1]
-        with pytest.raises(Unreachable, match="is it the right port"):
+        with pytest.raises(Unreachable, match="check the port"):
             await _enter(f"127.0.0.1:{port}")
 
 
@@ -182,10 +182,10 @@ async def test_without_its_context_one_sentence_says_what_to_do() -> None:
         async with left:
             pass
         for client in (never, left):
-            with pytest.raises(RuntimeError, match="works within its context"):
+            with pytest.raises(RuntimeError, match="is not connected; use: async with"):
                 await client.session().login("ada")
             for call in (client.list("ada"), client.history("ada"), anext(client.timeline("ada"))):
-                with pytest.raises(RuntimeError, match="works within its context"):
+                with pytest.raises(RuntimeError, match="is not connected; use: async with"):
                     await call
 
 

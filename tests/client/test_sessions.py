@@ -237,7 +237,7 @@ async def test_forgotten_session_is_indefinite_for_what_was_tried_twice() -> Non
         cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
         for master in cluster.masters:
             master.resume()
-        with pytest.raises(Indefinite, match="forgotten"):
+        with pytest.raises(Indefinite, match="has expired"):
             await answer
         await session.post("ada", ["next"])
         assert [p.text for p in cluster.model.posts][-1] == "next"

@@ -225,7 +225,7 @@ async def test_who_reads_when_the_client_is_left_is_told_so() -> None:
             await anext(posts)
             reading = asyncio.ensure_future(anext(posts))
             await asyncio.sleep(0)
-        with pytest.raises(Definite, match="was left"):
+        with pytest.raises(Definite, match="was closed"):
             async with asyncio.timeout(SOON_SECONDS):
                 await reading
 

@@ -48,7 +48,7 @@ def test_who_is_missing_is_known() -> None:
 @pytest.mark.parametrize(
     ("group", "node", "part", "sentence"),
     [
-        (FOUR, 3, Part.LEARNER, "h3 has a vote already"),
+        (FOUR, 3, Part.LEARNER, "h3 is already a voter"),
         (Group(frozenset({1, 2})), 2, Part.NONE, "without h2 one master alone"),
         (Group(frozenset({1, 2, 4})), 3, Part.LEARNER, "may have been used before"),
         (Group(frozenset({1, 2, 4})), 5, Part.VOTER, "h5 must be a learner first"),

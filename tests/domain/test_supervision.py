@@ -172,7 +172,7 @@ def test_a_master_that_falls_silent_while_it_starts_is_called_silent() -> None:
     story = Story().started()
     story.feed(Heartbeat(story.now, 1, 0, False)).pass_time(10, heartbeats=False)
     assert story.does(Kill)
-    assert "said nothing for 3 s" in sentences(story.actions)
+    assert "sent no heartbeat for 3 s" in sentences(story.actions)
 
 
 def test_a_heartbeat_of_a_master_that_does_not_serve_is_a_sign_of_life_too() -> None:

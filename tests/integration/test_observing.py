@@ -126,5 +126,5 @@ def test_one_host_tells_what_all_of_them_said_and_who_is_missing(service: LocalC
     assert alone.returncode == 3
     assert "h3 is missing: " in alone.stderr
     assert {json.loads(line)["host"] for line in alone.stdout.splitlines()} == {"h1", "h2"}
-    assert "'soon' is no span of time" in logs(service, "--since", "soon").stderr
-    assert "there is no host h9; there are h1, h2, h3" in logs(service, "--host", "h9").stderr
+    assert "'soon' is not a duration" in logs(service, "--since", "soon").stderr
+    assert "there is no host h9; the hosts are h1, h2, h3" in logs(service, "--host", "h9").stderr

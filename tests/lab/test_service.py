@@ -119,7 +119,7 @@ def test_a_hung_master_is_noticed_killed_and_replaced(service: Service, which: s
         waits_for_another(service, host, before)
         assert "SIGKILL" in service.look().slave(host).last_exit
         journal = service.on(host, f"journalctl --unit={SLAVE} --no-pager --output=cat")
-        assert f"the master (pid {before.pid}) said nothing for" in journal
+        assert f"the master (pid {before.pid}) sent no heartbeat for" in journal
 
 
 def test_stopping_a_slave_stops_its_master_in_order_and_starting_it_brings_both_back(service: Service) -> None:
@@ -364,7 +364,7 @@ def test_a_person_can_look_into_it_over_ssh(service: Service) -> None:
     assert f"pid {master.pid}" in service.on("h2", f"journalctl -u {SLAVE}")
     state = f"sudo -u tinysns sh -c 'sqlite3 -readonly {DATA}/tinysns/state/*/sns.db \"select count(*) from users\"'"
     assert int(service.on("h2", state)) == master.users
-    assert "leads" in service.on("h2", "sns status")
+    assert "leader" in service.on("h2", "sns status")
 
 
 # -- the proof that the power-cut test can fail ------------------------------------------------------------------------

@@ -92,7 +92,7 @@ def test_a_state_with_a_life_is_never_founded_again(tmp_path: Path) -> None:
 def test_without_an_invitation_nothing_is_founded(tmp_path: Path) -> None:
     with pytest.raises(CannotStart, match="no invitation"):
         founding.confirm(settings(tmp_path))
-    with pytest.raises(CannotStart, match="no founded member"):
+    with pytest.raises(CannotStart, match="holds no member"):
         founding.membership(settings(tmp_path))
 
 
@@ -101,7 +101,7 @@ def test_the_data_of_another_node_is_noticed(tmp_path: Path) -> None:
     founding.invite(host, "c1")
     founding.confirm(host)
     others = tuple(replace(m, node=m.node + 4) for m in host.members)
-    with pytest.raises(CannotStart, match="belongs to node 1, but the settings say node 5"):
+    with pytest.raises(CannotStart, match="belongs to node 1, but the settings have node 5"):
         founding.membership(replace(host, members=others))
     founding.membership(replace(host, members=(host.me, *others[1:])))  # others were replaced
 

@@ -93,7 +93,7 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
 def test_only_what_is_named_or_empty_is_replaced_and_then_it_is_kept(tmp_path: Path, backup: Path) -> None:
     host = host_with_posts(tmp_path / "other")
     for named in ("", "another"):
-        with pytest.raises(CannotStart, match=f"holds the data of cluster {OLD}, which was not named"):
+        with pytest.raises(CannotStart, match=f"holds the data of cluster {OLD}; confirm with restore_replaces"):
             restore(host, backup, named)
     assert founding.status(host) == ("founded", OLD)
     restore(host, backup, OLD)

@@ -102,7 +102,7 @@ async def test_all_who_ask_at_a_moment_get_one_copy_that_leaves_nothing_behind(
         await context.stands_still.wait()
     assert len(made) == 1
     assert set(folder.rglob("*")) == before, "a crash now would leave nothing"
-    with pytest.raises(Ended, match="others fetch the state here already; ask another master"):
+    with pytest.raises(Ended, match="readers are already fetching a snapshot; try another master"):
         await master.FetchState(REQUEST, Context())
     for context in slow:
         context.goes_on.set()
@@ -172,7 +172,7 @@ async def test_a_reader_that_stands_still_is_dropped(
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "STILL_SECONDS", 0.05)
     master = service(tmp_path, state, Standing())
-    with pytest.raises(Ended, match="nothing was read of the state"):
+    with pytest.raises(Ended, match="the snapshot was not read"):
         await master.FetchState(REQUEST, Context(takes=0))
     assert not master._copies.is_there
 
@@ -212,7 +212,7 @@ def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_pat
     [
         ("c2", Standing(), "cluster c1, not c2"),
         ("c1", Standing(applied_index=6), "behind 7"),
-        ("c1", Standing(free_bytes=64 << 20), "no room for a copy"),  # as many are to be kept
+        ("c1", Standing(free_bytes=64 << 20), "no room for a snapshot"),  # as many are to be kept
     ],
 )
 async def test_a_copy_is_refused(

@@ -61,5 +61,5 @@ def test_durations_that_do_not_fit_are_refused_with_a_sentence(tmp_path: Path) -
     founding.invite(host, "c1")
     founding.confirm(host)
     unfit = replace(host, consensus=Consensus(election_ms=100, heartbeat_ms=90))
-    with pytest.raises(CannotStart, match=r"do not fit: three heartbeats .* must not be longer than election"):
+    with pytest.raises(CannotStart, match=r"invalid settings .*: three heartbeats .* must not be longer than election"):
         open_member(unfit, "c1", 1)

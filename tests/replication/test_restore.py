@@ -91,8 +91,8 @@ async def test_a_member_that_is_fetching_refuses_and_serves_again_afterwards(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with fetching(tmp_path, monkeypatch) as world:
-        await until(lambda: "fetching the state" in world.member.replica.problem, "it says what it does")
-        with pytest.raises(NotServing, match="fetching the state"):
+        await until(lambda: "fetching a snapshot" in world.member.replica.problem, "it says what it does")
+        with pytest.raises(NotServing, match="fetching a snapshot"):
             await world.member.replica.read_barrier()
         await world.write(30)
         await caught_up(world)

@@ -50,7 +50,7 @@ async def test_who_hangs_up_in_the_middle_leaves_no_traceback(
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, no orderly end
         connection.close()
     await asyncio.to_thread(lambda: urllib.request.urlopen(f"http://{address}/metrics", timeout=60).close())
-    assert [record.getMessage().partition(":")[0] for record in caplog.records] == ["a scrape was broken off"]
+    assert [record.getMessage().partition(":")[0] for record in caplog.records] == ["a scrape failed"]
     assert "Traceback" not in capfd.readouterr().err
 
 

@@ -24,7 +24,7 @@ def test_a_second_master_is_told_who_the_first_one_is(tmp_path: Path) -> None:
 
 
 def test_no_runtime_folder_is_one_sentence(tmp_path: Path) -> None:
-    with pytest.raises(CannotStart, match="does the runtime folder exist"):
+    with pytest.raises(CannotStart, match="check the runtime folder"):
         hold_lock(tmp_path / "missing" / "master.lock").__enter__()
 
 

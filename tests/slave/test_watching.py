@@ -79,7 +79,7 @@ async def test_a_stopped_master_is_noticed_killed_and_replaced(make_host: MakeHo
     assert second.last_exit == "killed by SIGKILL"
     (replacement,) = (start for start in host.starts() if start.pid == second.master_pid)
     assert replacement.at - stopped_at > SILENCE_SECONDS / 2
-    assert f"said nothing for {SILENCE_SECONDS:g} s" in host.log.read_text()
+    assert f"sent no heartbeat for {SILENCE_SECONDS:g} s" in host.log.read_text()
 
 
 async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(make_host: MakeHost) -> None:
@@ -97,7 +97,7 @@ async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(m
     loop = f"the event loop of the master (pid {first.master_pid}) has not run for"
     assert said.count(loop) == 2, "once when it is noticed, and once before the end"
     assert "s: SIGKILL" in said
-    assert "said nothing" not in said
+    assert "sent no heartbeat" not in said
 
 
 async def test_a_master_that_never_speaks_is_replaced_after_its_time_to_start(make_host: MakeHost) -> None:

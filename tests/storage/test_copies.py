@@ -185,7 +185,7 @@ def corrupt(copy: bytes, cause: str) -> bytes:
 def test_a_damaged_copy_is_not_used(source: StateMachine, receiver: StateMachine, tmp_path: Path, cause: str) -> None:
     source.copy_to(tmp_path / "copy")
     (tmp_path / "copy").write_bytes(corrupt((tmp_path / "copy").read_bytes(), cause))
-    with pytest.raises(BadCopy, match="the received state is not used"):
+    with pytest.raises(BadCopy, match="cannot use the received snapshot"):
         stage(receiver, tmp_path / "copy", 5)
     assert {path.name for path in (tmp_path / "receiver").iterdir()} == {"current", "0"}
     assert receiver.applied_index == 1
@@ -195,7 +195,7 @@ def test_a_copy_at_another_index_or_of_another_cluster_is_not_used(
     source: StateMachine, receiver: StateMachine, tmp_path: Path
 ) -> None:
     source.copy_to(tmp_path / "copy")
-    with pytest.raises(BadCopy, match="stands at log index 5, not 6"):
+    with pytest.raises(BadCopy, match="is at log index 5, not 6"):
         stage(receiver, tmp_path / "copy", 6)
     other = StateMachine.create(tmp_path / "other", "77aa")
     with pytest.raises(BadCopy, match="belongs to cluster 4e9d"):

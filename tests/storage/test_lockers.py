@@ -88,7 +88,7 @@ def test_a_reader_that_keeps_the_write_ahead_log_from_ending_is_named(
         for _ in range(20):
             log.post("ann", "x" * 60_000)
         machine.checkpoint()
-        assert f"(pid {pid}) reads the state; close that" in caplog.text
+        assert f"(pid {pid}) reads the state; close it" in caplog.text
         caplog.clear()
     log.post("ann", "x")
     machine.checkpoint()

@@ -203,7 +203,7 @@ def test_a_committed_entry_that_is_none_of_ours_stops_nothing(
     assert machine.applied_index == 4
     machine.apply([(5, b"\xff")], 5)
     (told,) = caplog.messages
-    assert "entry 2 of the log holds something that is no write" in told
+    assert "log entry 2 is not a valid write" in told
 
 
 def test_entries_that_were_applied_are_skipped_without_effects(machine: StateMachine) -> None:

@@ -1,4 +1,4 @@
-"""The commands of `sns`. Imports of the client stand inside them, so that --help and completion start fast."""
+"""The commands of `sns`. Each imports the client itself, so that --help and completion start fast."""
 
 import hashlib
 import json as json_
@@ -18,25 +18,24 @@ if TYPE_CHECKING:
 
 _EPILOG = """\b
 Exit status:
-  0  done
-  1  the service refused it (it had no effect)
-  2  wrong usage or settings
-  3  nobody answered, the outcome is not known, or (status) something is not well
-  130  interrupted with ^C
+  0    success
+  1    the service refused the request, which had no effect
+  2    wrong arguments or settings
+  3    no answer or unknown outcome; for status: the cluster is unhealthy
+  130  interrupted with Ctrl-C
 
-Routers: --router ADDRESS:PORT (may be repeated), else SNS_ROUTERS=ADDRESS:PORT,..., else /etc/tinysns/client.toml,
-else the cluster that `sns play` has started.
-With SNS_CA=FILE, the certificate of the service's authority, they are spoken to over TLS.
+sns takes its routers from the first of: --router, SNS_ROUTERS=ADDRESS:PORT,..., /etc/tinysns/client.toml, a running
+`sns play`. To use TLS, set SNS_CA to the file with the service's CA certificate.
 """
 
-_MOST = (1 << 64) - 1  # that a message can hold
+_MAX_UINT64 = (1 << 64) - 1
 
 _user = click.argument("user", shell_complete=completing.users)
 _target = click.argument("target", shell_complete=completing.users)
 _router = click.option(
-    "--router", "routers", multiple=True, metavar="ADDRESS:PORT", help="A router to ask. May be given several times."
+    "--router", "routers", multiple=True, metavar="ADDRESS:PORT", help="Use this router. Can be repeated."
 )
-_json = click.option("--json", "as_json", is_flag=True, help="Answer in JSON.")
+_json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
 class _Commands(click.Group):
@@ -46,18 +45,18 @@ class _Commands(click.Group):
             result = super().invoke(ctx)
             sys.stdout.flush()
             return result
-        except KeyboardInterrupt:  # click would say "Aborted!" and exit with 1, which means something else here
+        except KeyboardInterrupt:  # click would exit with 1, which means a refusal here
             sys.exit(running.EXIT_INTERRUPTED)
-        except BrokenPipeError:  # the same
+        except BrokenPipeError:  # the reader of the output has left, which is not an error
             stdio.discard_output()
             sys.exit()
-        except OSError as e:  # what was to be done may be done, and only the answer found no place
+        except OSError as e:  # the command may have taken effect before its output failed
             stdio.discard_output()
             running.fail(f"{e.filename or 'standard output'}: {e.strerror or e}", running.EXIT_UNKNOWN)
 
 
 def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> None:
-    """Two builds of one version differ in the hash of their code."""
+    """Print the version and a hash of the code, which distinguishes builds of one version."""
     if wanted:
         package, digest = Path(__file__).parents[1], hashlib.sha256()
         for path in sorted(package.rglob("*.py")):
@@ -76,14 +75,14 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     help="Show the version and the build, and exit.",
 )
 def main() -> None:
-    """Tiny SNS: log in, follow, post and read timelines; see how the service is."""
+    """Use and operate Tiny SNS: log in, follow, post, read timelines and check the cluster."""
 
 
 @main.command()
 @_user
 @_router
 def login(user: str, routers: tuple[str, ...]) -> None:
-    """Log USER in. The first time makes the user known."""
+    """Log in as USER. The first login creates the user."""
 
     from tinysns.cli.shell.course_texts import welcome
 
@@ -98,10 +97,10 @@ def login(user: str, routers: tuple[str, ...]) -> None:
 @_user
 @_router
 def register(user: str, routers: tuple[str, ...]) -> None:
-    """Make the name USER yours: from now on nobody can use it without its token.
+    """Protect the name USER with a token. Needs TLS.
 
-    The token is kept in $XDG_CONFIG_HOME/tinysns/tokens, where all commands find it. Elsewhere give it in SNS_TOKEN.
-    Do it again for a new token; the old one ends then.
+    The token is stored in $XDG_CONFIG_HOME/tinysns/tokens, where all commands find it. On other machines, set
+    SNS_TOKEN. To replace the token, run this command again.
     """
     from tinysns.cli import tokens
 
@@ -116,13 +115,13 @@ def register(user: str, routers: tuple[str, ...]) -> None:
 @_user
 @_router
 def revoke(user: str, routers: tuple[str, ...]) -> None:
-    """Give the registered name USER back: its token ends, and anybody can use the name."""
+    """Unregister USER. Its token stops working, and anyone can use the name."""
     from tinysns.cli import tokens
 
     async def work(client: "Client") -> None:
         await client.session().register(user, "")
-        tokens.forget(user)
-        click.echo(f"{user} is anybody's name again")
+        tokens.delete(user)
+        click.echo(f"{user} is not registered; anyone can use the name")
 
     running.with_tls_client(routers, work, user)
 
@@ -132,7 +131,7 @@ def revoke(user: str, routers: tuple[str, ...]) -> None:
 @_target
 @_router
 def follow(user: str, target: str, routers: tuple[str, ...]) -> None:
-    """Let USER follow TARGET: posts from now on appear in USER's timeline."""
+    """Follow TARGET as USER. Later posts of TARGET appear in USER's timeline."""
 
     async def work(client: "Client") -> None:
         await client.session().follow(user, target)
@@ -146,11 +145,11 @@ def follow(user: str, target: str, routers: tuple[str, ...]) -> None:
 @_target
 @_router
 def unfollow(user: str, target: str, routers: tuple[str, ...]) -> None:
-    """Let USER follow TARGET no longer."""
+    """Unfollow TARGET as USER."""
 
     async def work(client: "Client") -> None:
         await client.session().unfollow(user, target)
-        click.echo(f"{user} no longer follows {target}")
+        click.echo(f"{user} has unfollowed {target}")
 
     running.with_client(routers, work, user)
 
@@ -160,7 +159,7 @@ def unfollow(user: str, target: str, routers: tuple[str, ...]) -> None:
 @_json
 @_router
 def list_(user: str, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Show all users, who follows USER and whom USER follows."""
+    """List all users, and the followers and follows of USER."""
 
     async def work(client: "Client") -> None:
         _show_listing(user, await client.list(user), as_json)
@@ -184,7 +183,7 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
 @_json
 @_router
 def post(user: str, text: str, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Post TEXT as USER; with - as TEXT, every line of standard input is a post (empty lines are left out)."""
+    """Post TEXT as USER. If TEXT is -, post each non-empty line of standard input."""
     from tinysns.cli import lines, posting
 
     async def work(client: "Client") -> None:
@@ -200,17 +199,22 @@ def post(user: str, text: str, as_json: bool, routers: tuple[str, ...]) -> None:
 
 @main.command()
 @_user
-@click.option("--follow", "-f", "forever", is_flag=True, help="Wait for new posts, through failovers too.")
+@click.option("--follow", "-f", "forever", is_flag=True, help="Wait for new posts, even during failovers.")
 @click.option(
-    "--after", "after_position", type=click.IntRange(0, _MOST), default=0, metavar="POSITION", help="Only later posts."
+    "--after",
+    "after_position",
+    type=click.IntRange(0, _MAX_UINT64),
+    default=0,
+    metavar="POSITION",
+    help="Show only posts after this position.",
 )
-@click.option("--limit", type=click.IntRange(1), metavar="N", help="End after so many posts.")
+@click.option("--limit", type=click.IntRange(1), metavar="N", help="Stop after N posts.")
 @_json
 @_router
 def timeline(
     user: str, forever: bool, after_position: int, limit: int | None, as_json: bool, routers: tuple[str, ...]
 ) -> None:
-    """Show the posts of those whom USER follows, oldest first. With --json, one object a line."""
+    """Show USER's timeline, oldest post first. With --json, print one object per line."""
     from tinysns.cli import reading
 
     async def work(client: "Client") -> None:
@@ -229,31 +233,31 @@ def _show_post(post: "TimelinePost", as_json: bool) -> str:
 
 
 @main.command()
-@click.option("--watch", "-w", is_flag=True, help="Show it again every second, until ^C.")
+@click.option("--watch", "-w", is_flag=True, help="Refresh every second until you press Ctrl-C.")
 @_json
 @_router
 def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Show every process, who leads, terms and positions. Exit status 3 if something is not well."""
+    """Show all processes, the leader and any problems. Exit with 3 if the cluster is unhealthy."""
     from tinysns.cli import status_table
     from tinysns.client.status import cluster_status
 
     if watch and as_json:
-        raise click.UsageError("--watch is for people; ask again for another --json")
+        raise click.UsageError("--watch and --json cannot be combined")
 
     async def work() -> None:
         found = await cluster_status(*client_config.entrance(routers))
         status_table.show(found, as_json)
         if problems := found.problems():
-            running.fail("not well: " + "; ".join(problems), running.EXIT_UNKNOWN)
+            running.fail("unhealthy: " + "; ".join(problems), running.EXIT_UNKNOWN)
 
     running.run(status_table.watch(client_config.entrance(routers)) if watch else work())
 
 
 @main.command()
-@click.option("--port", type=click.IntRange(1, 65535), help="Port of the page. By default, any that is free.")
+@click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @_router
 def watch(port: int | None, routers: tuple[str, ...]) -> None:
-    """Serve a page that shows the hosts, the leader and the last failover. It cannot change the cluster.
+    """Serve a read-only page about the cluster. It shows the hosts, the leader and the last failover.
 
     Ctrl-C ends it. The failover is shown only if this machine is a host of the service, or runs the playground.
     """
@@ -270,7 +274,11 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 @main.command()
 @_json
 def why(as_json: bool) -> None:
-    """On a host of the service: who leads and why, and what happened here. Needs no other host."""
+    """Explain the state of this host and its recent events.
+
+    Run it on a host of the service. It works even if all processes and all other hosts are down. To see crashes from
+    before a reboot, run it as root: they come from the journal.
+    """
     from tinysns.cli import why as why_
 
     found = list(why_.lines(why_.look(client_config.CONFIG.parent)))
@@ -281,11 +289,11 @@ def why(as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--since", default="1h", show_default=True, metavar="SPAN", help="How far back: 90s, 15m, 2h, 1d.")
-@click.option("--host", "hosts", multiple=True, metavar="NAME", help="Only of this host. May be given several times.")
+@click.option("--since", default="1h", show_default=True, metavar="SPAN", help="Go back this far: 90s, 15m, 2h, 1d.")
+@click.option("--host", "hosts", multiple=True, metavar="NAME", help="Show only this host. Can be repeated.")
 @_json
 def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
-    """On a host of the service: what the masters and slaves of all hosts said, in one order of time."""
+    """Show the recent logs of all hosts, merged by time. Run it on a host of the service."""
     from tinysns.cli import logs as logs_
 
     lines, missing = running.run(logs_.collect(client_config.CONFIG.parent, hosts, logs_.span_seconds(since)))
@@ -296,12 +304,13 @@ def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied the log up to there.")
+@click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied this log index.")
 @click.argument("file", type=click.Path(path_type=Path))
 def backup(at_least: int, file: Path) -> None:
-    """As root on a host of the service: copy its state to FILE, while it goes on, and print what is in it.
+    """Copy this host's database to FILE, and print a summary.
 
-    playbooks/backup.yml does it for you, on a standby, and brings the file home.
+    Run it as root on a host of the service, which keeps running. playbooks/backup.yml runs it on a standby and fetches
+    the file for you.
     """
     from tinysns.cli import host_backup
 
@@ -312,7 +321,10 @@ def backup(at_least: int, file: Path) -> None:
 @click.argument("file", type=click.Path(path_type=Path))
 @_router
 def probe(file: Path, routers: tuple[str, ...]) -> None:
-    """Write into FILE, until ^C, the longest pause that a client has seen; what it asks for has no effect."""
+    """Measure the longest pause that a client sees.
+
+    The result is written to FILE twice a second until you press Ctrl-C. The probe changes no data.
+    """
     from tinysns.cli import probing
 
     running.with_client(routers, lambda client: probing.probe(client, file))
@@ -320,26 +332,33 @@ def probe(file: Path, routers: tuple[str, ...]) -> None:
 
 @main.command(hidden=True)
 @click.argument("phase", type=click.Choice(("look", "prepare", "replace", "confirm", "end")))
-@click.option("--cluster", default="", metavar="ID", help="prepare: the new one; replace: whose data may be replaced")
-@click.option("--begin", default=0, metavar="INDEX", help="prepare: where the log begins, unless the backup is ahead")
+@click.option("--cluster", default="", metavar="ID", help="Name the new cluster (prepare) or the old one (replace).")
+@click.option("--begin", default=0, metavar="INDEX", help="Start the log at this index or later (prepare).")
 @click.argument("file", type=click.Path(path_type=Path), required=False)
 def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
-    """One phase of playbooks/restore.yml on this host; see master/restoring.py."""
+    """Run one phase of playbooks/restore.yml on this host."""
     from tinysns.cli import host_backup
 
     click.echo(json_.dumps(host_backup.restore(client_config.CONFIG.parent, phase, cluster, begin, file)))
 
 
 @main.command()
-@click.option("--dismiss", type=click.IntRange(1, _MOST), metavar="NODE", help="Take this node out of the group.")
-@click.option("--admit", type=click.IntRange(1, _MOST), metavar="NODE", help="Let this node catch up, and then vote.")
-@click.option("--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="How long that may take.")
+@click.option("--dismiss", type=click.IntRange(1, _MAX_UINT64), metavar="NODE", help="Remove the member with this id.")
+@click.option(
+    "--admit",
+    type=click.IntRange(1, _MAX_UINT64),
+    metavar="NODE",
+    help="Add this node. It votes once it has caught up.",
+)
+@click.option(
+    "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
+)
 @_json
 @_router
 def members(dismiss: int | None, admit: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Show who is a member of the consensus group; dismiss or admit one.
+    """List, remove or add members of the consensus group.
 
-    A master that lost its data is replaced by playbooks/replace.yml, which does this and the rest.
+    To replace a master that has lost its data, use playbooks/replace.yml instead.
     """
     from tinysns.cli import members_table as table
     from tinysns.client import members as group
@@ -359,13 +378,14 @@ def members(dismiss: int | None, admit: int | None, seconds: float, as_json: boo
 @_user
 @_router
 def shell(user: str, routers: tuple[str, ...]) -> None:
-    """The interactive screen of the course's client, as USER: LIST, FOLLOW, UNFOLLOW, TIMELINE (in any case), EXIT.
+    """Open the course client's interactive screen as USER.
 
-    In the timeline every line is a post; ^C goes back to the commands, ^D ends. ^I completes, the arrow keys bring
-    earlier lines back (kept in $XDG_STATE_HOME/tinysns).
+    The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE and EXIT, in upper or lower case. In the timeline, each line is a
+    post. Ctrl-C returns to the commands, and Ctrl-D exits. Tab completes, and the arrow keys recall earlier lines
+    (stored in $XDG_STATE_HOME/tinysns).
 
-    With input from a pipe or a file it prints what the course's client would print, ends with the input once every
-    post is acknowledged, and with the worst status of its commands. Explanations go to standard error.
+    With input from a pipe or a file, the output is that of the course client. Explanations go to standard error. The
+    shell waits until all posts are acknowledged, and exits with the highest status of its commands.
     """
     from tinysns.cli.shell.commands import run_shell
 
@@ -375,7 +395,7 @@ def shell(user: str, routers: tuple[str, ...]) -> None:
 @main.command()
 @click.argument("shell", type=click.Choice(("bash", "zsh", "fish")))
 def completion(shell: str) -> None:
-    """Print what makes SHELL complete sns: commands, options, and users if a router answers at once.
+    """Print the tab completion script for SHELL. It completes commands, options and user names.
 
     \b
     bash (4.4 or newer)  eval "$(sns completion bash)"     in ~/.bashrc
@@ -389,8 +409,8 @@ def completion(shell: str) -> None:
 
 
 main.add_command(play.play)
-for _one in main.commands.values():
-    _one.epilog = _EPILOG  # who asks about one command gets to read it, too
+for _command in main.commands.values():
+    _command.epilog = _EPILOG  # the help of each command also explains exit status and routers
 
 
 if __name__ == "__main__":

@@ -1,8 +1,6 @@
-"""Where the `sns` command finds its routers: --router, else SNS_ROUTERS, else the file that deployment wrote, else the
-running playground (`sns play`).
+"""Find the routers for the `sns` command: --router, else SNS_ROUTERS, else client.toml of a deploy or a playground.
 
-They are spoken to over TLS if SNS_CA names a file with the certificate of the service's authority, or if the file of
-deployment does so and names these routers.
+TLS is used if SNS_CA is set, or if client.toml has a CA certificate and lists these routers.
 """
 
 import os
@@ -29,22 +27,22 @@ CONFIG = _config()
 
 
 class SettingsMissing(click.ClickException):
-    """Nobody said where the routers are, or not in a usable way."""
+    """No routers are configured, or the configuration is invalid."""
 
     exit_code = 2
 
 
 class Entrance(NamedTuple):
-    """How to get into the service, as the client takes it."""
+    """The routers and the CA certificate, as `Client` takes them."""
 
     routers: tuple[str, ...]
     ca: Path | None  # None: without TLS
 
 
 def entrance(given: Sequence[str]) -> Entrance:
-    """The routers' addresses, from the first place that names any. Raises SettingsMissing."""
+    """Return the routers from the first source that has any. Raise SettingsMissing."""
     named = [address.strip() for address in os.environ.get("SNS_ROUTERS", "").split(",") if address.strip()]
-    written = _written()
+    written = _read_config()
     if given:
         routers = _checked(given, "--router")
     elif named:
@@ -57,12 +55,12 @@ def entrance(given: Sequence[str]) -> Entrance:
             " `sns play` starts a cluster here"
         )
     if ca := os.environ.get("SNS_CA"):
-        return Entrance(routers, _authority(Path(ca)))
+        return Entrance(routers, _checked_ca(Path(ca)))
     return Entrance(routers, written.ca if written and set(routers) <= set(written.routers) else None)
 
 
-def _written() -> Entrance | None:
-    """What deployment wrote on this host; None: it is none of the service's."""
+def _read_config() -> Entrance | None:
+    """Read client.toml. Return None if it does not exist."""
     try:
         read = tomllib.loads(CONFIG.read_text())
     except FileNotFoundError:
@@ -72,16 +70,16 @@ def _written() -> Entrance | None:
     routers, ca = read.get("routers"), read.get("ca")
     if not isinstance(routers, list) or not routers or not all(isinstance(address, str) for address in routers):
         raise SettingsMissing(f'{CONFIG} must hold a line like routers = ["10.0.0.1:3010"]')
-    return Entrance(_checked(routers, str(CONFIG)), _authority(Path(ca)) if ca else None)
+    return Entrance(_checked(routers, str(CONFIG)), _checked_ca(Path(ca)) if ca else None)
 
 
-def _authority(ca: Path) -> Path:
-    import ssl  # takes a while, and not everybody needs it
+def _checked_ca(ca: Path) -> Path:
+    import ssl  # slow to import, and needed only for TLS
 
     try:
         ssl.create_default_context(cafile=ca)
-    except OSError as e:  # ssl.SSLError is one
-        raise SettingsMissing(f"{ca} does not hold the certificate of an authority: {e.strerror or e}") from None
+    except OSError as e:  # includes ssl.SSLError
+        raise SettingsMissing(f"{ca} does not contain a CA certificate: {e.strerror or e}") from None
     return ca
 
 

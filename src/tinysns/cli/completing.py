@@ -1,7 +1,6 @@
-"""What ^I completes in a command line: the names of all users, if the service says them quickly.
+"""Complete user names on the command line.
 
-A shell waits for this while a person types, so it asks each router once, for a short time, and any problem means that
-nothing is completed. Routers pass the question on to a master.
+The user is waiting, so each router is queried once, with a short deadline. After any error, nothing is completed.
 """
 
 import contextlib
@@ -11,16 +10,16 @@ import click
 from tinysns.cli import client_config
 
 _ANSWER_SECONDS = 0.2
-_MOST = 200  # more help nobody
+_MAX_NAMES = 200
 
 
 def users(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
-    """For `shell_complete` of an argument that is a user's name."""
+    """Return the user names that start with `incomplete`. Click calls this as `shell_complete`."""
     try:
         entrance = client_config.entrance(ctx.params.get("routers") or ())
     except client_config.SettingsMissing:
         return []
-    return [name for name in _all_users(entrance) if name.startswith(incomplete)][:_MOST]
+    return [name for name in _all_users(entrance) if name.startswith(incomplete)][:_MAX_NAMES]
 
 
 def _all_users(entrance: client_config.Entrance) -> list[str]:
@@ -43,6 +42,6 @@ def _all_users(entrance: client_config.Entrance) -> list[str]:
             )
             answers.append(call.future(Request(), timeout=_ANSWER_SECONDS))
         for answer in answers:
-            with contextlib.suppress(grpc.RpcError):  # the next router, or nothing
+            with contextlib.suppress(grpc.RpcError):  # try the next router
                 return sorted(answer.result().info)
     return []

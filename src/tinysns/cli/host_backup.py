@@ -1,4 +1,4 @@
-"""Backs up and restores the data of this host, for playbooks/backup.yml and playbooks/restore.yml."""
+"""Back up and restore the data of this host, for playbooks/backup.yml and playbooks/restore.yml."""
 
 import os
 import sqlite3
@@ -13,15 +13,15 @@ from tinysns.runtime.settings import MasterSettings, SettingsError, load
 from tinysns.storage import backups
 from tinysns.storage.schema import StateError
 
-_CATCH_UP_SECONDS = 60.0  # within which a standby must have applied what was acknowledged before
+_CATCH_UP_SECONDS = 60.0  # time for a standby to apply the writes acknowledged before the backup
 
 
 def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
-    """What is in the backup. Raises click.ClickException."""
+    """Write a backup and return its summary. Raise click.ClickException."""
     master = _settings(config)
     try:
         found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS)
-        if os.geteuid() == 0:  # whoever made the folder has come for the file
+        if os.geteuid() == 0:  # the owner of the folder fetches the file
             os.chown(file, file.parent.stat().st_uid, -1)
     except (StateError, OSError, sqlite3.Error) as e:
         raise click.ClickException(str(e)) from None
@@ -29,9 +29,9 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
 
 
 def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: Path | None) -> dict[str, object]:
-    """Does a phase of master/restoring.py, or none; returns what this host holds then. Raises click.ClickException.
+    """Run a phase of master/restoring.py, and describe the data of this host. Raise click.ClickException.
 
-    Root becomes the user whose data it is.
+    If the process runs as root, it switches to the owner of the data folder.
     """
     master = _settings(config)
     owner = master.data.stat()

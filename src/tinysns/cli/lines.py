@@ -1,4 +1,4 @@
-"""Lines of standard input as they come: numbered, bounded, and checked only when somebody wants their text."""
+"""Read numbered lines from standard input as they arrive, with bounded memory."""
 
 import asyncio
 import os
@@ -11,18 +11,18 @@ from tinysns.client import Definite
 from tinysns.domain.names import MAX_TEXT_BYTES
 
 _READ_BYTES = 64 * 1024
-_KEPT_BYTES = MAX_TEXT_BYTES + 2  # enough to tell that it is too long, with a carriage return behind it
+_KEPT_BYTES = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even with a carriage return
 
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """`number` counts from 1, empty lines included. Of a line that is too long, `raw` holds the beginning."""
+    """`number` counts from 1, empty lines included. `raw` is truncated if the line is too long."""
 
     number: int
     raw: bytes
 
     def text(self) -> str:
-        """Without the line's end. Raises Definite if no post or command can look like this."""
+        """Return the text without the line ending. Raise Definite if it is too long or not UTF-8."""
         raw = self.raw.removesuffix(b"\r")
         if len(raw) > MAX_TEXT_BYTES:
             raise Definite(f"line {self.number} is longer than a post can be ({MAX_TEXT_BYTES} bytes)")
@@ -33,7 +33,7 @@ class Line:
 
 
 async def lines(stream: BinaryIO) -> AsyncIterator[list[Line]]:
-    """All that has come since, again and again; the last line needs no end. Needs little memory for any input."""
+    """Yield the lines in batches as they arrive. The last line needs no line ending."""
     rest, number = b"", 0
     async for chunk in _chunks(stream):
         *complete, rest = (rest + chunk).split(b"\n")
@@ -45,7 +45,7 @@ async def lines(stream: BinaryIO) -> AsyncIterator[list[Line]]:
 
 
 async def _chunks(stream: BinaryIO) -> AsyncIterator[bytes]:
-    """Waits on the event loop for pipes and terminals, so that ^C works at once; files never make one wait."""
+    """Yield the bytes of the stream. Wait for pipes and terminals on the event loop, so that Ctrl-C works at once."""
     try:
         descriptor = stream.fileno()
     except OSError:  # not a real file, as in tests
@@ -61,7 +61,7 @@ async def _read_when_ready(descriptor: int) -> bytes:
     ready = asyncio.Event()
     try:
         loop.add_reader(descriptor, ready.set)
-    except PermissionError:  # epoll(7) does not take it, for example /dev/null: it never makes one wait
+    except PermissionError:  # epoll(7) rejects files that never block, such as /dev/null
         return os.read(descriptor, _READ_BYTES)
     try:
         await ready.wait()

@@ -1,7 +1,7 @@
 """`sns logs`: the recent logs of all hosts (runtime/recent_log.py), merged by time.
 
 They have some hundred lines of each master and slave; playbooks/collect_logs.yml gets the whole journals. This host's
-own recent log is read from its files, so no process has to live here.
+own recent log is read from its files, so no process has to run here.
 """
 
 import asyncio
@@ -32,16 +32,17 @@ class LogLine:
 
 
 def span_seconds(text: str) -> int:
-    """Of "90s", "15m", "2h" or "1d". Raises click.BadParameter."""
+    """Convert "90s", "15m", "2h" or "1d" to seconds. Raise click.BadParameter."""
     if (found := re.fullmatch(r"(\d+)([smhd])", text)) is None:
-        raise click.BadParameter(f"{text!r} is no span of time like 90s, 15m, 2h or 1d", param_hint="--since")
+        raise click.BadParameter(f"{text!r} is not a duration like 90s, 15m, 2h or 1d", param_hint="--since")
     return int(found[1]) * _UNIT_SECONDS[found[2]]
 
 
 async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tuple[list[LogLine], list[str]]:
-    """All lines, oldest first, and a sentence for each host that gave none. `hosts`: only these, if any.
+    """Return all lines, oldest first, and an error for each host that did not answer.
 
-    `config`: the folder that deployment wrote. Raises click.ClickException where there is none.
+    `hosts`: the hosts to query; empty: all.
+    Raise click.ClickException if the folder `config` does not have the settings of a host.
     """
     try:
         here = load(config / "slave.toml", SlaveSettings)
@@ -51,7 +52,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
         ) from None
     slaves = {member.name: member.slave for member in here.members}
     if unknown := set(hosts) - slaves.keys():
-        raise click.UsageError(f"there is no host {', '.join(sorted(unknown))}; there are {', '.join(slaves)}")
+        raise click.UsageError(f"there is no host {', '.join(sorted(unknown))}; the hosts are {', '.join(slaves)}")
     since, missing = time.time() - ago_seconds, []
 
     async def ask(host: str) -> list[LogLine]:
@@ -67,7 +68,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
 
 
 def shown(line: LogLine, as_json: bool) -> str:
-    """For people, or as one JSON object."""
+    """Format a line as text or as one JSON object."""
     entry = line.entry
     if as_json:
         fields = to_builtins(entry.event)  # null: the line reports no event

@@ -1,4 +1,4 @@
-"""`sns members`: who is a member of the consensus group, as a table for people or as JSON for programs."""
+"""`sns members`: the members of the consensus group, as a table or as JSON."""
 
 import json
 
@@ -16,25 +16,22 @@ from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
 
 def to_masters() -> Opener:
-    """Opens channels to masters with the operator's certificate of this host, which only root can read.
-
-    Raises click.ClickException.
-    """
+    """Return an opener with this host's operator certificate, which only root can read. Raise click.ClickException."""
     try:
         here = load(client_config.CONFIG.parent / "master.toml", MasterSettings)
     except SettingsError:
-        return open_channel  # no host of the service: the master says what it thinks of that
+        return open_channel  # not a host of the service: the master rejects the call if it needs a certificate
     if here.tls is None:
         return open_channel
     own = here.tls.certificate.with_name("operator.pem")
     try:
         return opener_to_members(msgspec.structs.replace(here.tls, certificate=own, key=own), here.members)
     except CannotStart as e:
-        raise click.ClickException(f"members are changed by root, on a host of the service: {e}") from None
+        raise click.ClickException(f"to change members, run this as root on a host of the service: {e}") from None
 
 
 def show(status: ClusterStatus, as_json: bool) -> None:
-    """`status` has a leader: what that one knows counts."""
+    """Print the members according to the leader. `status` must have one."""
     leader = status.leader
     assert leader is not None
     hosts = {m.node: m.name for m in status.masters if m.node}
@@ -45,14 +42,14 @@ def show(status: ClusterStatus, as_json: bool) -> None:
         click.echo(json.dumps({"cluster_id": leader.cluster_id, **group, **known}))
         return
     table = Table(box=None, pad_edge=False)
-    for column in ("node", "host", "part"):
+    for column in ("node", "host", "role"):
         table.add_column(column, header_style="bold")
     for node in sorted({*leader.voters, *leader.learners, *hosts}):
-        table.add_row(str(node), hosts.get(node, "(none answers)"), _part(leader, node))
+        table.add_row(str(node), hosts.get(node, "(no answer)"), _role(leader, node))
     Console(highlight=False).print(table)
 
 
-def _part(leader: MasterState, node: int) -> str:
+def _role(leader: MasterState, node: int) -> str:
     if node in leader.voters:
-        return "leads" if node == leader.node else "votes"
-    return "learns" if node in leader.learners else "no member"
+        return "leader" if node == leader.node else "voter"
+    return "learner" if node in leader.learners else "not a member"

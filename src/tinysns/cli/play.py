@@ -1,4 +1,4 @@
-"""`sns play`. Imports stand inside the command, so that all others start fast."""
+"""`sns play`. The command imports the playground itself, so that other commands start fast."""
 
 import os
 import sys
@@ -13,19 +13,19 @@ _LIBRARIES = ("cryptography", "starlette", "uvicorn")  # requirements/play.in
 
 
 @click.command()
-@click.option("--hosts", type=click.IntRange(3, 5), help="How many hosts. [default: 4, or those in DIR]")
+@click.option("--hosts", type=click.IntRange(3, 5), help="Start this many hosts. [default: 4, or those in DIR]")
 @click.option(
     "--keep",
     type=click.Path(path_type=Path),
     metavar="DIR",
     help="Keep the data in DIR, and continue from it the next time. By default, it is deleted at the end.",
 )
-@click.option("--port", type=click.IntRange(1, 65535), help="Port of the page. By default, any that is free.")
+@click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @click.option("--no-page", is_flag=True, help="Serve no page.")
 def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) -> None:
-    """Start a cluster on this machine, without root, and a page on which you can kill its processes.
+    """Start a cluster on this machine, without root.
 
-    Ctrl-C ends it.
+    Open the printed address to watch and kill its processes. Ctrl-C stops the cluster.
     """
     check_libraries("deployed hosts have no playground")
     try:
@@ -42,7 +42,7 @@ def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) 
         playground.run(hosts, keep, None if no_page else port or 0, _program(), found_by_sns=not other)
     except (CannotStart, TimeoutError, SnsError) as e:
         running.fail(str(e), EXIT_CANNOT_START)
-    except BrokenPipeError:  # nobody reads what it prints
+    except BrokenPipeError:  # the reader of the output has left
         raise
     except OSError as e:
         running.fail(f"{e.filename or 'cannot start a cluster'}: {e.strerror or e}", EXIT_CANNOT_START)
@@ -59,7 +59,7 @@ def check_libraries(advice: str) -> None:
 
 
 def _program() -> str:
-    """How the user runs `sns` in another terminal."""
+    """Return the command that runs `sns` in another terminal."""
     import shlex
     import shutil
 

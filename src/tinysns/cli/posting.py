@@ -1,7 +1,7 @@
-"""`sns post USER -`: lines of standard input as posts, in batches, several in flight, none kept waiting.
+"""`sns post USER -`: post the lines of standard input, with several batches in flight.
 
-Input is read only while there is room in flight, so a slow service makes the pipe wait and not this process grow. After
-a failure the sentence says with which line to go on, or which lines to look for first.
+Input is read only while the window has room, so a slow service blocks the pipe. After a failure, the error names the
+line to continue with, or the lines whose outcome is unknown.
 """
 
 import asyncio
@@ -18,31 +18,30 @@ from tinysns.domain.writes import SESSION_WINDOW
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
-    """Posts all lines that are not empty, in order; returns how many. Raises SnsError."""
-    flow, sent = PostPipeline(client.session(), user), _Sent()
+    """Post all non-empty lines in order, and return how many. Raise SnsError."""
+    pipeline, sent = PostPipeline(client.session(), user), _Sent()
     try:
         async for some in lines:
             texts, problem = _texts(some)
             numbers = iter(texts)
             for batch in packed(texts.values()):
                 sent.add(tuple(islice(numbers, len(batch))))
-                await flow.add(batch)
+                await pipeline.add(batch)
             if problem:
-                await flow.finish()
-                problem.posted = flow.posted
+                await pipeline.finish()
+                problem.posted = pipeline.posted
                 raise problem
-        return await flow.finish()
+        return await pipeline.finish()
     except SnsError as e:
         kind = Unreachable if isinstance(e, Unreachable) else Definite if e.definite else Indefinite
-        raise kind(f"{e}; {sent.account(e.posted, e.definite)}") from None
-    except asyncio.CancelledError:  # ^C: the one chance to say how far it came
-        click.echo(f"sns: interrupted; {sent.account(flow.posted, flow.posted == sent.posts)}", err=True)
+        raise kind(f"{e}; {sent.progress(e.posted, e.definite)}") from None
+    except asyncio.CancelledError:  # Ctrl-C: report the progress before the process ends
+        click.echo(f"sns: interrupted; {sent.progress(pipeline.posted, pipeline.posted == sent.posts)}", err=True)
         raise
 
 
 class _Sent:
-    """The numbers of the lines that were sent: of the batches that can be unanswered, one that waits for room, and the
-    last one before them."""
+    """The line numbers of recent batches: those in flight, one that waits for room, and the last acknowledged one."""
 
     def __init__(self) -> None:
         self.posts = 0
@@ -52,22 +51,22 @@ class _Sent:
         self.posts += len(numbers)
         self._batches.append(numbers)
 
-    def account(self, posted: int, rest_is_not: bool) -> str:
-        """What became of the input when the first `posted` posts took effect and the rest did not, or may have."""
+    def progress(self, posted: int, definite: bool) -> str:
+        """Describe the progress after `posted` posts took effect. `definite`: the others certainly did not."""
         numbers = [number for batch in self._batches for number in batch]
-        before = len(numbers) - (self.posts - posted)  # of these, how many took effect
+        before = len(numbers) - (self.posts - posted)  # how many of `numbers` took effect
         if posted == 0:
             done, begin = "nothing was posted", numbers[0] if numbers else 1
         else:
             done = f"posted: {posted}, up to line {numbers[before - 1]}"
             begin = numbers[before] if posted < self.posts else numbers[-1] + 1
-        if rest_is_not:
-            return f"{done}; go on with line {begin}"
-        return f"{done}; whether lines {begin} to {numbers[-1]} were posted is not known: look before you go on"
+        if definite:
+            return f"{done}; continue with line {begin}"
+        return f"{done}; lines {begin} to {numbers[-1]} may have been posted: check a timeline before you continue"
 
 
 def _texts(lines: list[Line]) -> tuple[dict[int, str], SnsError | None]:
-    """The texts by their lines' numbers, up to the first line that cannot be posted, and what is wrong with that."""
+    """Return the texts by line number up to the first invalid line, and the error for that line."""
     texts = dict[int, str]()
     for line in lines:
         try:

@@ -1,7 +1,6 @@
-"""`sns probe`: the longest pause that a client sees while something is done to the service.
+"""`sns probe`: measure the longest pause that a client sees, for example during an upgrade.
 
-It asks again and again for a write that cannot have an effect, that of a user who does not exist, but that must go the
-whole way of one: through the log and a quorum's disks.
+The probe repeats a write for an unknown user. It has no effect, but passes through the log and the disks of a quorum.
 """
 
 import asyncio
@@ -14,27 +13,27 @@ from tinysns.client import Client, SnsError
 from tinysns.domain.writes import Unfollow
 
 _EVERY_SECONDS = 0.01
-_NOBODY = Unfollow("tinysns-probe-of-nobody", "nobody")
+_NO_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")
 
 
 @dataclass(slots=True)
 class Pauses:
-    """So far. `longest_pause_ms`: between two answers; `paused_at`: when that began, by the wall clock."""
+    """The result. `longest_pause_ms`: between two answers. `paused_at`: Unix time at which that pause began."""
 
     answers: int = 0
     longest_pause_ms: float = 0.0
     paused_at: float = 0.0
-    failure: str = ""  # the last one, of a client that waits for `Limits.deadline_seconds`
+    failure: str = ""  # the last error: a write had no answer within `Limits.deadline_seconds`
 
 
 async def probe(client: Client, file: Path) -> None:
-    """For ever; `file` is written anew twice a second, and always holds a whole answer."""
-    session, seen, told_at = client.session(), Pauses(), 0.0
+    """Probe until cancelled. Replace `file` atomically twice a second."""
+    session, seen, written_at = client.session(), Pauses(), 0.0
     last = time.monotonic()
     while True:
         try:
-            await session.room()  # those that nobody answered may fill the window
-            await session.submit(_NOBODY)
+            await session.room()  # unanswered writes may fill the window
+            await session.submit(_NO_EFFECT)
             seen.answers += 1
         except SnsError as e:
             seen.failure = str(e)
@@ -42,9 +41,9 @@ async def probe(client: Client, file: Path) -> None:
         if (pause_ms := (now - last) * 1000) > seen.longest_pause_ms and seen.answers > 1:
             seen.longest_pause_ms, seen.paused_at = round(pause_ms, 1), time.time() - pause_ms / 1000
         last = now
-        if now - told_at > 0.5:
+        if now - written_at > 0.5:
             draft = file.with_name(file.name + ".new")
             draft.write_text(json.dumps(asdict(seen)) + "\n")
             draft.rename(file)
-            told_at = now
+            written_at = now
         await asyncio.sleep(_EVERY_SECONDS)

@@ -1,4 +1,4 @@
-"""`sns timeline`: which posts to show, and how one looks on a line."""
+"""`sns timeline`: read posts, and format each on one line."""
 
 import time
 from collections.abc import AsyncGenerator
@@ -7,13 +7,13 @@ from unicodedata import bidirectional, category
 
 from tinysns.client import Client, TimelinePost
 
-_TURNS = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
+_BIDI_CONTROLS = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
 
 
 async def posts(
     client: Client, user: str, after_position: int, forever: bool, limit: int | None
 ) -> AsyncGenerator[list[TimelinePost]]:
-    """Batches, none empty: all that was there when it began, or for ever. Ends after `limit` posts. Raises SnsError."""
+    """Yield non-empty batches of posts, at most `limit` posts in all. `forever`: wait for new ones. Raise SnsError."""
     left = limit
     read = client.timeline_batches if forever else client.history_batches
     async with aclosing(read(user, after_position)) as batches:
@@ -32,13 +32,13 @@ def clock(time_unix_ns: int) -> str:
 
 
 def printable(text: str) -> str:
-    """A post on one line, unable to play with the terminal."""
+    """Return the text on one line, with control characters replaced."""
     one_line = text.rstrip("\n").replace("\n", " ").replace("\t", " ")
-    if one_line.isprintable():  # most are, and this is quick
+    if one_line.isprintable():  # the fast path for most posts
         return one_line
-    return "".join("\N{REPLACEMENT CHARACTER}" if _moves(c) else c for c in one_line)
+    return "".join("\N{REPLACEMENT CHARACTER}" if _is_control(c) else c for c in one_line)
 
 
-def _moves(character: str) -> bool:
-    """Whether it can do more than stand or join where it is: control the terminal, begin a line, turn the direction."""
-    return category(character) in ("Cc", "Cs", "Zl", "Zp") or bidirectional(character) in _TURNS
+def _is_control(character: str) -> bool:
+    """Return whether the character can control the terminal, start a line or change the text direction."""
+    return category(character) in ("Cc", "Cs", "Zl", "Zp") or bidirectional(character) in _BIDI_CONTROLS

@@ -1,4 +1,4 @@
-"""How a command runs: an event loop, a client in it, and errors turned into one sentence and an exit status."""
+"""Run a command with an event loop and a client. Turn errors into one sentence and an exit status."""
 
 import io
 import sys
@@ -9,21 +9,20 @@ import click
 
 from tinysns.cli import client_config, tokens
 
-if TYPE_CHECKING:  # the real import costs more than --help should
+if TYPE_CHECKING:  # the real import would slow down --help
     from tinysns.client import Client, SnsError
 
 EXIT_REFUSED = 1
 EXIT_UNKNOWN = 3
-EXIT_INTERRUPTED = 130  # 128 + SIGINT, as shells have it
+EXIT_INTERRUPTED = 130  # 128 + SIGINT, as in shells
 
 T = TypeVar("T")
 
-_OUTSIDE = "playbooks/status.yml says whether the service is up; one in the lab is reached by `lab/hosts exec sns ...`"
+_OUTSIDE = "check the service with playbooks/status.yml; for the lab, use `lab/hosts exec sns ...`"
 
 
 def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str = "") -> None:
-    """Runs `work` with a connected client; leaves the process with the right status if it fails. `user`: in whose name;
-    if it is registered, its token is shown."""
+    """Run `work` with a connected client, which sends the token of `user` if there is one. Exit on failure."""
     from tinysns.client import Client
 
     async def main() -> None:
@@ -35,20 +34,20 @@ def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaita
 
 
 def with_tls_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str) -> None:
-    """The same for what others must not read."""
+    """Run `work` with a client that uses TLS. Raise click.UsageError if no CA certificate is configured."""
     if client_config.entrance(given_routers).ca is None:
-        raise click.UsageError("tokens go over TLS only: name the certificate of the service's authority in SNS_CA")
+        raise click.UsageError("tokens need TLS: set SNS_CA to the file with the service's CA certificate")
     with_client(given_routers, work, user)
 
 
 def run(main: Coroutine[None, None, T]) -> T:
-    """Runs a coroutine to its end; leaves the process with the right status if it fails."""
+    """Run a coroutine and return its result. On SnsError, print it and exit."""
     import uvloop
 
     from tinysns.client import SnsError, Unreachable
 
     for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper):  # a post may hold what this terminal's encoding does not
+        if isinstance(stream, io.TextIOWrapper):  # a post may have characters that the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
     try:
         return uvloop.run(main)
@@ -58,7 +57,7 @@ def run(main: Coroutine[None, None, T]) -> T:
 
 
 def status_of(error: "SnsError") -> int:
-    """The exit status that says what this error says."""
+    """Return the exit status for this error."""
     from tinysns.client import Unreachable
 
     return EXIT_REFUSED if error.definite and not isinstance(error, Unreachable) else EXIT_UNKNOWN

@@ -47,7 +47,7 @@ def _add_aliases(found: dict[str, Any]) -> None:
 
 
 async def watch(entrance: Entrance) -> None:
-    """In place on a terminal, one after the other into a pipe; until the caller is interrupted."""
+    """Show the status every second until cancelled. On a terminal, each table replaces the previous one."""
     console = _console()
     with Live(console=console, auto_refresh=False) as live:
         while True:
@@ -64,7 +64,7 @@ async def watch(entrance: Entrance) -> None:
 
 
 def _console() -> Console:
-    """Into a pipe nothing may be cut off, whatever width the terminal of the caller has."""
+    """Return a console. For pipes its width is fixed, so that a narrow terminal truncates nothing."""
     return Console(highlight=False, width=None if sys.stdout.isatty() else 120)
 
 
@@ -93,9 +93,9 @@ def _master(master: MasterState, slave: SlaveState, is_leader: bool) -> tuple[st
     if master.unreachable:
         return master.name, "master", "", "", _bad("no answer"), "", "", "", restarts
     if not master.serving:
-        state = _bad("refuses")
+        state = _bad("not serving")
     else:
-        state = Text("leads", style="bold green") if is_leader else _good(_standing(master))
+        state = Text("leader", style="bold green") if is_leader else _good(_role(master))
     numbers = (master.term, master.commit_index, master.applied_index)
     return (
         master.name, "master", str(master.pid), str(master.incarnation), state, *map(str, numbers), restarts,
@@ -103,14 +103,14 @@ def _master(master: MasterState, slave: SlaveState, is_leader: bool) -> tuple[st
     )  # fmt: skip
 
 
-def _standing(master: MasterState) -> str:
-    return "stands by" if master.role in ("follower", "leader") else master.role.replace("_", "-")
+def _role(master: MasterState) -> str:
+    return "standby" if master.role in ("follower", "leader") else master.role.replace("_", "-")
 
 
 def _slave(slave: SlaveState, backup_router: RouterState | None) -> tuple[str | Text, ...]:
     if slave.unreachable:
         return slave.name, "slave", "", "", _bad("no answer")
-    state = _good("watches") if slave.state == "serving" else _bad(slave.state)
+    state = _good("up") if slave.state == "serving" else _bad(slave.state)
     if backup_router is not None:
         state.append(", ").append(_bad("no backup router") if backup_router.unreachable else _good("backup router"))
     return slave.name, "slave", str(slave.pid), "", state, "", "", "", "", _since(slave.started_unix_ns)
@@ -125,12 +125,12 @@ def _bad(word: str) -> Text:
 
 
 def _since(started_unix_ns: int) -> str:
-    """How long ago, by this machine's clock: for display only."""
+    """Format the uptime, by this machine's clock."""
     return duration(time.time() - started_unix_ns / 1e9)
 
 
 def duration(of_seconds: float) -> str:
-    """In the two largest units: "3h05m"."""
+    """Format a duration in its two largest units: "3h05m"."""
     seconds = max(0, int(of_seconds))
     for unit, size, lower, lower_size in (("d", 86400, "h", 3600), ("h", 3600, "m", 60), ("m", 60, "s", 1)):
         if seconds >= size:

@@ -1,6 +1,6 @@
 """The tokens of registered names: $SNS_TOKEN, or a file for each name that only its owner can read.
 
-They are never given in a command line, which everybody on the machine can see.
+There is no option for a token, because all users of a machine can read command lines.
 """
 
 import contextlib
@@ -14,7 +14,7 @@ _BITS = 256
 
 
 def find(user: str) -> str:
-    """The token of this name; empty: none is known here."""
+    """Return the token of this name, or an empty string."""
     if given := os.environ.get("SNS_TOKEN"):
         return given.strip()
     try:
@@ -24,15 +24,17 @@ def find(user: str) -> str:
 
 
 def prepare(user: str) -> str:
-    """A new token, kept before anybody hears of it; the same one until `keep`, whatever became of the last try. Raises
-    click.ClickException."""
-    import secrets  # these take a while, and nobody else needs them
+    """Store a new token before it is sent, and return it. Raise click.ClickException.
+
+    Until `keep`, each call returns the same token, because an earlier attempt may have registered it.
+    """
+    import secrets  # slow to import, and needed only here
     import tempfile
 
     draft = _path(user).with_suffix(".next")
     try:
         draft.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        # It gets its name when it is whole: half a token, or none, would leave the name to others.
+        # Link the file only when it is complete: an empty or partial token would not protect the name.
         with tempfile.NamedTemporaryFile("w", dir=draft.parent) as file:
             file.write(secrets.token_urlsafe(_BITS // 8))
             file.flush()
@@ -41,17 +43,16 @@ def prepare(user: str) -> str:
         return draft.read_text()
     except OSError as e:
         raise click.ClickException(
-            f"the token cannot be kept in {draft.parent} ({e.strerror}); name another folder in XDG_CONFIG_HOME"
+            f"cannot store the token in {draft.parent} ({e.strerror}); set XDG_CONFIG_HOME to another folder"
         ) from None
 
 
 def keep(user: str) -> Path:
-    """What was prepared is the token now; returns its file."""
+    """Make the prepared token the current one, and return its file."""
     return _path(user).with_suffix(".next").replace(_path(user))
 
 
-def forget(user: str) -> None:
-    """The name has no token any more."""
+def delete(user: str) -> None:
     _path(user).unlink(missing_ok=True)
 
 

@@ -15,5 +15,5 @@ async def serve(entrance: client_config.Entrance, port: int) -> None:
     watcher = RemoteCluster(*entrance, on_host=(client_config.CONFIG.parent / "slave.toml").exists())
     await watcher.look()
     page = WebPage(watcher, listen(port))
-    click.echo(f"Watch the cluster there:\n\n  {page.address}\n\nCtrl-C ends the page, not the cluster.")
+    click.echo(f"Watch the cluster on this page:\n\n  {page.address}\n\nCtrl-C ends the page, not the cluster.")
     await asyncio.gather(page.serve(), watcher.watch())

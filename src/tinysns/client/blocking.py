@@ -141,9 +141,9 @@ class BlockingClient:
     def _check(self) -> None:
         """Raise RuntimeError outside the client's context, or after a fork."""
         if os.getpid() != self._pid:
-            raise RuntimeError("a BlockingClient does not survive os.fork: make one in each process, behind the fork")
+            raise RuntimeError("a BlockingClient does not survive os.fork: create one in each process, after the fork")
         if self._entered is None:
-            raise RuntimeError("a BlockingClient works within its context: with BlockingClient(...) as client")
+            raise RuntimeError("a BlockingClient is not connected; use: with BlockingClient(...) as client")
 
     def _wait(self, work: Coroutine[Any, Any, T]) -> T:
         """Run `work` and return its result. Raise RuntimeError outside the client's context, or after a fork."""

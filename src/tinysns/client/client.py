@@ -74,7 +74,7 @@ class Client:
     async def __aenter__(self) -> Self:
         """Connect. Raise Unreachable, with the reply of each router, if none answers or knows a master."""
         try:
-            with self._waits.waiting("the way to the service"):
+            with self._waits.waiting("the connection to the service"):
                 await self._routes.find(self._limits.connect_seconds)
             await self._masters.connect(self._limits.try_seconds)
         except BaseException:  # even after a cancellation, no task may keep running
@@ -89,7 +89,7 @@ class Client:
     ) -> None:
         self._entered = False
         await asyncio.gather(*(session.close() for session in self._sessions))
-        self._masters.leave("this client was left before there was an answer")
+        self._masters.leave("the client was closed before the answer")
         await self._tasks.stop()
 
     @property
@@ -231,7 +231,7 @@ class Client:
 
     def _check_entered(self) -> None:
         if not self._entered:  # outside the context, no task looks for masters: a timeline would wait forever
-            raise RuntimeError("a Client works within its context: async with Client(...) as client")
+            raise RuntimeError("a Client is not connected; use: async with Client(...) as client")
 
     def _check_ever_entered(self) -> None:
         if not self._ever_entered:  # after the context, a session is closed and raises its own error

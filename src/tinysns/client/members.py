@@ -86,7 +86,7 @@ class _MemberCalls:
                 await self._ask(leader.address, node, part)
                 continue
             index = leader.commit_index if index is None else index
-            self._obstacle = "not all masters know of it yet"
+            self._obstacle = "not all masters have applied the change yet"
             if {m.node for m in found.masters if _part(m, node) is _part(leader, node)} >= set(leader.voters):
                 self._obstacle = f"node {node} has not caught up yet"
                 if part is not Part.LEARNER or any(m.node == node and m.applied_index >= index for m in found.masters):

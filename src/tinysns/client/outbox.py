@@ -113,7 +113,10 @@ class Outbox:
             return Next.NEW_STREAM
         del self._on_the_way[number]
         if answer is None:
-            _fail(item, UnknownOutcome(detail or "the answer to this write is of a newer release; update this program"))
+            _fail(
+                item,
+                UnknownOutcome(detail or "the answer to this write comes from a newer release; update this program"),
+            )
         elif answer.outcome is Outcome.INVALID:
             _fail(item, Definite(detail or "the service refuses this write as malformed"))
             self._refused_number = min(number, self._refused_number or number)
@@ -138,7 +141,7 @@ class Outbox:
         if expected < next(iter(self._on_the_way)):
             # The service has lost writes that it acknowledged. Report that to the callers, unless the outbox insists.
             keep = list(self._on_the_way.values()) if self._insists else []
-            self._start_session(keep, Indefinite(f"the service has forgotten that it answered write {expected}"))
+            self._start_session(keep, Indefinite(f"the service has no record of the acknowledged write {expected}"))
         return Next.NEW_STREAM
 
     def _renew(self, answer: Answer) -> None:
@@ -150,7 +153,7 @@ class Outbox:
         keep = [item for item in self._on_the_way.values() if answer.expected or item.tries == 1]
         for item in keep:
             item.since = entry_of(answer.position)
-        sentence = "the service has forgotten the session; whether this write took effect before that is not known"
+        sentence = "the session has expired; this write may have taken effect before"
         self._start_session(keep, Forgotten(sentence))
 
     def _renew_behind_refused(self) -> Next:

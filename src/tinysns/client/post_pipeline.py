@@ -96,7 +96,7 @@ class PostPipeline:
         error.posted = self.posted
         errors = [batch.error() for batch in self._flying]
         if error.definite and not all(e is not None and e.definite for e in errors):
-            posted, error = error.posted, Indefinite(f"{error}; posts behind that may have taken effect")
+            posted, error = error.posted, Indefinite(f"{error}; later posts may have taken effect")
             error.posted = posted
         return error
 

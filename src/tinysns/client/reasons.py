@@ -8,13 +8,13 @@ from tinysns.client.errors import Unreachable
 
 NO_ANSWER = "no answer in time"
 _NOT_LISTENING = "nothing listens there"
-_NO_WAY = "this machine has no way to that address"
+_NO_ROUTE = "no route to that address"
 
 
 def no_router_answers(replies: Mapping[str, str]) -> Unreachable:
     """Return the error for the case that all routers have failed. `replies`: the reason for each address."""
     error = Unreachable(f"no router answers (tried {'; '.join(map(': '.join, replies.items()))})")
-    error.nobody_there = {NO_ANSWER, _NOT_LISTENING, _NO_WAY}.issuperset(replies.values())
+    error.nobody_there = {NO_ANSWER, _NOT_LISTENING, _NO_ROUTE}.issuperset(replies.values())
     return error
 
 
@@ -24,15 +24,15 @@ def reason(error: grpc.aio.AioRpcError) -> str:
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED or "timed out" in details:
         return NO_ANSWER
     if "WRONG_VERSION_NUMBER" in details:
-        return "it does not speak TLS, is it the right port?"
+        return "this port does not use TLS; check the port"
     if "CERTIFICATE_VERIFY_FAILED" in details or "Verification" in details:
-        return "its certificate is not one of this service's authority; is that the right file, and the right port?"
+        return "cannot verify its certificate; check the CA file and the port"
     if "refused" in details:
         return _NOT_LISTENING
     if "unreachable" in details.lower() or "No route" in details:
-        return _NO_WAY
+        return _NO_ROUTE
     if error.code() is grpc.StatusCode.UNIMPLEMENTED or "HTTP/2" in details:
-        return "what listens there does not know this call, is it the right port?"
+        return "another kind of server listens there; check the port"
     if details == "Socket closed" or details.endswith(": Socket closed"):
-        return "it hangs up; is it the right port? One for TLS needs the service's authority (SNS_CA)"
+        return "it closed the connection; check the port, and set SNS_CA if it uses TLS"
     return details or error.code().name

@@ -68,7 +68,7 @@ class Session:
         on_submit: Callable[[], None] = lambda: None,
     ) -> None:
         if not 1 <= window <= SESSION_WINDOW:
-            raise ValueError(f"a window has room for 1 to {SESSION_WINDOW} writes, not {window}")
+            raise ValueError(f"window must be 1 to {SESSION_WINDOW} writes, not {window}")
         self._masters, self._tasks, self._limits, self._outbox, self._window = masters, tasks, limits, outbox, window
         self._on_submit = on_submit
         self._backoff = Backoff(masters)

@@ -102,7 +102,7 @@ class SharedTimeline:
         self._unread_bytes += len(news.posts)
         if self._unread_bytes > MAX_UNREAD_BYTES and len(self._unread) > 1:
             self._stream.close(self._number)
-            self.end(_error(grpc.StatusCode.ABORTED, "more came than was read"))
+            self.end(_error(grpc.StatusCode.ABORTED, "too many posts are unread"))
         self._wake()
 
     def end(self, error: BaseException) -> None:

@@ -19,7 +19,7 @@ from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
 
 SLAVE_PORT = 3012
 _ANSWER_SECONDS = 3.0  # a process on a busy machine answers late
-_DIARY_SECONDS = 5.0
+_RECENT_LOG_SECONDS = 5.0
 _DIGEST_SECONDS = 120.0  # a digest reads the whole state
 _TRANSFER_LEADERSHIP_SECONDS = 10.0
 _ROLES = {number: name.lower() for name, number in master_pb2.Role.items()}
@@ -163,7 +163,7 @@ class ClusterStatus:
             if m.unreachable:
                 yield f"the master {m.name or m.address} does not answer: {m.unreachable}"
             elif not m.serving:
-                yield f"the master {m.name} does not serve: {m.problem or 'it does not say why'}"
+                yield f"the master {m.name} does not serve: {m.problem or 'reason unknown'}"
             for sentence in m.router_problems:
                 yield f"the master {m.name} cannot report to a router: {sentence}"
         for s, m in zip(self.slaves, self.masters, strict=True):
@@ -171,7 +171,7 @@ class ClusterStatus:
                 yield f"the slave {s.name or s.address} does not answer: {s.unreachable}"
             elif s.state != "serving":
                 why = f": {s.master_problem}" if s.master_problem else ""
-                yield f"the slave {s.name} says that its master is {s.state}{why}"
+                yield f"the slave {s.name} reports that its master is {s.state}{why}"
             elif not m.unreachable and s.master_pid != m.pid:
                 yield f"the slave {s.name} watches pid {s.master_pid}, but its master has pid {m.pid}"
         if not self.masters:
@@ -182,7 +182,7 @@ class ClusterStatus:
             yield "not all masters are members: finish with ansible-playbook playbooks/replace.yml"
         elif len(self.leader.voters) > len(self.masters):
             yield (
-                f"only {len(self.masters)} of {len(self.leader.voters)} masters were heard of since the routers began:"
+                f"only {len(self.masters)} of {len(self.leader.voters)} masters have reported to the routers:"
                 " see `journalctl -u tinysns-slave` on the hosts that are not listed"
             )
         elif len({(m.leader, m.term) for m in self.masters if m.serving}) > 1:
@@ -259,9 +259,9 @@ async def router_state(router: str, ca: str | Path | None = None, name: str = ""
 async def diary_of(slave: str) -> tuple[Entry, ...]:
     """Return the recent logs of a slave and its master, oldest entries first. Raise Unreachable."""
     try:
-        reply = await _ask(slave, calls.slave_diary, slave_pb2.DiaryRequest(), _DIARY_SECONDS)
+        reply = await _ask(slave, calls.slave_diary, slave_pb2.DiaryRequest(), _RECENT_LOG_SECONDS)
     except grpc.aio.AioRpcError as e:
-        raise Unreachable(f"the slave {slave} did not tell what was said: {reason(e)}") from None
+        raise Unreachable(f"the slave {slave} did not return its recent log: {reason(e)}") from None
     return tuple(Entry(e.at, e.kind, e.pid, e.level, e.text, e.leader, e.term) for e in reply.entries)
 
 
@@ -270,7 +270,7 @@ async def digest(master: str) -> Digest:
     try:
         reply = await _ask(master, calls.master_digest, master_pb2.DigestRequest(), _DIGEST_SECONDS)
     except grpc.aio.AioRpcError as e:
-        raise Unreachable(f"the master {master} gave no digest: {reason(e)}") from None
+        raise Unreachable(f"the master {master} returned no digest: {reason(e)}") from None
     return Digest(reply.applied_index, reply.sha256)
 
 

@@ -17,6 +17,4 @@ def check_address(text: str) -> None:
         literal = False
     good_port = port.isascii() and port.isdecimal() and 0 < int(port[:6]) < 1 << 16 and port == str(int(port[:6]))
     if not (literal and good_port):
-        raise BadAddress(
-            f'an address is "address:port" like 10.0.0.1:3010 or [fd00::1]:3010, and never a name, not {text[:80]!r}'
-        )
+        raise BadAddress(f"expected an IP address and a port like 10.0.0.1:3010 or [fd00::1]:3010, not {text[:80]!r}")

@@ -55,7 +55,7 @@ def objection(group: Group, node: int, part: Part, name: Callable[[int], str] = 
         case Part.VOTER, Part.NONE if len(group.voters) <= FEWEST_VOTERS:
             return f"without {name(node)} one master alone would hold the data"
         case Part.VOTER, Part.LEARNER:
-            return f"{name(node)} has a vote already; dismiss it first"
+            return f"{name(node)} is already a voter; remove it first"
         case Part.NONE, Part.LEARNER if node <= max(group.voters | group.learners):
             return f"node id {node} may have been used before: a new member needs one that is greater than all others"
         case Part.NONE, Part.VOTER:

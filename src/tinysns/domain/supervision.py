@@ -253,7 +253,7 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
         return watch, ()
     if watch.phase is Phase.KILLED:
         return _stuck(watch)
-    reason = f"said nothing for {rules.silence_seconds:g} s" if watch.stop_by is None else "did not stop in time"
+    reason = f"sent no heartbeat for {rules.silence_seconds:g} s" if watch.stop_by is None else "did not stop in time"
     if watch.stop_by is None and not watch.heard:
         reason = f"did not come up within {rules.start_seconds:g} s"
     killed = replace(watch, phase=Phase.KILLED, killed_at=event.at)
@@ -267,7 +267,7 @@ def _start(watch: Watch) -> Outcome:
 def _stuck(watch: Watch) -> Outcome:
     sentence = (
         f"the master (pid {watch.pid}) is still there {KILL_SECONDS:g} s after SIGKILL: it waits for its disk;"
-        " no other one is started before it has gone"
+        " the next master starts when it has ended"
     )
     say = Say(sentence, bad=True)
     if watch.stop_by is not None:

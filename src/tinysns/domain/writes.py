@@ -100,7 +100,7 @@ def check_write(write: Write) -> None:
         case Register(user, token_sha256):
             check_name(user)
             if len(token_sha256) not in (0, sha256().digest_size):
-                raise Refused("a name is registered with the SHA-256 of its token, of 32 bytes")
+                raise Refused("to register a name, send the SHA-256 of its token (32 bytes)")
 
 
 def user_of(write: Write) -> str:

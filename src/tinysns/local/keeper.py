@@ -31,7 +31,7 @@ def kill_all(folder: str) -> None:
 
 
 def _processes(folder: str) -> Iterator[int]:
-    """Their pidfds."""
+    """Return the pidfds of the cluster's processes."""
     word = f"{VARIABLE}={folder}".encode()
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         with contextlib.suppress(OSError):  # it has ended, or belongs to another user

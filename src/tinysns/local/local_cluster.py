@@ -54,7 +54,7 @@ _AGAIN_SECONDS = 0.05
 
 
 async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: float = 120.0) -> None:
-    """Ask other processes again and again. Raises TimeoutError, which names `what`."""
+    """Poll until the condition holds. Raise TimeoutError, which names `what`."""
     end = time.monotonic() + seconds
     while not await condition():
         if time.monotonic() > end:
@@ -87,7 +87,7 @@ class LocalCluster:
     ) -> None:
         """Write the settings. Raises CannotStart if the folder cannot be used."""
         self.folder, self._run_slave = folder.resolve(), run_slave
-        self._python = (str(python), "-P")  # modules in the current folder are not meant
+        self._python = (str(python), "-P")  # do not import modules from the current folder
         # Where containers forbid to keep byte code, each of the processes would compile the same sources.
         kept = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
         self._environment = kept | {keeper.VARIABLE: str(self.folder)}
@@ -100,7 +100,7 @@ class LocalCluster:
         self.backup_routers = {name: host.router for name, host in self.hosts.items() if name != "h1"}
         self.router = self.hosts["h1"].router
         self.routers = (self.router, *self.backup_routers.values())
-        # Where our clients go.
+        # The addresses for the client library.
         self.ca = self.folder / "pki/ca.pem"
         self.client_masters = {name: host.tls_master for name, host in self.hosts.items()}
         self.client_routers = tuple(host.tls_router for host in self.hosts.values())
@@ -115,7 +115,7 @@ class LocalCluster:
                 (self.folder / name / "run").mkdir(exist_ok=True)
             for file, table in files.items():
                 (self.folder / file).write_text(to_toml(adapt(Path(file).stem, table)))
-        except BaseException as e:  # Ctrl-C, too
+        except BaseException as e:  # including Ctrl-C
             self.end()
             if isinstance(e, OSError):
                 raise CannotStart(f"cannot write to {self.folder}: {e.strerror}") from e
@@ -182,7 +182,7 @@ class LocalCluster:
                 os.close(found.pidfd)
                 raise CannotStart(f"process {found.pid} runs a cluster in {self.folder}; end it, or use another folder")
             time.sleep(_AGAIN_SECONDS)  # that process has ended, and its keeper is about to
-        keeper.kill_all(str(self.folder))  # what is left of a cluster whose keeper was killed
+        keeper.kill_all(str(self.folder))  # leftovers of a cluster whose keeper was killed
         self._keeper = subprocess.Popen(
             (sys.executable, "-I", "-S", keeper.__file__, str(self.folder)),
             stdin=subprocess.PIPE,
@@ -214,7 +214,7 @@ class LocalCluster:
                 self._processes.popitem()[1].wait()
 
     def pid(self, name: str) -> int:
-        """Of the slave of a host, or of "router"."""
+        """Return the pid of a host's slave, or of "router"."""
         return self._processes[name].pid
 
     def kill(self, name: str) -> None:
@@ -230,7 +230,7 @@ class LocalCluster:
         return process.wait()
 
     def master_pid(self, name: str) -> int:
-        """Raises ValueError while there is none."""
+        """Return the pid of a host's master. Raise ValueError while there is none."""
         return int((self.folder / name / "run/master.lock").read_text())
 
     def kill_master(self, name: str) -> None:
@@ -245,14 +245,14 @@ class LocalCluster:
         return opener(Tls(*certificate(self.folder, f"{host.name}.{OPERATOR}")), MASTER)(host.inner_master)
 
     async def master_status(self, name: str, seconds: float = 10.0) -> master_pb2.MasterStatus | None:
-        """None if the master does not answer in this time."""
+        """Return the status of a master, or None if it does not answer in time."""
         async with opener_for_clients(self.ca, MASTER)(self.client_masters[name]) as channel:
             with suppress(grpc.aio.AioRpcError):
                 return await calls.master_status(channel)(master_pb2.StatusRequest(), timeout=seconds)
         return None
 
     async def route(self, router: str) -> router_pb2.Route | None:
-        """What this router returns to a new client; None if it returns an error."""
+        """Return the route that this router gives a new client, or None after an error."""
         ca = self.ca if router in self.client_routers else None
         async with opener_for_clients(ca, ROUTER)(router) as channel:
             with suppress(grpc.aio.AioRpcError):
@@ -289,7 +289,7 @@ class LocalCluster:
         await until(routed, f"all routers know all masters; see the logs in {self.folder}")
 
     def _check_processes(self) -> None:
-        """Raises CannotStart if one has ended by itself."""
+        """Raise CannotStart if a slave or the router has ended by itself."""
         for name, process in self._processes.items():
             if process.poll() is not None:
                 log = (self.folder / f"{name}.log").read_text(errors="replace")
@@ -297,7 +297,7 @@ class LocalCluster:
 
 
 def _last_line(text: str) -> str:
-    return text.strip().rpartition("\n")[2] or "it wrote nothing"
+    return text.strip().rpartition("\n")[2] or "its log is empty"
 
 
 def _host(n: int, metrics: bool) -> LocalHost:

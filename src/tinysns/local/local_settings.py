@@ -14,14 +14,14 @@ _SILENCE_SECONDS = 10.0  # a deploy has 3; here all masters share one machine, w
 
 @dataclass(frozen=True, slots=True)
 class LocalHost:
-    """Where the processes of one host listen, each at "127.0.0.1:port"."""
+    """The addresses of the processes of one host, each "127.0.0.1:port"."""
 
     name: str
     node: int
     metrics: Mapping[str, str]  # by kind of process ("master"); empty: they serve none
     master: str
     slave: str
-    router: str  # on all hosts but the first one that of the backup router
+    router: str  # the router on the first host, the backup router on the others
     peers: str
     inner_master: str
     inner_router: str
@@ -32,7 +32,7 @@ class LocalHost:
 def settings_files(
     folder: Path, hosts: Sequence[LocalHost], given: Mapping[str, Table], master_command: Sequence[str]
 ) -> dict[str, Table]:
-    """What each file below `folder` holds. `given`: as LocalCluster has `settings`."""
+    """Return the content of each settings file below `folder`. `given`: the `settings` of LocalCluster."""
     members = [
         {
             "name": host.name,
@@ -81,7 +81,7 @@ def certificate(folder: Path, name: str) -> tuple[Path, Path, Path]:
 
 
 def to_toml(table: Table, path: str = "") -> str:
-    """Values first, because TOML takes what follows the heading of a table for its content."""
+    """Format a table as TOML. Values come first, because a line after a heading belongs to that subtable."""
     values, tables = "", ""
     for key, value in table.items():
         if isinstance(value, Mapping):

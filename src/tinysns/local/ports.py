@@ -14,7 +14,7 @@ _BLOCK = 1_000  # ports of each process that asks
 
 
 def free_ports(count: int) -> list[int]:
-    """Reserve ports on 127.0.0.1 for this process. One comes again only after all others of its block. Raises
+    """Reserve ports on 127.0.0.1 for this process. A port is reused only after all others of its block. Raises
     CannotStart."""
     found: list[int] = []
     holder, ports = _block()
@@ -31,7 +31,7 @@ def free_ports(count: int) -> list[int]:
 
 @functools.cache
 def _block() -> tuple[socket.socket, Iterator[int]]:
-    """The block of this process, round and round. The socket holds its first port, which marks the block as taken."""
+    """Cycle through the port block of this process. The socket holds its first port, to mark the block as taken."""
     for first in range(_FIRST, _LAST, _BLOCK):
         with contextlib.suppress(OSError):
             return _bound(first), itertools.cycle(range(first + 1, first + _BLOCK))

@@ -38,9 +38,9 @@ def main(words: Sequence[str]) -> int:
     if founds:
         parser.add_argument("found", choices=["found"])
         steps = parser.add_mutually_exclusive_group(required=True)
-        steps.add_argument("--invite", metavar="CLUSTER_ID", help="phase one: into a cluster that is to be founded")
-        steps.add_argument("--confirm", action="store_true", help="phase two: found")
-        steps.add_argument("--join", metavar="CLUSTER_ID", help="make this empty host one that a cluster can admit")
+        steps.add_argument("--invite", metavar="CLUSTER_ID", help="prepare this host for a new cluster (phase 1)")
+        steps.add_argument("--confirm", action="store_true", help="create the member (phase 2)")
+        steps.add_argument("--join", metavar="CLUSTER_ID", help="prepare this empty host to join a cluster")
     parser.add_argument("config", type=Path)
     arguments = parser.parse_args(words)
     try:

@@ -52,7 +52,7 @@ def invite(settings: MasterSettings, cluster_id: str) -> None:
     """Phase one: invite this host into a cluster. Raise CannotStart if it is founded, or invited into another one."""
     state, known = status(settings)
     if state == "founded" or (state == "invited" and known != cluster_id):
-        raise CannotStart(f"{settings.name} is {state} already, to cluster {known}; its data is in {settings.data}")
+        raise CannotStart(f"{settings.name} is {state} already, in cluster {known}; its data is in {settings.data}")
     replace_durably(settings.data / "invitation.json", json.dumps({"cluster_id": cluster_id}))
 
 
@@ -86,8 +86,8 @@ def _make(settings: MasterSettings, cluster_id: str, voters: Sequence[int]) -> N
         _make_state(settings, cluster_id, restored)
     except (raftnode.Unusable, raftnode.InUse, StateError) as e:
         raise CannotStart(
-            f"the data in {settings.data} cannot be used: {e}; restore cluster.json beside it if this host was founded"
-            f" before, else go on with the inventory that was interrupted"
+            f"the data in {settings.data} cannot be used: {e}; restore cluster.json beside it if this host was a member"
+            f" before, or repeat the interrupted deploy with the same inventory"
         ) from e
     membership = Membership(cluster_id, settings.node)
     replace_durably(settings.data / "cluster.json", json.dumps(asdict(membership)))
@@ -124,10 +124,10 @@ def membership(settings: MasterSettings) -> Membership:
     found = _read(settings.data / "cluster.json")
     if found is None:
         if not settings.data.is_dir():
-            raise CannotStart(f"the data folder {settings.data} is missing: mount its disk, or bring the folder back")
+            raise CannotStart(f"the data folder {settings.data} is missing: mount its disk, or restore the folder")
         raise CannotStart(
-            f"{settings.data} holds no founded member: a first deploy founds all hosts together, and a disk that was"
-            f" lost is not founded again; run ansible-playbook deploy.yml and read what it says"
+            f"{settings.data} holds no member: the first deploy is incomplete, or the disk was lost;"
+            " run ansible-playbook deploy.yml, which prints the next step"
         )
     try:
         mine = msgspec.convert(found, Membership)
@@ -135,8 +135,8 @@ def membership(settings: MasterSettings) -> Membership:
         raise CannotStart(f"{settings.data}/cluster.json is damaged; restore it from a backup of this host") from e
     if mine.node != settings.node:
         raise CannotStart(
-            f"{settings.data} belongs to node {mine.node}, but the settings say node {settings.node}; were disks"
-            f" exchanged? ansible-playbook deploy.yml writes settings that fit"
+            f"{settings.data} belongs to node {mine.node}, but the settings have node {settings.node};"
+            " check that no disks were exchanged, then run ansible-playbook deploy.yml"
         )
     check_not_rolled_back(settings)
     return mine

@@ -18,7 +18,7 @@ def hold_lock(path: Path) -> Iterator[None]:
     try:
         descriptor = pidlock.hold(path)
     except OSError as e:
-        raise CannotStart(f"cannot open {path}: {e.strerror}; does the runtime folder exist, and is it ours?") from e
+        raise CannotStart(f"cannot open {path}: {e.strerror}; check the runtime folder and its owner") from e
     if descriptor is None:
         holder = pidlock.read_pid(path) or "unknown"
         raise CannotStart(f"another master runs on this host already (pid {holder}, lock {path})")

@@ -64,7 +64,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
                 context,
                 grpc.StatusCode.FAILED_PRECONDITION,
                 "FOREIGN_MEMBER",
-                f"this master is of cluster {self._cluster_id}, not {request.cluster_id or '(none)'}",
+                f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}",
             )
         if self._replica.applied_index < request.at_least_index:
             await abort(
@@ -78,15 +78,15 @@ class MasterService(master_pb2_grpc.MasterServicer):
                 context,
                 grpc.StatusCode.UNAVAILABLE,
                 "NO_ROOM",
-                f"{name} has no room for a copy of its state; make room on the disk of {self._settings.data}",
+                f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}",
             )
         try:
             await self._copies.send(request.at_least_index, context.write)
         except TooManyReaders as e:
-            sentence = f"{name}: {e}; ask another master, or again in a moment"
+            sentence = f"{name}: {e}; try another master, or try again later"
             await abort(context, grpc.StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence)
         except TimeoutError:
-            sentence = f"{name}: nothing was read of the state for {snapshot_sender.STILL_SECONDS:g} s; ask again"
+            sentence = f"{name}: the snapshot was not read for {snapshot_sender.STILL_SECONDS:g} s; try again"
             await abort(context, grpc.StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence)
 
     def _has_room_for_a_copy(self) -> bool:
@@ -180,7 +180,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         except CallFailed as e:
             await abort(context, e.code, e.reason, str(e))
         except TimeoutError:
-            sentence = f"{self._settings.name} has not seen the change take effect yet; ask again"
+            sentence = f"{self._settings.name} has not applied the change yet; try again"
             await abort(context, grpc.StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False)
         return pb.ChangeMemberReply(voters=sorted(group.voters), learners=sorted(group.learners))
 

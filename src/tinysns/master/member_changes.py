@@ -61,7 +61,7 @@ class Members:
             raise CallFailed(
                 grpc.StatusCode.UNAVAILABLE,
                 "MISSING",
-                f"nothing was changed: the leader has no contact to {names}, and without that it could cost the quorum",
+                f"nothing was changed: the leader has no contact to {names}, so the change could cost the quorum",
             )
 
     def _name(self, node: int) -> str:

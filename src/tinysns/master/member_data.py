@@ -105,9 +105,7 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
             raise CannotStart(f"{settings.name}: {e}") from e
         raise
     except ValueError as e:
-        raise CannotStart(
-            f"the addresses in members, the files in [tls], or the durations in [consensus], do not fit: {e}"
-        ) from e
+        raise CannotStart(f"invalid settings in members, [tls] or [consensus]: {e}") from e
     return state, node
 
 

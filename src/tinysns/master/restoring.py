@@ -60,7 +60,9 @@ def replace(settings: MasterSettings, named: str) -> None:
         if now.cluster_id == now.plan.cluster_id:
             return
         if now.users and now.cluster_id != named:
-            raise CannotStart(f"{settings.name} holds the data of cluster {now.cluster_id}, which was not named")
+            raise CannotStart(
+                f"{settings.name} holds the data of cluster {now.cluster_id}; confirm with restore_replaces"
+            )
         # Move the log first: without it, the old member can neither start nor vote. Move cluster.json last: without it,
         # the invitation takes effect.
         old = settings.data / f"replaced-{now.cluster_id or 'unknown'}"

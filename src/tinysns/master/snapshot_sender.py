@@ -66,7 +66,7 @@ class SnapshotSender:
                 await write(pb.StateChunk())
             copy = made.result()
             if copy.applied_index < at_least_index:
-                raise TooManyReaders(f"others fetch the state at {copy.applied_index} here")
+                raise TooManyReaders(f"an older snapshot (index {copy.applied_index}) is still being sent")
             chunk = pb.StateChunk(applied_index=copy.applied_index, size_bytes=copy.size_bytes)
             for offset in range(0, copy.size_bytes, CHUNK_BYTES):
                 chunk.data = await copy.read(offset)
@@ -77,7 +77,7 @@ class SnapshotSender:
     @asynccontextmanager
     async def _shared(self) -> AsyncIterator[asyncio.Future[Copy]]:
         if self._readers >= MOST_READERS:
-            raise TooManyReaders(f"{MOST_READERS} others fetch the state here already")
+            raise TooManyReaders(f"{MOST_READERS} readers are already fetching a snapshot")
         if self._copy is None:
             self._copy = asyncio.ensure_future(asyncio.to_thread(self._make))
             self._copy.add_done_callback(self._close_if_unread)

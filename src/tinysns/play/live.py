@@ -1,4 +1,4 @@
-"""What the page shows while the cluster runs, and what its visitor can do."""
+"""The state of the playground's page, and the actions of its visitors."""
 
 import asyncio
 import os
@@ -21,8 +21,8 @@ LEADER_PID = "leader.pid"
 
 _WRITE_SECONDS = 0.2
 _SHOWN_FAULTS = 20
-_FAILOVER_SECONDS = 60.0  # after so long, nothing new becomes known about one
-_EARLIER_SECONDS = 0.1  # so long before this process, masters can know of an end
+_FAILOVER_SECONDS = 60.0  # a failover gets no more steps after this time
+_EARLIER_SECONDS = 0.1  # masters can notice a death this much earlier than this process
 
 
 @dataclass(slots=True)
@@ -67,7 +67,7 @@ class Live:
         """Set once at the next change. Then another event takes its place."""
         self.leader_known = asyncio.Event()
         self.pages = 0
-        """How many are open."""
+        """The number of open pages."""
 
     async def begin(self) -> None:
         """Return once both users are logged in and the leader is known. Raises SnsError."""
@@ -97,11 +97,11 @@ class Live:
         os.kill(pid, signal.SIGKILL)
 
     async def post(self, text: str) -> None:
-        """Return once it is acknowledged. Raises SnsError."""
+        """Post, and wait for the acknowledgement. Raise SnsError."""
         await self._users.post(text)
 
     async def _write(self) -> None:
-        """Only while somebody watches: an idle playground costs next to nothing."""
+        """Send probe writes, but only while a page is open, so that an idle playground uses little CPU."""
         while True:
             if self.pages:
                 await self._users.write()
@@ -123,7 +123,7 @@ class Live:
         self._faults.append(Fault(self._killed_at.pop(pid, time.time()), host, kind))
 
     def _look_for_failover(self) -> None:
-        """Its parts become known one after the other."""
+        """Update the failover as its steps become known."""
         now = time.time()
         for fault in reversed(self._faults):
             if fault.kind == MASTER and now - fault.at < _FAILOVER_SECONDS:

@@ -1,4 +1,4 @@
-"""Knows which processes run, and who leads. Restarts slaves and the router, as systemd does on deployed hosts."""
+"""Track the running processes and the leader. Restart slaves and the router, as systemd does on deployed hosts."""
 
 import asyncio
 import math
@@ -61,16 +61,16 @@ class Observer:
 
     @property
     def leader_pid(self) -> int:
-        """0 while there is none."""
+        """The pid of the leader, or 0 while there is none."""
         return self.hosts[self.leader].processes[MASTER].pid if self.leader else 0
 
     def events(self, host: str, since: float) -> list[Event]:
-        """What the processes of this host have logged since this Unix time."""
+        """Return the events that the processes of this host have logged since this Unix time."""
         found = (entry.event for entry in self._logs.get(host, ()) if entry.at >= since)
         return [event for event in found if event is not None]
 
     async def _watch(self, host: Host, kind: str, pid: Callable[[], int], revived: str = "") -> None:
-        """One process after the other. `revived`: what LocalCluster calls it, if nobody else restarts it."""
+        """Watch a process and its successors. `revived`: its name for `LocalCluster.revive`, if it needs that."""
         process, last = host.processes[kind], 0
         while True:
             if (pidfd := _open_next(pid, last)) is None:
@@ -124,7 +124,7 @@ class Observer:
 
 
 def _open_next(pid: Callable[[], int], last: int) -> int | None:
-    """A pidfd, or None while there is no other process than the last one."""
+    """Return a pidfd of the successor, or None if none has started."""
     try:
         return os.pidfd_open(found) if (found := pid()) != last else None
     except (OSError, ValueError):  # it has not written its pid yet, or has ended

@@ -1,4 +1,4 @@
-"""Starts the cluster of `sns play`, prints what to type next, and ends everything."""
+"""Start the cluster of `sns play`, print the commands to try, and clean up at the end."""
 
 import asyncio
 import os
@@ -55,7 +55,7 @@ def _only(settings: Path) -> str:
 
 
 def listen(port: int) -> socket.socket:
-    """On 127.0.0.1 only. Raises CannotStart."""
+    """Listen on this port of 127.0.0.1. Raise CannotStart."""
     try:
         return socket.create_server(("127.0.0.1", port))
     except OSError as e:
@@ -64,7 +64,7 @@ def listen(port: int) -> socket.socket:
 
 @contextmanager
 def _cluster(hosts: int | None, keep: Path | None) -> Iterator[LocalCluster]:
-    """In a folder that is deleted at the end, unless the user has named one."""
+    """Provide the cluster. Its folder is deleted at the end, unless the user has named one."""
     folder = keep or Path(tempfile.mkdtemp(prefix="tinysns-play-"))
     try:
         _check_room(folder)
@@ -80,7 +80,7 @@ def _cluster(hosts: int | None, keep: Path | None) -> Iterator[LocalCluster]:
 
 
 def _check_room(folder: Path) -> None:
-    """Raises CannotStart. Servers without room would start and never be ready."""
+    """Raise CannotStart if disk space or memory is low. The servers would start and never be ready."""
     disk = next(path for path in (folder.absolute(), *folder.absolute().parents) if path.exists())
     free_mb = shutil.disk_usage(disk).free >> 20
     if free_mb < _NEEDED_DISK_MB:
@@ -98,7 +98,7 @@ def _check_room(folder: Path) -> None:
 async def _serve(
     cluster: LocalCluster, listener: socket.socket | None, sns: str, endings: list[signal.Signals]
 ) -> None:
-    """Until one of the signals in `endings` cancels it."""
+    """Run the playground until one of the signals in `endings` arrives."""
     this, loop = asyncio.current_task(), asyncio.get_running_loop()
     assert this is not None
     for number in endings:
@@ -132,7 +132,7 @@ async def _serve(
 
 def _print_what_to_type(cluster: LocalCluster, sns: str, page: str) -> None:
     kill = f"kill -9 $(cat {shlex.quote(str(cluster.folder / LEADER_PID))})"
-    watch = f"Watch them, and kill them there:\n\n  {page}\n\nOr type" if page else "Type"
+    watch = f"Watch and kill them on this page:\n\n  {page}\n\nOr type" if page else "Type"
     text = f"""
 {len(cluster.names)} hosts are running. {watch} these in other terminals:
 

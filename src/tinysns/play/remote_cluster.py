@@ -32,7 +32,7 @@ class RemoteCluster:
         self.changed = asyncio.Event()
         """Set once at the next change. Then another event takes its place."""
         self.pages = 0
-        """How many are open."""
+        """The number of open pages."""
 
     def view(self, after_write: int) -> PageState:
         return PageState(time.time(), self._leader, self._hosts, failover=self.failover, problems=self._problems)

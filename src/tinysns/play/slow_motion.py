@@ -1,4 +1,4 @@
-"""A failover, instant by instant, from what the masters have logged and from what a client has measured."""
+"""Reconstruct the steps of a failover from the logs of the masters and the measurements of a client."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -69,7 +69,7 @@ def failover(
 
 
 def logged_failover(events: Mapping[str, Sequence[Event]]) -> Failover | None:
-    """Return the last one in the logs of all hosts, or None. It begins when the first master loses the leader."""
+    """Return the last failover in the logs of all hosts, or None. It begins when the first master loses the leader."""
     elections = [event for found in events.values() for event in found if isinstance(event, Elected)]
     won = max((event for event in elections if event.here and event.lost), key=_term, default=None)
     if won is None:
@@ -94,7 +94,7 @@ def _logged(won: Elected, lost: str, events: Mapping[str, Iterable[Event]]) -> I
 
 
 def _in_order(at: float, what: What, lost: str, hosts: Iterable[str], found: Iterable[_Moment]) -> Failover:
-    """`at` and `what`: how it began, unless a moment is earlier."""
+    """Build the failover. `at` and `what` describe its first step, unless another moment is earlier."""
     moments = sorted(found)
     began = min(at, *(moment for moment, _, _ in moments))
     steps = [Step(round((moment - began) * 1000, 1), step, host) for moment, step, host in moments]

@@ -16,7 +16,7 @@ from tinysns.runtime.tasks import Tasks
 T = TypeVar("T")
 
 WRITER, READER = "ann", "bob"
-_WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # takes the way of all writes
+_WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # has no effect, but passes through the log
 _SHOWN_POSTS = 12
 _SHOWN_CHARACTERS = 500
 _MEASURED_WRITES = 1_000
@@ -71,14 +71,14 @@ class Users:
         self._tasks.start("reader", self._read(self.posts[-1].position if self.posts else 0))
 
     async def post(self, text: str) -> None:
-        """Return once it is acknowledged. Raises SnsError."""
+        """Post, and wait for the acknowledgement. Raise SnsError."""
         began = self._clock()
         position = await self._measure(self._session.post(WRITER, [text]))
         self._sent[position] = began
         self._match()
 
     async def write(self) -> None:
-        """Measure a write that has no effect. One that nobody answers before its deadline is not counted."""
+        """Measure a write that has no effect. Ignore it if it misses its deadline."""
         with suppress(SnsError):
             await self._session.room()
             await self._measure(self._session.submit(_WITHOUT_EFFECT))

@@ -63,7 +63,7 @@ class WebPage:
         )
 
     async def serve(self) -> None:
-        """Until it is cancelled."""
+        """Serve the page until cancelled."""
         config = uvicorn.Config(
             self._app, http="h11", ws="none", lifespan="off", log_config=None, log_level="critical", server_header=False
         )
@@ -73,7 +73,7 @@ class WebPage:
         return HTMLResponse(self._html, headers=self._headers)
 
     async def _failover(self, request: Request) -> Response:
-        """The page again, with the last failover in it."""
+        """Return the page as a file that contains the last failover."""
         data = msgspec.json.encode(self._shown.failover).decode().replace("<", "\\u003c")
         html = self._html.replace(_NOTHING_SAVED, _NOTHING_SAVED.replace("null", data))
         return HTMLResponse(html, headers={"Content-Disposition": "attachment; filename=failover.html"})
@@ -142,14 +142,14 @@ class _OriginCheck:
         if not secrets.compare_digest(f"{scope['path']}/".split("/")[1].encode(), self._token):
             return "open the address that `sns` has printed"
         if int(headers.get("content-length", "0")) > _MAX_BODY_BYTES:
-            return "this is too long"
+            return "the request is too long"
         return ""
 
 
 class _WebServer(uvicorn.Server):
     @contextmanager
     def capture_signals(self) -> Generator[None, None, None]:
-        """They are for the command that serves the page."""
+        """Leave signals to the command that serves the page."""
         yield
 
 

@@ -38,7 +38,7 @@ class RolledBack(Exception):
     """A peer has seen newer data of this member, which must therefore not vote. str() names the peer."""
 
     def __init__(self, peer: int, incarnation: int) -> None:
-        super().__init__(f"member {peer} remembers newer data of incarnation {incarnation} of this master")
+        super().__init__(f"member {peer} has seen newer data from incarnation {incarnation} of this master")
 
 
 class Listener(Protocol):

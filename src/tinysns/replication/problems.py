@@ -66,7 +66,7 @@ class Problems:
         self._stalled = health.disk == Disk.STALLED
         if health.disk == Disk.GOOD:
             self.disk = ""
-            log.info("the disk of %s is good again (%s)", folder, free)
+            log.info("the disk of %s is healthy again (%s)", folder, free)
         elif self._stalled:
             self.disk = f"{self._name}: {stalled.sentence}"
         else:
@@ -88,7 +88,7 @@ class Problems:
         self._timer = None
         seconds = self._loop.time() - since
         if self._fetching:
-            self._contact = f"{self._name} is too far behind and has been fetching the state for {seconds:.1f} s"
+            self._contact = f"{self._name} is too far behind and has been fetching a snapshot for {seconds:.1f} s"
         elif self._leader():  # the View event is still queued: this event loop was late, the leader was not silent
             self._wait(since)
         else:

@@ -291,7 +291,7 @@ class Replica:
 
     async def _restore(self, index: int) -> None:
         """Replace the state with a snapshot of another member, at `index` or later."""
-        log.info("the log of the others begins behind %d: fetching the state", index)
+        log.info("the logs of the other masters begin after index %d: fetching a snapshot", index)
         leader, stage = self.view.leader, self._state.stage
         staged = await snapshot_fetcher.fetch(self._settings, leader, self._cluster_id, index, stage)
         await self._applier.run(functools.partial(self._state.install, staged))

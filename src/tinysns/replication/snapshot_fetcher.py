@@ -42,7 +42,7 @@ async def fetch(
                 return await _fetch_from(address, open_channel, cluster_id, at_least_index, staging)
             except (grpc.aio.AioRpcError, TimeoutError, StateError) as e:
                 why = e.details() if isinstance(e, grpc.aio.AioRpcError) else e
-                log.warning("no state from %s: %s", address, why)
+                log.warning("cannot fetch a snapshot from %s: %s", address, why)
                 await asyncio.to_thread(staging.discard)
         await asyncio.sleep(RETRY_SECONDS)
 
@@ -64,6 +64,6 @@ async def _fetch_from(
             received += len(chunk.data)
             await asyncio.to_thread(staging.write, chunk.data)
     if received != size or applied_index < at_least_index:
-        raise StateError(f"{received} of {size} bytes at index {applied_index}, needed is {at_least_index}")
-    log.info("state at index %d (%d bytes) received from %s", applied_index, size, address)
+        raise StateError(f"{received} of {size} bytes at index {applied_index}, expected index {at_least_index}")
+    log.info("snapshot at index %d (%d bytes) received from %s", applied_index, size, address)
     return await asyncio.to_thread(staging.finish, applied_index)

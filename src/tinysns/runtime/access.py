@@ -30,7 +30,7 @@ def _remedy(number: int, path: Path) -> str:
             return "make room on that disk"
         case errno.EMFILE | errno.ENFILE:
             return "raise the limit of open files (LimitNOFILE= of the unit)"
-    return "check that disk: `dmesg` says more"
+    return "check that disk, and see `dmesg`"
 
 
 def _user() -> str:

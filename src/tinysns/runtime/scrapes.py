@@ -33,7 +33,7 @@ def answer(address: str, read: Read) -> None:
     try:
         server = _MetricsServer((host, int(port)), _Scrape)
     except OSError as e:
-        log.error("there are no metrics: cannot listen on %s: %s; see `ss -ltnp` and the settings", address, e.strerror)
+        log.error("metrics are off: cannot listen on %s: %s; see `ss -ltnp` and the settings", address, e.strerror)
         return
     server.set_app(make_wsgi_app(registry))
     threading.Thread(target=server.serve_forever, name="metrics", daemon=True).start()
@@ -53,7 +53,7 @@ class _MetricsServer(WSGIServer):
 
     def handle_error(self, request: object, client_address: object) -> None:
         """Log a warning at a limited rate, not a traceback for each client that disconnects early."""
-        self._broken_off.warn(f"a scrape was broken off: {sys.exception()!r}")
+        self._broken_off.warn(f"a scrape failed: {sys.exception()!r}")
 
 
 class _Scrape(WSGIRequestHandler):

@@ -17,7 +17,7 @@ def notify(state: str) -> None:
         try:
             s.sendto(state.encode(), address)
         except OSError as e:  # the process must go on while systemd restarts
-            log.warning("cannot tell systemd %s: %s", state, e.strerror)
+            log.warning("cannot send %s to systemd: %s", state, e.strerror)
 
 
 def watchdog_interval_seconds() -> float | None:

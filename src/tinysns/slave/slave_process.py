@@ -82,7 +82,7 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
     runtime = settings.runtime
     local = runtime / SOCKET_NAME
     if not runtime.is_dir():
-        raise CannotStart(f"the runtime folder {runtime} does not exist; systemd makes it (RuntimeDirectory=)")
+        raise CannotStart(f"the runtime folder {runtime} does not exist; systemd creates it (RuntimeDirectory=)")
     if somebody_listens(local):
         raise CannotStart(f"another slave runs on this host already: it listens on {local}")
     name = slave_pb2.DESCRIPTOR.services_by_name["Slave"].full_name
@@ -95,5 +95,7 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
     except PortInUse as e:
         raise CannotStart(str(e)) from e
     except OSError as e:
-        raise CannotStart(no_access(e) or f"cannot use the runtime folder {runtime}: {e.strerror}; is it ours?") from e
+        raise CannotStart(
+            no_access(e) or f"cannot use the runtime folder {runtime}: {e.strerror}; check its owner"
+        ) from e
     return heartbeats

@@ -106,5 +106,5 @@ def _end(settings: _Settings) -> int:
             return 0
         if select.select([holder.pidfd], [], [], seconds)[0]:
             return 0
-    print(f"the master, pid {holder.pid}, survived SIGKILL: it waits for its disk and ends with that", file=sys.stderr)
+    print(f"the master, pid {holder.pid}, survived SIGKILL: it ends when its disk responds", file=sys.stderr)
     return 1

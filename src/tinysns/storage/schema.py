@@ -96,8 +96,8 @@ class StateLocked(StateError):
     def __init__(self, database: Path, by: str) -> None:
         self.by = by
         super().__init__(
-            f"{by or 'another process'} holds a lock on the state, {database}, so that nothing can be applied;"
-            " end it, or its transaction, and look into the state with `sqlite3 -readonly` only"
+            f"{by or 'another process'} holds a lock on the state, {database}, which blocks all writes;"
+            " end that process or its transaction, and use `sqlite3 -readonly`"
         )
 
 
@@ -152,8 +152,8 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
         )
     if not _FIRST_VERSION <= version <= SCHEMA_VERSION:
         raise UnknownSchema(
-            f"the state has schema version {version}, this program knows none behind {SCHEMA_VERSION};"
-            " run the version of the program that wrote it"
+            f"the state has schema version {version}, but this release supports at most {SCHEMA_VERSION};"
+            " run the release that wrote it"
         )
     (found,) = database.execute("SELECT cluster_id FROM meta").fetchone()
     return str(found)

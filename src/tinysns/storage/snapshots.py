@@ -75,7 +75,7 @@ class Staging:
             self._check_and_mark(applied_index)
         except (StateError, sqlite3.DatabaseError) as error:
             self.discard()
-            raise BadCopy(f"the received state is not used: {error}") from error
+            raise BadCopy(f"cannot use the received snapshot: {error}") from error
         sync_file(self._path)
         sync_folder(self._folder)
         return Staged(self._folder, applied_index)
@@ -96,7 +96,7 @@ class Staging:
                 raise BadCopy(f"it is damaged ({verdict})")
             found = read_applied_index(database)
             if found != applied_index:
-                raise BadCopy(f"it stands at log index {found}, not {applied_index}")
+                raise BadCopy(f"it is at log index {found}, not {applied_index}")
             database.execute("UPDATE meta SET installed_index = ?", (applied_index,))
         finally:
             database.close()

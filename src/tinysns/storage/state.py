@@ -92,7 +92,7 @@ class StateMachine:
         self._switching = threading.Lock()
         database = database_in_force(folder)
         if database is None:
-            raise StateError(f"there is no state in {folder}; found this master first, or restore its data folder")
+            raise StateError(f"there is no state in {folder}; deploy this master first, or restore its data folder")
         remove_leftovers(folder)
         with _damage_told(database):
             self._use(_Opened(database, cluster_id))
@@ -172,7 +172,7 @@ class StateMachine:
         Then nothing has changed, and you can try again.
         """
         if self._broken:
-            raise StateError("an earlier write to the state failed; restart this master, it replays the log")
+            raise StateError("an earlier write to the state failed; restart this master to replay the log")
         if applied_index <= self._applied_index:
             return []
         decoded = [(index, decode_entry(data)) for index, data in entries if index > self._applied_index]
@@ -249,15 +249,15 @@ class StateMachine:
         size_bytes = opened.write_ahead_log.stat().st_size
         if size_bytes > WAL_LIMIT_BYTES and (who := other_lockers(opened.path)):
             self._long_log.warn(
-                f"{opened.write_ahead_log} has {size_bytes >> 20} MiB and grows while {who} reads the state; close that"
+                f"{opened.write_ahead_log} has {size_bytes >> 20} MiB and grows while {who} reads the state; close it"
             )
 
     def _tell_unreadable(self, index: int) -> None:
         if not self._told_unreadable:  # once per process: a peer that causes one such entry can cause a million
             self._told_unreadable = True
             log.warning(
-                "entry %d of the log holds something that is no write; every master passes over it, and over all others"
-                " of its kind. No master of ours makes such entries: see who can reach the masters' peer port",
+                "log entry %d is not a valid write; all masters skip such entries."
+                " Check which hosts can reach the peer port",
                 index,
             )
 

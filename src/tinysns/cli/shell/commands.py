@@ -1,4 +1,4 @@
-"""The loop of commands: reads one, does it, answers as the course's client would and says more on standard error."""
+"""The command loop. It prints the answers of the course client, and explanations on standard error."""
 
 import asyncio
 import contextlib
@@ -18,7 +18,7 @@ HELP = "commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (
 
 
 async def run_shell(entrance: Entrance, user: str) -> int:
-    """Returns the exit status. Raises SnsError if the user cannot log in."""
+    """Run the shell and return its exit status. Raise SnsError if the login fails."""
     notices = asyncio.Queue[str]()
 
     def on_wait(wait: Wait) -> None:
@@ -29,12 +29,12 @@ async def run_shell(entrance: Entrance, user: str) -> int:
     async with Client(entrance.routers, ca=entrance.ca, token=token, on_wait=on_wait) as client:
         names = Names(client, user)
         with _screen(names) as screen:
-            telling = asyncio.create_task(_tell(notices, screen), name="notices")
+            printer = asyncio.create_task(_print_notices(notices, screen), name="notices")
             try:
                 return await Shell(client, user, screen, names).run()
             finally:
-                telling.cancel()
-                await asyncio.gather(telling, names.close(), return_exceptions=True)
+                printer.cancel()
+                await asyncio.gather(printer, names.close(), return_exceptions=True)
 
 
 def _screen(names: Names) -> Screen:
@@ -45,13 +45,13 @@ def _screen(names: Names) -> Screen:
     return Plain(sys.stdin.buffer)
 
 
-async def _tell(notices: asyncio.Queue[str], screen: Screen) -> None:
+async def _print_notices(notices: asyncio.Queue[str], screen: Screen) -> None:
     while True:
         await screen.remark(await notices.get())
 
 
 class Shell:
-    """One user in front of one screen."""
+    """The shell of one user."""
 
     def __init__(self, client: Client, user: str, screen: Screen, names: Names) -> None:
         self._client, self._user, self._screen, self._names = client, user, screen, names
@@ -59,22 +59,22 @@ class Shell:
         self._worst = 0
 
     async def run(self) -> int:
-        """Returns the exit status: of a script the worst of its commands', of a person 0 or EXIT_INTERRUPTED.
+        """Run commands until the input ends, and return the exit status. Raise SnsError if the login fails.
 
-        Raises SnsError if the login fails.
+        For scripts, the status is the highest of all commands. On a terminal, it is 0 or EXIT_INTERRUPTED.
         """
         answer = await self._session.login(self._user)
         await self._screen.show(course_texts.welcome(self._user, answer.outcome))
         await self._screen.show(course_texts.TITLE)
         try:
             while True:
-                await self._one()
+                await self._next_command()
         except EndOfInput:
             return 0 if self._screen.interactive else self._worst
         except Interrupt:
             return running.EXIT_INTERRUPTED
 
-    async def _one(self) -> None:
+    async def _next_command(self) -> None:
         try:
             line = await self._screen.command()
         except Definite as e:  # not text
@@ -82,12 +82,12 @@ class Shell:
             await self._failed(e)
             return
         try:
-            await self._obey(line)
+            await self._execute(line)
         except SnsError as e:
-            await self._screen.show(_in_course_words(e))
+            await self._screen.show(_course_text(e))
             await self._failed(e)
 
-    async def _obey(self, line: str) -> None:
+    async def _execute(self, line: str) -> None:
         verb, space, argument = line.lstrip().partition(" ")
         match verb.rstrip().upper(), argument.strip():
             case "", "":
@@ -99,15 +99,15 @@ class Shell:
             case "TIMELINE", "":
                 await self._timeline()
             case (("FOLLOW" | "UNFOLLOW"), ""):
-                await self._misunderstood(course_texts.NO_ARGUMENT if space else course_texts.NO_SUCH_COMMAND)
+                await self._invalid_command(course_texts.NO_ARGUMENT if space else course_texts.NO_SUCH_COMMAND)
             case "FOLLOW", target:
                 await self._wait_for(self._change(self._session.follow(self._user, target)))
             case "UNFOLLOW", target:
                 await self._wait_for(self._change(self._session.unfollow(self._user, target)))
             case _, "":
-                await self._misunderstood(course_texts.NO_SUCH_COMMAND)
+                await self._invalid_command(course_texts.NO_SUCH_COMMAND)
             case _:
-                await self._misunderstood(course_texts.INVALID_COMMAND)
+                await self._invalid_command(course_texts.INVALID_COMMAND)
 
     async def _list(self) -> None:
         listing = await self._client.list(self._user)
@@ -118,7 +118,7 @@ class Shell:
         try:
             await write
         except asyncio.CancelledError:
-            await self._screen.remark("sns: interrupted; it may take effect all the same")
+            await self._screen.remark("sns: interrupted; the command may still take effect")
             raise
         self._names.expire()
         await self._screen.show(course_texts.COMPLETED)
@@ -133,10 +133,10 @@ class Shell:
             self._worst = max(self._worst, mode.status)
 
     async def _wait_for(self, work: Coroutine[None, None, None]) -> None:
-        with contextlib.suppress(Interrupt):  # that is why it is over; the next command, then
+        with contextlib.suppress(Interrupt):  # Ctrl-C ends only this command
             await self._screen.interruptible(work)
 
-    async def _misunderstood(self, answer: str) -> None:
+    async def _invalid_command(self, answer: str) -> None:
         self._worst = max(self._worst, running.EXIT_REFUSED)
         await self._screen.show(answer)
         await self._screen.remark(f"sns: {HELP}")
@@ -146,7 +146,7 @@ class Shell:
         await self._screen.remark(f"sns: {error}")
 
 
-def _in_course_words(error: SnsError) -> str:
+def _course_text(error: SnsError) -> str:
     match error:
         case Refusal(outcome=Outcome.ALREADY_FOLLOWING):
             return course_texts.ALREADY_EXISTS

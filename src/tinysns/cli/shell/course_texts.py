@@ -1,7 +1,6 @@
-"""What the course's starter client prints, word for word, so that scripts can compare the two.
+"""The exact output of the course's starter client, so that scripts can compare the two programs.
 
-It puts a NUL character behind the time and an empty line behind each post; both are left out here. Everything else that
-this shell has to say (why something failed, what it waits for) goes to standard error.
+That client also prints a NUL character after the time and an empty line after each post. This shell omits both.
 """
 
 import time
@@ -27,20 +26,20 @@ INVALID_COMMAND = "Command failed with invalid command"
 INVALID_USERNAME = "Command failed with invalid username"
 ALREADY_EXISTS = "Input username already exists, command failed"
 UNKNOWN_REASON = "Command failed with unknown reason"
-BACKLOG_POSTS = 20  # shown before what is new
+BACKLOG_POSTS = 20  # shown before new posts
 
 
 def welcome(user: str, outcome: Outcome) -> str:
-    """The service's own answer to a login."""
+    """Return the reply text for a login."""
     return f"Welcome Back {user}" if outcome is Outcome.WELCOME_BACK else "Login Successful!"
 
 
 def listing(found: Listing) -> str:
-    """The answer to LIST; each name has its comma."""
+    """Format the answer to LIST. A comma follows each name, even the last."""
     users, followers = ("".join(f"{name}, " for name in names) for names in (found.users, found.followers))
     return f"All users: {users}\nFollowers: {followers}"
 
 
 def post(found: TimelinePost) -> str:
-    """A post on one line, which cannot play with the terminal. The time is this machine's."""
+    """Format a post on one line, with local time and without control characters."""
     return f"{found.author}({time.ctime(found.time_unix_ns / 1e9)}) >> {printable(found.text)}"

@@ -1,4 +1,4 @@
-"""The names that ^I completes: the newest listing there is, refreshed in the background."""
+"""A cache of user names for tab completion."""
 
 import asyncio
 import contextlib
@@ -10,7 +10,7 @@ _FRESH_SECONDS = 2.0
 
 
 class Names:
-    """Answers at once with what it knows; asking for names is also what makes it look for newer ones."""
+    """Returns cached names at once. A request for outdated names starts a refresh in the background."""
 
     def __init__(self, client: Client, user: str) -> None:
         self._client, self._user = client, user
@@ -19,12 +19,12 @@ class Names:
         self._refreshing: asyncio.Task[None] | None = None
 
     def learn(self, listing: Listing) -> None:
-        """A listing came by for another reason."""
+        """Store a listing that was just received."""
         self._listing = listing
         self._fresh_until = asyncio.get_running_loop().time() + _FRESH_SECONDS
 
     def expire(self) -> None:
-        """Who follows whom has just changed."""
+        """Mark the names as outdated, after a follow or unfollow."""
         self._fresh_until = 0.0
 
     def to_follow(self) -> Sequence[str]:
@@ -36,7 +36,7 @@ class Names:
         return self._listing.following
 
     def refresh(self) -> None:
-        """Starts to look for newer names, unless it does already or those known are fresh."""
+        """Start a refresh, unless one is running or the names are fresh."""
         now = asyncio.get_running_loop().time()
         if now >= self._fresh_until and (self._refreshing is None or self._refreshing.done()):
             self._refreshing = asyncio.create_task(self._refresh(), name="names to complete")
@@ -47,5 +47,5 @@ class Names:
             await asyncio.gather(self._refreshing, return_exceptions=True)
 
     async def _refresh(self) -> None:
-        with contextlib.suppress(SnsError):  # older names do as well
+        with contextlib.suppress(SnsError):  # keep the old names
             self.learn(await self._client.list(self._user))

@@ -1,4 +1,4 @@
-"""What the shell needs of a screen, and the plain one, for pipes and files on either side."""
+"""The interface of the shell's screen, and its implementation for pipes and files."""
 
 import sys
 from collections import deque
@@ -13,17 +13,17 @@ T = TypeVar("T")
 
 
 class EndOfInput(Exception):
-    """Nothing more will be typed: end of a file, ^D, or the person said so."""
+    """The input has ended: end of file, Ctrl-D or EXIT."""
 
 
 class Interrupt(Exception):
-    """^C on a terminal."""
+    """The user pressed Ctrl-C on a terminal."""
 
 
 class Screen(Protocol):
-    """To be used as a context, inside the event loop."""
+    """Input and output of the shell. Use it as a context manager, inside the event loop."""
 
-    interactive: ClassVar[bool]  # a person sits in front of it
+    interactive: ClassVar[bool]  # true for a terminal
 
     def __enter__(self) -> Self: ...
 
@@ -32,23 +32,23 @@ class Screen(Protocol):
     ) -> None: ...
 
     async def command(self) -> str:
-        """The next line for the prompt. Raises EndOfInput, Interrupt, and Definite for what is not text."""
+        """Read a command. Raise EndOfInput, Interrupt, or Definite for an invalid line."""
 
     async def post(self) -> str:
-        """The next line of the timeline mode. Raises the same."""
+        """Read a line in timeline mode. Raise EndOfInput, Interrupt, or Definite for an invalid line."""
 
     async def show(self, text: str) -> None:
-        """An answer, or posts; above the line being typed, if there is one."""
+        """Print an answer or posts, above the line being typed."""
 
     async def remark(self, sentence: str) -> None:
-        """What does not belong to the answers: errors and notices."""
+        """Print an error or a notice."""
 
     async def interruptible(self, work: Coroutine[None, None, T]) -> T:
-        """Does `work`. Raises Interrupt if the person does not want to wait for its end."""
+        """Run `work`. Raise Interrupt if the user presses Ctrl-C."""
 
 
 class Plain:
-    """Prints what the course's client would print, whatever it is connected to. ^C ends the process as usual."""
+    """The screen for pipes and files, with the output of the course client. Ctrl-C ends the process."""
 
     interactive: ClassVar[bool] = False
 
@@ -69,7 +69,7 @@ class Plain:
         try:
             return await self.post()
         except EndOfInput:
-            print(flush=True)  # whatever is printed next does not stand behind a prompt
+            print(flush=True)  # end the line of the prompt
             raise
 
     async def post(self) -> str:

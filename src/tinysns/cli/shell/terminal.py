@@ -1,7 +1,7 @@
-"""The screen for people: line editing, history, completion, and posts that appear above the line being typed.
+"""The screen for terminals: line editing, history, completion, and posts that appear above the line being typed.
 
-The only module that knows prompt_toolkit. It asks the terminal nothing (no cursor position requests), so that it works
-in every terminal and in expect scripts.
+Only this module uses prompt_toolkit. It sends no cursor position requests, so that it works in every terminal and in
+expect scripts.
 """
 
 import asyncio
@@ -40,10 +40,10 @@ T = TypeVar("T")
 
 
 class _Input(Vt100Input):
-    """Loses nothing that is typed ahead."""
+    """Terminal input that keeps keys typed ahead."""
 
     def attach(self, input_ready_callback: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
-        """uvloop calls readers before what is scheduled already, so the first keys would be faster than the history."""
+        """Defer the callback. uvloop runs readers first, so keys could otherwise arrive before the history loads."""
         loop = asyncio.get_running_loop()
 
         def ready() -> None:
@@ -52,12 +52,12 @@ class _Input(Vt100Input):
         return super().attach(ready)
 
     def cooked_mode(self) -> contextlib.AbstractContextManager[None]:
-        """While something is printed above the line, the terminal stays as it is and echoes nothing by itself."""
+        """Stay in raw mode while printing above the line, so that the terminal does not echo keys."""
         return contextlib.nullcontext()
 
 
 class Terminal:
-    """To be used as a context, inside the event loop. Between two lines the terminal keeps what is typed, unseen."""
+    """A `Screen` for terminals. Keys typed between two prompts are buffered without echo."""
 
     interactive: ClassVar[bool] = True
 
@@ -67,7 +67,7 @@ class Terminal:
         output.enable_cpr = False
         self._names = names
         self._commands = PromptSession[str](
-            _written_out(course_texts.PROMPT),
+            _styled(course_texts.PROMPT),
             input=self._input,
             output=output,
             history=_history("commands"),
@@ -79,7 +79,7 @@ class Terminal:
             eof_exception=EndOfInput,
         )
         self._posts = PromptSession[str](
-            _written_out(_POST_PROMPT),
+            _styled(_POST_PROMPT),
             input=self._input,
             output=output,
             history=_history("posts"),
@@ -87,33 +87,33 @@ class Terminal:
             eof_exception=EndOfInput,
         )
         self._pasted = deque[str]()
-        self._working: asyncio.Task[Any] | None = None  # what ^C ends while no line is being edited
-        self._interrupted = False  # it came when there was nothing to end, behind a line of the timeline for example
-        self._until_the_end = contextlib.ExitStack()
+        self._working: asyncio.Task[Any] | None = None  # Ctrl-C cancels this while no line is being edited
+        self._interrupted = False  # Ctrl-C arrived between two prompts, with no task to cancel
+        self._cleanup = contextlib.ExitStack()
 
     def __enter__(self) -> Self:
-        self._until_the_end.enter_context(self._input.raw_mode())
+        self._cleanup.enter_context(self._input.raw_mode())
         modes = termios.tcgetattr(sys.stdin)
         modes[3] |= termios.ISIG  # lflag; while no line is being edited, ^C is a signal, not a key
         termios.tcsetattr(sys.stdin, termios.TCSANOW, modes)
         loop = asyncio.get_running_loop()
         loop.add_signal_handler(signal.SIGINT, self._interrupt)
-        self._until_the_end.callback(loop.remove_signal_handler, signal.SIGINT)
+        self._cleanup.callback(loop.remove_signal_handler, signal.SIGINT)
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._until_the_end.close()
+        self._cleanup.close()
 
     async def command(self) -> str:
         while True:
             self._names.refresh()
-            self._interrupted = False  # it was meant for a command that is done
+            self._interrupted = False  # ignore a Ctrl-C for a command that has finished
             try:
                 return await self._line(self._commands)
             except Interrupt:
-                if not self._commands.default_buffer.text:  # else only the line begun is dropped, as in any shell
+                if not self._commands.default_buffer.text:  # otherwise, drop only the typed line, as shells do
                     raise
 
     async def post(self) -> str:
@@ -140,7 +140,7 @@ class Terminal:
         return task.result()
 
     async def _line(self, session: PromptSession[str]) -> str:
-        """A paste may hold several."""
+        """Return the next line. Pasted text can contain several."""
         if self._interrupted:
             self._interrupted = False
             raise Interrupt
@@ -150,7 +150,7 @@ class Terminal:
         return self._pasted.popleft()
 
     def _interrupt(self) -> None:
-        """The signal. A line that was just accepted is not taken back."""
+        """Handle SIGINT. A line that was just accepted stays accepted."""
         app = get_app_or_none()
         if self._working:
             self._working.cancel()
@@ -160,14 +160,13 @@ class Terminal:
             self._interrupted = True
 
 
-def _written_out(prompt: str) -> StyleAndTextTuples:
-    """With a colour, be it the default one: else its last space is left to a move of the cursor, and expect scripts
-    wait for it in vain."""
+def _styled(prompt: str) -> StyleAndTextTuples:
+    """Give the prompt a colour. Otherwise its trailing space becomes a cursor move, which expect scripts miss."""
     return [("fg:ansidefault", prompt)]
 
 
 def _completion_keys() -> KeyBindings:
-    """^I as in readline; a verb that needs a name gets its space, too."""
+    """Bind Tab as in readline. Add a space after a command that needs a name."""
     keys = KeyBindings()
 
     @keys.add("tab")
@@ -201,7 +200,7 @@ class _Completer(Completer):
 
 
 class _FileHistory(FileHistory):
-    """A file that cannot be read or written makes the shell forget, not fail."""
+    """A history that ignores errors of its file."""
 
     def load_history_strings(self) -> Iterable[str]:
         with contextlib.suppress(OSError):
@@ -214,12 +213,12 @@ class _FileHistory(FileHistory):
 
 
 def _history(kind: str) -> History:
-    """In $XDG_STATE_HOME/tinysns (XDG Base Directory Specification); what others post is never in it."""
+    """Return the history of typed lines, stored in $XDG_STATE_HOME/tinysns."""
     state = os.environ.get("XDG_STATE_HOME", "")
     try:
         folder = (Path(state) if os.path.isabs(state) else Path.home() / ".local" / "state") / "tinysns"
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         (folder / f"{kind}.history").touch(mode=0o600)
-    except (OSError, RuntimeError):  # no home, or not ours: as long as the shell lives, then
+    except (OSError, RuntimeError):  # no writable home folder
         return InMemoryHistory()
     return _FileHistory(folder / f"{kind}.history")

@@ -1,7 +1,6 @@
-"""The timeline mode: every line typed is a post, and what others post appears meanwhile, the last 20 first.
+"""The timeline mode: post each typed line, and show the last 20 posts and all new ones.
 
-Posts are sent as they are typed, several in flight; whether one failed is said when it is known. Input that has ended
-does not end the mode before the last of them is answered.
+Several posts can be in flight. At the end of the input, the mode waits for all their answers.
 """
 
 import asyncio
@@ -21,15 +20,15 @@ _SHOWN_CHARACTERS = 40  # of a post that failed
 T = TypeVar("T")
 
 
-class _Lost(Exception):
-    """Without what runs in the background there is no timeline mode; `error` says why."""
+class _BackgroundFailed(Exception):
+    """A background task has failed with `error`, which ends the timeline mode."""
 
     def __init__(self, error: SnsError) -> None:
         self.error = error
 
 
 class TimelineMode:
-    """`status`: the exit status that fits the worst thing that happened."""
+    """One run of the timeline mode. `status` is the highest exit status of its errors."""
 
     def __init__(self, client: Client, session: Session, user: str, screen: Screen) -> None:
         self._client, self._session, self._user, self._screen = client, session, user, screen
@@ -40,8 +39,8 @@ class TimelineMode:
         self.status = 0
 
     async def run(self) -> None:
-        """Raises EndOfInput or Interrupt, whichever ends it, with all posts settled; SnsError without a timeline."""
-        # All behind this position is new: a login is an ordered write without any effect.
+        """Run until EndOfInput or Interrupt, and raise it once all posts are answered. Raise SnsError on failure."""
+        # Posts after this position are new. The login is a write without effect that returns a position.
         began = (await self._session.login(self._user)).position
         self._background = {
             asyncio.create_task(self._read(began), name="timeline"),
@@ -49,9 +48,9 @@ class TimelineMode:
         }
         try:
             if not self._screen.interactive:  # the old posts come first, however fast a pipe is
-                await self._while_well(self._caught_up.wait())
+                await self._guarded(self._caught_up.wait())
             await self._type()
-        except _Lost as e:
+        except _BackgroundFailed as e:
             raise e.error from None
         finally:
             for task in self._background:
@@ -59,35 +58,35 @@ class TimelineMode:
             await asyncio.gather(*self._background, return_exceptions=True)
             if self._unanswered:
                 self.status = running.EXIT_UNKNOWN
-                await self._screen.remark(f"sns: {self._unanswered} posts had no answer yet: they may be posted or not")
+                await self._screen.remark(f"sns: {self._unanswered} posts have no answer; they may still take effect")
 
     async def _type(self) -> None:
         try:
             while True:
                 try:
-                    if text := await self._while_well(self._screen.post()):
+                    if text := await self._guarded(self._screen.post()):
                         await self._post(text)
                 except SnsError as e:
                     await self._failed(e, "not posted")
         except (EndOfInput, Interrupt):
-            await self._screen.interruptible(self._while_well(self._sent.join()))
+            await self._screen.interruptible(self._guarded(self._sent.join()))
             raise
 
     async def _post(self, text: str) -> None:
         post = Post(self._user, (text,))
         try:
-            await self._screen.interruptible(self._while_well(self._session.room()))
+            await self._screen.interruptible(self._guarded(self._session.room()))
         except Interrupt:
             await self._screen.remark(f"sns: not posted: {_beginning(post)}")
             raise
         answer = self._session.submit(post)
-        answer.add_done_callback(lambda a: a.cancelled() or a.exception())  # nobody may be left to look at it
+        answer.add_done_callback(lambda a: a.cancelled() or a.exception())  # avoid "exception was never retrieved"
         self._sent.put_nowait((post, answer))
         self._unanswered += 1
 
     async def _read(self, began: int) -> None:
         old = (await self._client.history(self._user, newest=course_texts.BACKLOG_POSTS))[-course_texts.BACKLOG_POSTS :]
-        # On a terminal the newest stands next to what comes; the course's client has it first.
+        # A terminal shows the newest post last. The course client shows it first.
         await self._show(old if self._screen.interactive else old[::-1])
         self._caught_up.set()
         async with aclosing(self._client.timeline_batches(self._user, old[-1].position if old else began)) as batches:
@@ -114,8 +113,8 @@ class TimelineMode:
         self.status = max(self.status, running.status_of(error))
         await self._screen.remark(f"sns: {what}: {error}")
 
-    async def _while_well(self, work: Coroutine[None, None, T]) -> T:
-        """Does `work`. Raises _Lost if something in the background fails before its end."""
+    async def _guarded(self, work: Coroutine[None, None, T]) -> T:
+        """Run `work`. Raise _BackgroundFailed if a background task fails first."""
         task = asyncio.ensure_future(work)
         try:
             await asyncio.wait((task, *self._background), return_when=asyncio.FIRST_COMPLETED)
@@ -124,7 +123,7 @@ class TimelineMode:
                     if ended.done():
                         ended.result()
         except SnsError as e:
-            raise _Lost(e) from None
+            raise _BackgroundFailed(e) from None
         finally:
             if not task.done():
                 task.cancel()
