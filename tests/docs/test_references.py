@@ -1,0 +1,60 @@
+"""The links, files, make targets, commands and options that the docs name exist."""
+
+import re
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+
+import chaos.cli
+import tinysns.cli.__main__
+from tests.docs.pages import PAGES, ROOT, blocks, inline_code, tokens
+
+MANUAL = [page for page in PAGES if page != "CHANGELOG.md"]  # the changelog also names things that were removed
+PROGRAMS = {"sns": tinysns.cli.__main__.main, "sns-chaos": chaos.cli.cli}
+CREATED_BY_THE_READER = {"chaos/faults/route.py"}
+
+
+def links(page: str) -> list[str]:
+    targets = (token.attrs.get("href") or token.attrs.get("src") for token in tokens(page))
+    return [str(target) for target in targets if target and "://" not in str(target)]
+
+
+def anchors(page: Path) -> set[str]:
+    headings = (text.content for start, text in pairwise(tokens(page)) if start.type == "heading_open")
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def code(page: str) -> str:
+    return re.sub(r" #.*", "", "\n".join(blocks(page) + inline_code(page)))
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_links_lead_to_a_file_and_a_heading(page: str) -> None:
+    for link in links(page):
+        file, _, anchor = link.partition("#")
+        target = (ROOT / page).parent / file if file else ROOT / page
+        assert target.exists(), link
+        assert not anchor or anchor in anchors(target), link
+
+
+def test_the_readme_links_to_every_page() -> None:
+    assert set(PAGES) - set(links("README.md")) == {"README.md"}
+
+
+@pytest.mark.parametrize("page", MANUAL)
+def test_source_files_scripts_and_playbooks_exist(page: str) -> None:
+    pattern = r"(?<![\w/.-])((?:\w+/)+\w+\.(?:py|rs|proto|j2)|(?:playbooks|roles|scripts|monitoring)/[\w/.]+)"
+    bases = [ROOT / folder for folder in ("", "src/tinysns", "chaos", "proto", "proto/tinysns/wire")]
+    named = set(re.findall(pattern, code(page))) - CREATED_BY_THE_READER
+    assert [name for name in sorted(named) if not any((base / name).exists() for base in bases)] == []
+
+
+@pytest.mark.parametrize("page", MANUAL)
+def test_make_targets_commands_and_options_exist(page: str) -> None:
+    targets = re.findall(r"(?m)^([\w-]+):", (ROOT / "Makefile").read_text())
+    assert set(re.findall(r"(?m)^make ([a-z][\w-]*)", code(page))) <= set(targets)
+    for program, name, arguments in re.findall(r"(?<![\w-])(sns|sns-chaos) ([a-z]+)([^|&;\n]*)", code(page)):
+        assert name in PROGRAMS[program].commands, f"{program} {name}"
+        known = {flag for p in PROGRAMS[program].commands[name].params for flag in (*p.opts, *p.secondary_opts)}
+        assert set(re.findall(r" (--?[a-z][\w-]*)", arguments)) <= known | {"--help"}, f"{program} {name}{arguments}"
