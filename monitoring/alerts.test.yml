@@ -2,7 +2,7 @@
 rule_files: [alerts.yml]
 evaluation_interval: 5s  # promtool does not read the interval of the group
 tests:
-  - name: The leader dies, nobody follows, and its master's port does not answer
+  - name: The leader dies, no other is elected, and its master's port does not answer
     interval: 5s
     input_series:
       - {series: 'tinysns_master_leading{instance="h1"}', values: '1x12 stale _x100'}

@@ -98,7 +98,7 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
 
 
 async def test_lower_terms_are_believed_when_nobody_tells_another_for_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_BELIEVE_LOWER_SECONDS", 3600.0)
+    monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 3600.0)
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
         async with Client(cluster.router_addresses) as client:
@@ -108,7 +108,7 @@ async def test_lower_terms_are_believed_when_nobody_tells_another_for_a_while(mo
             told = sum(len(router.stays) for router in cluster.routers)
             await until(lambda: sum(len(router.stays) for router in cluster.routers) >= told + 4)
             assert client.route.term == 70, "it looked for a router that tells something else"
-            monkeypatch.setattr(routes_module, "_BELIEVE_LOWER_SECONDS", 0.5)
+            monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 0.5)
             await _heard_of(client, 2)
             assert client.route.leader == cluster.leader.address
 

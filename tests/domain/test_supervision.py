@@ -9,7 +9,7 @@ from msgspec import structs
 from tinysns.domain.events import Ended
 from tinysns.domain.supervision import (
     BACK_OFF_SECONDS,
-    FOR_A_PERSON_SECONDS,
+    OPERATOR_BACK_OFF_SECONDS,
     SETTLED_SECONDS,
     Action,
     Adopted,
@@ -18,9 +18,9 @@ from tinysns.domain.supervision import (
     Finish,
     Heartbeat,
     Kill,
+    Log,
     Phase,
     Rules,
-    Say,
     Spawned,
     Start,
     StartFailed,
@@ -82,7 +82,7 @@ class Story:
 
 
 def said(actions: list[Action]) -> list[str | Ended]:
-    return [action.what for action in actions if isinstance(action, Say)]
+    return [action.what for action in actions if isinstance(action, Log)]
 
 
 def sentences(actions: list[Action]) -> str:
@@ -145,8 +145,8 @@ def test_what_a_person_must_change_is_tried_again_later_and_later() -> None:
         assert isinstance(ended, Ended)
         assert ended.next_start_seconds == pytest.approx(waited[-1])
         story.now = story.watch.next_start_at
-    longest = FOR_A_PERSON_SECONDS[-1]
-    assert waited == pytest.approx([*FOR_A_PERSON_SECONDS, longest, longest])
+    longest = OPERATOR_BACK_OFF_SECONDS[-1]
+    assert waited == pytest.approx([*OPERATOR_BACK_OFF_SECONDS, longest, longest])
 
 
 def test_silence_kills_and_the_kill_starts_the_next_one() -> None:

@@ -180,7 +180,7 @@ async def test_a_reader_that_stands_still_is_dropped(
 async def test_who_waits_for_a_large_copy_hears_that_it_is_being_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(snapshot_sender, "LIFE_SECONDS", 0.01)
+    monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)
     heard, copy_to, reader = threading.Event(), state.copy_to, Context()
 
     def large(target: Path) -> int:

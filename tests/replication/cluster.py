@@ -99,7 +99,7 @@ class Member:
 
     def be_patient(self) -> None:
         """What waits for the next leader waits for as long as that takes on a busy machine."""
-        self.replica._problems._patience_seconds = 60.0
+        self.replica._problems._grace_seconds = 60.0
 
     async def write(self, session: int, number: int, write: Write, seconds: float = 60.0) -> Answer:
         return await asyncio.wait_for(self.replica.submit(Command(session, number, write)), seconds)

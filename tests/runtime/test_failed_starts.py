@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tinysns.domain.supervision import FOR_A_PERSON_SECONDS
+from tinysns.domain.supervision import OPERATOR_BACK_OFF_SECONDS
 from tinysns.runtime import failed_starts
 
 
@@ -21,12 +21,12 @@ def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 def test_each_try_in_a_row_waits_longer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    for _ in range(len(FOR_A_PERSON_SECONDS) + 1):
+    for _ in range(len(OPERATOR_BACK_OFF_SECONDS) + 1):
         assert failed_starts.cannot_start("router", "the port is taken") == 2
-    assert waits == [*FOR_A_PERSON_SECONDS, FOR_A_PERSON_SECONDS[-1]]
+    assert waits == [*OPERATOR_BACK_OFF_SECONDS, OPERATOR_BACK_OFF_SECONDS[-1]]
     failed_starts.started()
     failed_starts.cannot_start("router", "the port is taken")
-    assert waits[-1] == FOR_A_PERSON_SECONDS[0]
+    assert waits[-1] == OPERATOR_BACK_OFF_SECONDS[0]
 
 
 def test_without_a_service_manager_nobody_waits(
@@ -41,14 +41,14 @@ def test_a_count_that_was_cut_off_is_none(tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     (tmp_path / failed_starts.COUNT_NAME).touch()
     failed_starts.cannot_start("router", "the port is taken")
-    assert waits == [FOR_A_PERSON_SECONDS[0]]
+    assert waits == [OPERATOR_BACK_OFF_SECONDS[0]]
 
 
 def test_who_cannot_count_waits_longest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     (tmp_path / failed_starts.COUNT_NAME).mkdir()
     failed_starts.cannot_start("router", "the port is taken")
-    assert waits == [FOR_A_PERSON_SECONDS[-1]]
+    assert waits == [OPERATOR_BACK_OFF_SECONDS[-1]]
 
 
 @pytest.mark.parametrize("process", ["router", "slave"])

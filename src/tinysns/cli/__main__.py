@@ -245,12 +245,12 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
         raise click.UsageError("--watch and --json cannot be combined")
 
     async def work() -> None:
-        found = await cluster_status(*client_config.entrance(routers))
+        found = await cluster_status(*client_config.endpoints(routers))
         status_table.show(found, as_json)
         if problems := found.problems():
             running.fail("unhealthy: " + "; ".join(problems), running.EXIT_UNKNOWN)
 
-    running.run(status_table.watch(client_config.entrance(routers)) if watch else work())
+    running.run(status_table.watch(client_config.endpoints(routers)) if watch else work())
 
 
 @main.command()
@@ -266,7 +266,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
     from tinysns.runtime.process import CannotStart
 
     try:
-        running.run(watch_.serve(client_config.entrance(routers), port or 0))
+        running.run(watch_.serve(client_config.endpoints(routers), port or 0))
     except CannotStart as e:
         running.fail(str(e), play.EXIT_CANNOT_START)
 
@@ -364,7 +364,7 @@ def members(dismiss: int | None, admit: int | None, seconds: float, as_json: boo
     from tinysns.client import members as group
 
     async def work() -> None:
-        known, ca = client_config.entrance(routers)
+        known, ca = client_config.endpoints(routers)
         if dismiss is not None:
             await group.dismiss(known, dismiss, seconds, table.to_masters(), ca)
         if admit is not None:
@@ -389,7 +389,7 @@ def shell(user: str, routers: tuple[str, ...]) -> None:
     """
     from tinysns.cli.shell.commands import run_shell
 
-    sys.exit(running.run(run_shell(client_config.entrance(routers), user)))
+    sys.exit(running.run(run_shell(client_config.endpoints(routers), user)))
 
 
 @main.command()

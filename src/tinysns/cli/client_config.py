@@ -32,14 +32,14 @@ class SettingsMissing(click.ClickException):
     exit_code = 2
 
 
-class Entrance(NamedTuple):
+class Endpoints(NamedTuple):
     """The routers and the CA certificate, as `Client` takes them."""
 
     routers: tuple[str, ...]
     ca: Path | None  # None: without TLS
 
 
-def entrance(given: Sequence[str]) -> Entrance:
+def endpoints(given: Sequence[str]) -> Endpoints:
     """Return the routers from the first source that has any. Raise SettingsMissing."""
     named = [address.strip() for address in os.environ.get("SNS_ROUTERS", "").split(",") if address.strip()]
     written = _read_config()
@@ -55,11 +55,11 @@ def entrance(given: Sequence[str]) -> Entrance:
             " `sns play` starts a cluster here"
         )
     if ca := os.environ.get("SNS_CA"):
-        return Entrance(routers, _checked_ca(Path(ca)))
-    return Entrance(routers, written.ca if written and set(routers) <= set(written.routers) else None)
+        return Endpoints(routers, _checked_ca(Path(ca)))
+    return Endpoints(routers, written.ca if written and set(routers) <= set(written.routers) else None)
 
 
-def _read_config() -> Entrance | None:
+def _read_config() -> Endpoints | None:
     """Read client.toml. Return None if it does not exist."""
     try:
         read = tomllib.loads(CONFIG.read_text())
@@ -70,7 +70,7 @@ def _read_config() -> Entrance | None:
     routers, ca = read.get("routers"), read.get("ca")
     if not isinstance(routers, list) or not routers or not all(isinstance(address, str) for address in routers):
         raise SettingsMissing(f'{CONFIG} must hold a line like routers = ["10.0.0.1:3010"]')
-    return Entrance(_checked(routers, str(CONFIG)), _checked_ca(Path(ca)) if ca else None)
+    return Endpoints(_checked(routers, str(CONFIG)), _checked_ca(Path(ca)) if ca else None)
 
 
 def _checked_ca(ca: Path) -> Path:

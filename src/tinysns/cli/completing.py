@@ -16,13 +16,13 @@ _MAX_NAMES = 200
 def users(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """Return the user names that start with `incomplete`. Click calls this as `shell_complete`."""
     try:
-        entrance = client_config.entrance(ctx.params.get("routers") or ())
+        endpoints = client_config.endpoints(ctx.params.get("routers") or ())
     except client_config.SettingsMissing:
         return []
-    return [name for name in _all_users(entrance) if name.startswith(incomplete)][:_MAX_NAMES]
+    return [name for name in _all_users(endpoints) if name.startswith(incomplete)][:_MAX_NAMES]
 
 
-def _all_users(entrance: client_config.Entrance) -> list[str]:
+def _all_users(endpoints: client_config.Endpoints) -> list[str]:
     import grpc
 
     from tinysns.rpc.channels import target
@@ -31,9 +31,9 @@ def _all_users(entrance: client_config.Entrance) -> list[str]:
 
     with contextlib.ExitStack() as stack:
         answers, options = [], (("grpc.enable_http_proxy", 0), named(ROUTER))
-        for router in entrance.routers:
-            if entrance.ca:
-                channel = grpc.secure_channel(target(router), client_credentials(entrance.ca), options)
+        for router in endpoints.routers:
+            if endpoints.ca:
+                channel = grpc.secure_channel(target(router), client_credentials(endpoints.ca), options)
             else:
                 channel = grpc.insecure_channel(target(router), options)
             stack.enter_context(channel)

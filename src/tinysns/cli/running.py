@@ -26,7 +26,7 @@ def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaita
     from tinysns.client import Client
 
     async def main() -> None:
-        routers, ca = client_config.entrance(given_routers)
+        routers, ca = client_config.endpoints(given_routers)
         async with Client(routers, ca=ca, token=tokens.find(user) if ca and user else "") as client:
             await work(client)
 
@@ -35,7 +35,7 @@ def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaita
 
 def with_tls_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str) -> None:
     """Run `work` with a client that uses TLS. Raise click.UsageError if no CA certificate is configured."""
-    if client_config.entrance(given_routers).ca is None:
+    if client_config.endpoints(given_routers).ca is None:
         raise click.UsageError("tokens need TLS: set SNS_CA to the file with the service's CA certificate")
     with_client(given_routers, work, user)
 

@@ -13,7 +13,7 @@ from rich.live import Live
 from rich.table import Table
 from rich.text import Text
 
-from tinysns.cli.client_config import Entrance
+from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
 
@@ -46,13 +46,13 @@ def _add_aliases(found: dict[str, Any]) -> None:
         slave.update(master_trouble=slave["master_problem"])
 
 
-async def watch(entrance: Entrance) -> None:
+async def watch(endpoints: Endpoints) -> None:
     """Show the status every second until cancelled. On a terminal, each table replaces the previous one."""
     console = _console()
     with Live(console=console, auto_refresh=False) as live:
         while True:
             try:
-                status = await cluster_status(*entrance)
+                status = await cluster_status(*endpoints)
                 found = Group(_table(status), *(_bad(sentence) for sentence in status.problems()))
             except Unreachable as e:
                 found = Group(_bad(str(e)))

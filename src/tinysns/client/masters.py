@@ -58,15 +58,15 @@ class Masters:
             if link := self._links.get(address):
                 link.wake()
             else:
-                link = Link(address, self._tell, self._answer_seconds, self._to_master, self._shares, self._forget)
+                link = Link(address, self._notify, self._answer_seconds, self._to_master, self._shares, self._drop_link)
                 self._links[address] = link
                 self._tasks.start(f"link {address}", link.keep())
-        self._tell()
+        self._notify()
 
     def leave(self, sentence: str) -> None:
         """Make pending and later calls of `pick` raise Definite with this sentence, because the links end."""
         self._left = sentence
-        self._tell()
+        self._notify()
 
     def heard_of(self, log_index: int) -> None:
         """Record that the log has reached this index."""
@@ -150,7 +150,7 @@ class Masters:
         """Whether to spread timelines over all masters."""
         return self.route.policy == "balanced"
 
-    def _forget(self, link: Link) -> bool:
+    def _drop_link(self, link: Link) -> bool:
         """Drop the link to a master that is missing from the route. Return whether it was dropped.
 
         Routers name the master again when it is back. If no other master can be reached, keep trying all of them.
@@ -180,7 +180,7 @@ class Masters:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()
         for listener in tuple(self._listeners):
@@ -204,7 +204,7 @@ class Backoff:
         self.answers += 1
 
     @property
-    def patience(self) -> int:
+    def timeout_factor(self) -> int:
         """Timeout factor of a try. Doubles with each failed round over all masters, up to 16, to avoid retry storms."""
         return 1 << min(self._rounds, 4)
 

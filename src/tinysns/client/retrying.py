@@ -33,7 +33,7 @@ async def read(
     link = await masters.pick()
     while True:
         try:
-            return await answer_of(method(link.channel)(request), link, try_seconds * backoff.patience)
+            return await answer_of(method(link.channel)(request), link, try_seconds * backoff.timeout_factor)
         except grpc.aio.AioRpcError as e:
             if error := final_error(e):
                 raise error from e

@@ -32,7 +32,7 @@ _HEDGE_SECONDS = 0.01
 _FIRST_PAUSE_SECONDS = 0.02
 _LONGEST_PAUSE_SECONDS = 0.5
 _LOOK_SECONDS = 3.0  # between checks of the watched router; until then, a hang only delays changes of the route
-_BELIEVE_LOWER_SECONDS = 3.0  # longer than masters and routers need to reconnect
+_ACCEPT_LOWER_SECONDS = 3.0  # longer than masters and routers need to reconnect
 
 _KNOWS_NO_MASTER = "it knows no master"
 
@@ -64,7 +64,7 @@ class Routes:
     """The current route, as the routers report it.
 
     `on_change`: called with each new route.
-    `heard_of`: called with the log index that a router reports.
+    `on_log_index`: called with the log index that a router reports.
     `to_router`: opens a channel to a router.
     Raise BadAddress if one of `routers` is not a literal "address:port".
     """
@@ -74,7 +74,7 @@ class Routes:
         routers: Sequence[str],
         tasks: Tasks,
         on_change: Callable[[Route], None],
-        heard_of: Callable[[int], None],
+        on_log_index: Callable[[int], None],
         to_router: Opener,
     ) -> None:
         for router in routers:
@@ -83,7 +83,7 @@ class Routes:
         self._given = tuple(dict.fromkeys(routers))
         self._tasks = tasks
         self._on_change = on_change
-        self._heard_of = heard_of
+        self._on_log_index = on_log_index
         self._to_router = to_router
         self._answered = ""  # the router that answered last
         self._term = 0  # of the last route with a leader that was accepted
@@ -91,7 +91,7 @@ class Routes:
 
     async def find(self, deadline_seconds: float) -> None:
         """Ask the routers until one knows a master. Raise Unreachable at the deadline."""
-        replies, heard = dict.fromkeys(self._given, NO_ANSWER), asyncio.Queue[Route | None]()
+        replies, found = dict.fromkeys(self._given, NO_ANSWER), asyncio.Queue[Route | None]()
         left, asking = self._in_turn(), list[asyncio.Task[None]]()
         try:
             async with asyncio.timeout(deadline_seconds):
@@ -99,10 +99,10 @@ class Routes:
                 while route is None:
                     if left:
                         router = left.pop(0)
-                        asking.append(self._tasks.start(f"ask {router}", self._ask(router, replies, heard)))
+                        asking.append(self._tasks.start(f"ask {router}", self._ask(router, replies, found)))
                     with contextlib.suppress(TimeoutError):
                         async with asyncio.timeout(_HEDGE_SECONDS if left else None):
-                            route = await heard.get()
+                            route = await found.get()
                 self._take(route)
         except TimeoutError:
             if _KNOWS_NO_MASTER in replies.values():
@@ -129,8 +129,8 @@ class Routes:
                 tried.clear()
             tried.add(router)
 
-    async def _ask(self, router: str, replies: dict[str, str], heard: "asyncio.Queue[Route | None]") -> None:
-        """Ask a router until it returns a route, and put that into `heard`. For each failed try, put None."""
+    async def _ask(self, router: str, replies: dict[str, str], found: "asyncio.Queue[Route | None]") -> None:
+        """Ask a router until it returns a route, and put that into `found`. For each failed try, put None."""
         pause_seconds, answer_seconds = _FIRST_PAUSE_SECONDS, _ANSWER_SECONDS
         while True:
             async with self._to_router(router) as channel:
@@ -139,13 +139,13 @@ class Routes:
                     replies[router] = _KNOWS_NO_MASTER
                     if route.order:
                         self._answered = router
-                        heard.put_nowait(route)
+                        found.put_nowait(route)
                         return
                 except grpc.aio.AioRpcError as e:
                     replies[router] = _KNOWS_NO_MASTER if info(e)[0] == "NO_MASTER" else reason(e)
                     if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
                         answer_seconds *= 2  # the router may be far away, or busy
-            heard.put_nowait(None)
+            found.put_nowait(None)
             await asyncio.sleep(spread(pause_seconds))  # back-off: no event shows that a router is back
             pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
 
@@ -157,7 +157,7 @@ class Routes:
 
     async def _watch_one(self, router: str) -> bool:
         """Watch a router until the stream ends. Return whether it sent a usable route."""
-        told = False
+        answered = False
         async with self._to_router(router) as channel:
             call = calls.watch_route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
             guard = self._tasks.start(f"look after {router}", self._look_after(channel, call))
@@ -165,7 +165,7 @@ class Routes:
                 async for message in call:
                     if not self._take(decode(message)):
                         break
-                    told, self._answered = True, router
+                    answered, self._answered = True, router
             except grpc.aio.AioRpcError:
                 pass  # the router is lost; the caller tries the next one
             except asyncio.CancelledError:
@@ -173,7 +173,7 @@ class Routes:
                     raise
             finally:
                 guard.cancel()
-        return told
+        return answered
 
     async def _look_after(self, channel: grpc.aio.Channel, watch: grpc.aio.Call) -> None:
         """Cancel the Watch of a router that hangs.
@@ -185,7 +185,7 @@ class Routes:
             await asyncio.sleep(_LOOK_SECONDS)
             request = router_pb2.RouteRequest(stay=self.current.primary)
             try:
-                self._heard_of((await calls.route(channel)(request, timeout=_ANSWER_SECONDS)).log_index)
+                self._on_log_index((await calls.route(channel)(request, timeout=_ANSWER_SECONDS)).log_index)
             except grpc.aio.AioRpcError as e:
                 if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:  # other errors are replies, or end the Watch as well
                     watch.cancel()
@@ -196,7 +196,7 @@ class Routes:
         if not route.order:
             return True  # it names no master: keep the last route
         if route.leader:
-            if route.term < self._term and not self._nothing_else_was_heard():
+            if route.term < self._term and not self._term_has_expired():
                 return False
             self._term, self._lower_since = route.term, None
         if route != self.current:
@@ -204,11 +204,11 @@ class Routes:
             self._on_change(route)
         return True
 
-    def _nothing_else_was_heard(self) -> bool:
+    def _term_has_expired(self) -> bool:
         now = asyncio.get_running_loop().time()
         if self._lower_since is None:
             self._lower_since = now
-        return now - self._lower_since >= _BELIEVE_LOWER_SECONDS
+        return now - self._lower_since >= _ACCEPT_LOWER_SECONDS
 
 
 def decode(route: router_pb2.Route) -> Route:

@@ -232,11 +232,11 @@ class Session:
 
     async def _write(self, link: Link) -> _End:
         self._pause_seconds = 0.0
-        try_seconds = self._limits.try_seconds * self._backoff.patience
+        try_seconds = self._limits.try_seconds * self._backoff.timeout_factor
         stream = self._stream = WriteStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds)
         try:
             async for answers in stream.call:
-                stream.heard()
+                stream.note_progress()
                 self._backoff.answered()
                 for a in answers.answers:
                     self._masters.heard_of(entry_of(a.position))

@@ -55,11 +55,11 @@ async def batches_of(
     leave, backoff = "", Backoff(masters)
     while True:
         link = await masters.pick_for_timeline(leave, only)
-        stream = _Stream(link, request, backoff.patience)
-        heard = False
+        stream = _Stream(link, request, backoff.timeout_factor)
+        received = False
         try:
             async for message in stream.call:
-                heard = True
+                received = True
                 backoff.answered()
                 posts = results.decode_posts(message, request.after_position)
                 if posts or message.cursor:  # the next stream continues after this message
@@ -84,27 +84,27 @@ async def batches_of(
         finally:
             stream.close()
         leave = link.address
-        if not heard and not stream.was_held:
+        if not received and not stream.was_held:
             await backoff.before_next()
 
 
 class _Stream:
     """A Timeline stream from one master. It is cancelled if the master is silent for too long."""
 
-    def __init__(self, link: Link, request: sns_pb2.TimelineRequest, patience: int) -> None:
+    def __init__(self, link: Link, request: sns_pb2.TimelineRequest, timeout_factor: int) -> None:
         self._link = link
         self._loop = asyncio.get_running_loop()
         self._heartbeats = bool(request.heartbeat_ms)
         self._silence_seconds = _SILENT_HEARTBEATS * (request.heartbeat_ms or HEARTBEAT_MS) / 1000
-        self._patience = patience  # timeout factor until the first message: the master may have to catch up
-        self._began_at = self._heard_at = self._loop.time()
+        self._timeout_factor = timeout_factor  # until the first message: the master may have to catch up
+        self._began_at = self._received_at = self._loop.time()
         self._paused = False
         self.call = link.timeline(request)
         link.calls.add(self.call)
         link.timelines += 1
         self._watchdog: asyncio.TimerHandle | None = None
         if self._heartbeats or request.backlog:  # otherwise, the first message may take any time
-            self._watchdog = self._loop.call_later(self._silence_seconds * patience, self._watch)
+            self._watchdog = self._loop.call_later(self._silence_seconds * timeout_factor, self._watch)
 
     @property
     def was_held(self) -> bool:
@@ -118,8 +118,8 @@ class _Stream:
     def resume(self) -> None:
         """Watch for silence again, from now."""
         self._paused = False
-        self._patience = 1
-        self._heard_at = self._loop.time()
+        self._timeout_factor = 1
+        self._received_at = self._loop.time()
         if not self._heartbeats:
             self._stop_watching()
 
@@ -135,8 +135,8 @@ class _Stream:
             self._watchdog = None
 
     def _watch(self) -> None:
-        silent_seconds = 0.0 if self._paused else self._loop.time() - self._heard_at
-        left_seconds = self._silence_seconds * self._patience - silent_seconds
+        silent_seconds = 0.0 if self._paused else self._loop.time() - self._received_at
+        left_seconds = self._silence_seconds * self._timeout_factor - silent_seconds
         if left_seconds <= 0:
             self._link.probe()
             self.call.cancel()

@@ -21,13 +21,13 @@ class Wait:
 
 
 class Waits:
-    """The waits of one client. `tell` gets the notices on the event loop, and must not block or raise."""
+    """The waits of one client. `on_wait` gets the notices on the event loop, and must not block or raise."""
 
-    def __init__(self, tell: Callable[[Wait], None] | None, after_seconds: float) -> None:
-        self._tell = tell
+    def __init__(self, on_wait: Callable[[Wait], None] | None, after_seconds: float) -> None:
+        self._on_wait = on_wait
         self._after_seconds = after_seconds
         self._long: dict[Waiting, float] = {}  # start of each long wait
-        self._told: Wait | None = None
+        self._notice: Wait | None = None
         self._began = 0.0
 
     def waiting(self, what: str) -> "Waiting":
@@ -37,20 +37,20 @@ class Waits:
     def add(self, waiting: "Waiting", since: float, now: float) -> None:
         """Add a long wait. The first one causes a notice."""
         self._long[waiting] = since
-        if self._told is None:
+        if self._notice is None:
             self._began = since
-            self._told = Wait(waiting.what, now - since, waiting.reason, over=False)
-            self._say(self._told)
+            self._notice = Wait(waiting.what, now - since, waiting.reason, over=False)
+            self._notify(self._notice)
 
     def remove(self, waiting: "Waiting", now: float) -> None:
         """Remove a wait that is over. The end of the last long one causes a notice."""
-        if self._long.pop(waiting, None) is not None and not self._long and self._told is not None:
-            told, self._told = self._told, None
-            self._say(Wait(told.what, now - self._began, told.reason, over=True))
+        if self._long.pop(waiting, None) is not None and not self._long and self._notice is not None:
+            notice, self._notice = self._notice, None
+            self._notify(Wait(notice.what, now - self._began, notice.reason, over=True))
 
-    def _say(self, wait: Wait) -> None:
-        if self._tell:
-            self._tell(wait)
+    def _notify(self, wait: Wait) -> None:
+        if self._on_wait:
+            self._on_wait(wait)
 
 
 class Waiting:

@@ -55,7 +55,7 @@ class WriteStream:
         for item in self._outbox.first_time():
             self._send(item)
 
-    def heard(self) -> None:
+    def note_progress(self) -> None:
         self._waiting_since = self._loop.time()
 
     def close(self) -> None:
@@ -75,7 +75,7 @@ class WriteStream:
             # Flow control has delayed this command, so the master is alive and reads. Long posts take time, and another
             # master would not be faster.
             if self._loop.time() - began > _BLOCKED_SECONDS:
-                self.heard()
+                self.note_progress()
 
     def _watch_in(self, seconds: float) -> None:
         # uvloop's handles have no `when()` for delays below 0.5 ms, so keep the time here.

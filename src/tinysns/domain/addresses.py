@@ -1,4 +1,4 @@
-"""Addresses that processes send to each other: "address:port" with a literal IP address, so that nobody needs DNS."""
+"""Addresses that processes send to each other: "address:port" with a literal IP address, which needs no DNS."""
 
 import ipaddress
 

@@ -31,7 +31,7 @@ SETTLED_SECONDS = 10.0
 BACK_OFF_SECONDS = (0.0, 0.1, 0.5, 1.0, 2.0, 5.0)
 # The delays after exit status 2, which needs an operator. The first retry is quick: the process that was just killed
 # may still hold the port.
-FOR_A_PERSON_SECONDS = (0.1, 1.0, 5.0, 10.0, 30.0)
+OPERATOR_BACK_OFF_SECONDS = (0.1, 1.0, 5.0, 10.0, 30.0)
 KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless the process waits for a disk
 
 
@@ -127,7 +127,7 @@ class Kill:
 
 
 @dataclass(frozen=True, slots=True)
-class Say:
+class Log:
     """Log `what`, as a warning if it is `bad`."""
 
     what: str | Ended
@@ -139,7 +139,7 @@ class Finish:
     """End the watch. The slave may end."""
 
 
-Action = Start | Terminate | Kill | Say | Finish
+Action = Start | Terminate | Kill | Log | Finish
 
 # -- the watch ---------------------------------------------------------------------------------------------------------
 
@@ -180,7 +180,7 @@ class Watch:
     started_at: float = 0.0
     served_since: float | None = None
     stuck: bool = False  # its heartbeats report that its event loop does not run
-    heard: bool = False  # a heartbeat was received
+    heartbeat_seen: bool = False
     heartbeat_by: float = 0.0  # it is killed if no heartbeat arrives until then
     killed_at: float = 0.0
     next_start_at: float = 0.0
@@ -254,10 +254,10 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
     if watch.phase is Phase.KILLED:
         return _stuck(watch)
     reason = f"sent no heartbeat for {rules.silence_seconds:g} s" if watch.stop_by is None else "did not stop in time"
-    if watch.stop_by is None and not watch.heard:
+    if watch.stop_by is None and not watch.heartbeat_seen:
         reason = f"did not come up within {rules.start_seconds:g} s"
     killed = replace(watch, phase=Phase.KILLED, killed_at=event.at)
-    return killed, (Kill(watch.pid), Say(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True))
+    return killed, (Kill(watch.pid), Log(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True))
 
 
 def _start(watch: Watch) -> Outcome:
@@ -269,10 +269,10 @@ def _stuck(watch: Watch) -> Outcome:
         f"the master (pid {watch.pid}) is still there {KILL_SECONDS:g} s after SIGKILL: it waits for its disk;"
         " the next master starts when it has ended"
     )
-    say = Say(sentence, bad=True)
+    log = Log(sentence, bad=True)
     if watch.stop_by is not None:
-        return replace(watch, phase=Phase.FINISHED), (say, Finish())
-    return replace(watch, phase=Phase.STUCK), (say,)
+        return replace(watch, phase=Phase.FINISHED), (log, Finish())
+    return replace(watch, phase=Phase.STUCK), (log,)
 
 
 def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcome:
@@ -287,21 +287,21 @@ def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcom
         started_at=event.at - age_seconds,
         served_since=None,
         stuck=False,
-        heard=adopted,  # an earlier slave may have received heartbeats
+        heartbeat_seen=adopted,  # an earlier slave may have received heartbeats
         heartbeat_by=event.at + max(rules.silence_seconds, rules.start_seconds - age_seconds),
         killed_at=0.0,
         starts=watch.starts + 1,
     )
-    say = Say(f"{'adopted the running' if adopted else 'started a'} master, pid {event.pid}")
-    return (new, (say,)) if watch.stop_by is None else (new, (say, Terminate(event.pid)))
+    log = Log(f"{'adopted the running' if adopted else 'started a'} master, pid {event.pid}")
+    return (new, (log,)) if watch.stop_by is None else (new, (log, Terminate(event.pid)))
 
 
 def _start_failed(rules: Rules, watch: Watch, event: StartFailed) -> Outcome:
-    say = Say(f"cannot start the master: {event.why}", bad=True)
+    log = Log(f"cannot start the master: {event.why}", bad=True)
     if watch.stop_by is not None:
-        return replace(watch, phase=Phase.FINISHED), (say, Finish())
+        return replace(watch, phase=Phase.FINISHED), (log, Finish())
     later = event.at + max(rules.restart_delay_seconds, BACK_OFF_SECONDS[-1])
-    return replace(watch, phase=Phase.WAITING, next_start_at=later, last_ending=event.why), (say,)
+    return replace(watch, phase=Phase.WAITING, next_start_at=later, last_ending=event.why), (log,)
 
 
 def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
@@ -317,17 +317,17 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
         incarnation=event.incarnation or watch.incarnation,
         served_since=served_since,
         stuck=event.stuck_seconds >= rules.silence_seconds,
-        heard=True,
+        heartbeat_seen=True,
         heartbeat_by=event.at + rules.silence_seconds,
     )
     loop = f"the event loop of the master (pid {watch.pid})"
     for_long = f"{loop} has not run for {event.stuck_seconds:.1f} s"
     if event.stuck_seconds >= rules.stuck_seconds and watch.stop_by is None:
         killed = replace(said, phase=Phase.KILLED, killed_at=event.at)
-        return killed, (Kill(watch.pid), Say(f"{for_long}: SIGKILL", bad=True))
+        return killed, (Kill(watch.pid), Log(f"{for_long}: SIGKILL", bad=True))
     if said.stuck and not watch.stuck:
-        return said, (Say(for_long, bad=True),)
-    return said, ((Say(f"{loop} runs again"),) if watch.stuck and not said.stuck else ())
+        return said, (Log(for_long, bad=True),)
+    return said, ((Log(f"{loop} runs again"),) if watch.stuck and not said.stuck else ())
 
 
 def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
@@ -338,18 +338,18 @@ def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
     crashes = 0 if settled else watch.crashes + 1
     gone = replace(watch, phase=Phase.WAITING, pid=0, crashes=crashes, last_ending=ended.how)
     if watch.stop_by is not None:
-        return replace(gone, phase=Phase.FINISHED), (Say(ended), Finish())
+        return replace(gone, phase=Phase.FINISHED), (Log(ended), Finish())
     delay_seconds = max(rules.restart_delay_seconds, _back_off_seconds(crashes, ended))
     gone = replace(gone, next_start_at=event.at + delay_seconds)
-    say = Say(structs.replace(ended, next_start_seconds=delay_seconds), bad=True)
+    log = Log(structs.replace(ended, next_start_seconds=delay_seconds), bad=True)
     if delay_seconds > 0:
-        return gone, (say,)
+        return gone, (log,)
     started, start = _start(gone)
-    return started, (*start, say)
+    return started, (*start, log)
 
 
 def _back_off_seconds(crashes: int, ended: Ended) -> float:
-    pauses = FOR_A_PERSON_SECONDS if ended.status == USAGE_STATUS else BACK_OFF_SECONDS
+    pauses = OPERATOR_BACK_OFF_SECONDS if ended.status == USAGE_STATUS else BACK_OFF_SECONDS
     return pauses[min(crashes, len(pauses)) - 1] if crashes else 0.0
 
 

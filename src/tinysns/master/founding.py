@@ -4,9 +4,9 @@ A member that lost its disk must not be created again. It may have voted, and co
 (ARCHITECTURE.md, rules 7 and 13). So a deployment creates a cluster in two phases, each on all hosts before the next
 begins:
 
-    empty --invite(cluster id)--> invited --confirm--> founded
+    empty --invite(cluster id)--> invited --confirm--> `founded`
 
-An invited member has taken no part in a cluster, so an interrupted deployment can continue. Once one host is founded,
+An invited member has taken no part in a cluster, so an interrupted deployment can continue. Once a host is `founded`,
 an *empty* host beside it has lost its disk. It comes back as another member, with a new node id: `join` creates a log
 without members. The new member then waits until the leader adds it (playbooks/replace.yml).
 
@@ -40,7 +40,7 @@ class Membership:
 
 
 def status(settings: MasterSettings) -> tuple[str, str]:
-    """Return "empty", "invited" or "founded", and the cluster id, which is empty for an empty host."""
+    """Return `empty`, `invited` or `founded`, and the cluster id, which is empty for an empty host."""
     if (found := _read(settings.data / "cluster.json")) is not None:
         return "founded", str(found["cluster_id"])
     if (found := _read(settings.data / "invitation.json")) is not None:
@@ -49,7 +49,7 @@ def status(settings: MasterSettings) -> tuple[str, str]:
 
 
 def invite(settings: MasterSettings, cluster_id: str) -> None:
-    """Phase one: invite this host into a cluster. Raise CannotStart if it is founded, or invited into another one."""
+    """Phase one: invite this host into a cluster. Raise CannotStart if it is a member, or invited into another one."""
     state, known = status(settings)
     if state == "founded" or (state == "invited" and known != cluster_id):
         raise CannotStart(f"{settings.name} is {state} already, in cluster {known}; its data is in {settings.data}")
@@ -118,7 +118,7 @@ def _make_state(settings: MasterSettings, cluster_id: str, restored_index: int) 
 def membership(settings: MasterSettings) -> Membership:
     """Return the membership of this host.
 
-    Raise CannotStart if it is not founded, if its data belongs to another node, or if it must not vote. Raise OSError
+    Raise CannotStart if it is no member, if its data belongs to another node, or if it must not vote. Raise OSError
     for files that the operating system refuses.
     """
     found = _read(settings.data / "cluster.json")

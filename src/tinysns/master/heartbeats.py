@@ -24,7 +24,7 @@ class Heartbeats:
         """`slave`: the path of the slave's socket."""
         self._slave = slave
         self._loop = asyncio.get_running_loop()
-        self._said = slave_pb2.Heartbeat(pid=os.getpid())
+        self._last = slave_pb2.Heartbeat(pid=os.getpid())
         self._news = threading.Event()
         self._asked_at: float | None = None  # when the event loop got a callback that has not run yet
 
@@ -33,7 +33,7 @@ class Heartbeats:
 
     def say(self, incarnation: int, problem: str) -> None:
         """Send this state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
-        self._said = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
+        self._last = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
         self._news.set()
 
     def _answer(self) -> None:
@@ -56,6 +56,6 @@ class Heartbeats:
 
     def _message(self) -> bytes:
         beat, asked_at = slave_pb2.Heartbeat(), self._asked_at
-        beat.CopyFrom(self._said)
+        beat.CopyFrom(self._last)
         beat.stuck_seconds = time.monotonic() - asked_at if asked_at is not None else 0.0
         return beat.SerializeToString()

@@ -1,4 +1,4 @@
-"""Open the data of a founded member, and refuse data that must not vote.
+"""Open the data of an existing member, and refuse data that must not vote.
 
 Two marks in the data folder report a problem to the next start. The native member leaves another one for the log
 (native/node/src/disk/log.rs).

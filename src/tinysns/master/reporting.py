@@ -67,9 +67,9 @@ class RouterLinks:
     def changed_soon(self) -> None:
         """Report a change that can wait, such as a new load, together with all others within SOON_SECONDS."""
         if self._soon is None:
-            self._soon = asyncio.get_running_loop().call_later(SOON_SECONDS, self._tell)
+            self._soon = asyncio.get_running_loop().call_later(SOON_SECONDS, self._report_to_all)
 
-    def _tell(self) -> None:
+    def _report_to_all(self) -> None:
         self._soon = None
         for link in self._links:
             link.changed()
@@ -109,7 +109,7 @@ class RouterLink:
                     log.debug("%s: %s", self._address, e.details())
                     if problem := self._problem_in(e):
                         pause_seconds = REFUSED_SECONDS
-                        self._tell(problem)
+                        self._set_problem(problem)
                 except (TimeoutError, asyncio.InvalidStateError) as e:  # no answer; stream ended before a write
                     log.debug("%s: %r", self._address, e)
             await asyncio.sleep(pause_seconds)
@@ -128,25 +128,25 @@ class RouterLink:
             " run ansible-playbook playbooks/rotate_certificates.yml"
         )
 
-    def _tell(self, problem: str) -> None:
+    def _set_problem(self, problem: str) -> None:
         if problem != self.problem:
             log.error("%s", problem)
         self.problem = problem
 
     async def _stream(self, channel: grpc.aio.Channel) -> None:
         call = router_pb2_grpc.RouterStub(channel).DualPing()
-        saying = asyncio.create_task(self._say(call), name=f"ping {self._address}")
+        sending = asyncio.create_task(self._send_reports(call), name=f"ping {self._address}")
         try:
             await self._listen(call)
         finally:
             self.connected = False
-            saying.cancel()
-            (said,) = await asyncio.gather(saying, return_exceptions=True)
+            sending.cancel()
+            (sent,) = await asyncio.gather(sending, return_exceptions=True)
             call.cancel()
-            if isinstance(said, Exception) and not isinstance(said, _OF_THE_STREAM):
-                raise said
+            if isinstance(sent, Exception) and not isinstance(sent, _OF_THE_STREAM):
+                raise sent
 
-    async def _say(self, call: "grpc.aio.StreamStreamCall[router_pb2.Message, router_pb2.Message]") -> None:
+    async def _send_reports(self, call: "grpc.aio.StreamStreamCall[router_pb2.Message, router_pb2.Message]") -> None:
         """Send reports until the stream ends."""
         call.add_done_callback(lambda _: self._changed.set())
         while not call.done():

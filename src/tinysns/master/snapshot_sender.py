@@ -20,7 +20,7 @@ from tinysns.wire.v1 import master_pb2 as pb
 CHUNK_BYTES = 1024 * 1024
 MOST_READERS = 4
 STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
-LIFE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
+KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,7 @@ class SnapshotSender:
         Raise TooManyReaders, sqlite3.Error, OSError, or TimeoutError if the reader accepts no data.
         """
         async with self._shared() as made:
-            while not (await asyncio.wait({made}, timeout=LIFE_SECONDS))[0]:
+            while not (await asyncio.wait({made}, timeout=KEEPALIVE_SECONDS))[0]:
                 await write(pb.StateChunk())
             copy = made.result()
             if copy.applied_index < at_least_index:

@@ -105,17 +105,17 @@ class Applier:
         try:
             effects = applying.result()
             self._idle.set()
-            self._tell_lock("")
+            self._report_lock("")
             self._applied(effects, batch.index)
             self.turn()
         except StateLocked as e:  # SQLite does not report when the lock is released, so try again
             if e.by or tries > NAMELESS_TRIES:
-                self._tell_lock(str(e))
+                self._report_lock(str(e))
             self._loop.call_later(LOCKED_AGAIN_SECONDS, self._hand_over, batch, tries + 1)
         except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 
-    def _tell_lock(self, sentence: str) -> None:
+    def _report_lock(self, sentence: str) -> None:
         if sentence != self._lock:
             self._lock = sentence
             self._locked(sentence)

@@ -27,7 +27,7 @@ class Problems:
 
     def __init__(self, settings: MasterSettings, leader: Callable[[], int], changed: Callable[[], None]) -> None:
         self._settings, self._name = settings, settings.name
-        self._patience_seconds = 2 * settings.consensus.election_seconds
+        self._grace_seconds = 2 * settings.consensus.election_seconds
         self._leader, self._changed = leader, changed
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
@@ -82,7 +82,7 @@ class Problems:
             self._timer = None
 
     def _wait(self, since: float) -> None:
-        self._timer = self._loop.call_later(self._patience_seconds, self._waited, since)
+        self._timer = self._loop.call_later(self._grace_seconds, self._waited, since)
 
     def _waited(self, since: float) -> None:
         self._timer = None

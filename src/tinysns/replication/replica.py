@@ -151,9 +151,9 @@ class Replica:
             self._change = self._loop.create_future()
         return asyncio.shield(self._change)
 
-    def watched(self, anybody: bool) -> None:
-        """Deliver committed entries at once if `anybody` has a timeline open here. Otherwise, batch them (LAZY_MS)."""
-        self._node.lazy(0.0 if anybody else LAZY_MS)
+    def watched(self, has_readers: bool) -> None:
+        """Deliver committed entries at once while timelines are open here. Otherwise, batch them (LAZY_MS)."""
+        self._node.lazy(0.0 if has_readers else LAZY_MS)
 
     async def transfer_leadership(self, deadline_seconds: float) -> View:
         """Transfer leadership to the best other member. Return the new leadership.
@@ -222,12 +222,12 @@ class Replica:
     def _poll(self) -> None:
         try:
             for event in self._node.poll():
-                self._heard(event)
+                self._on_event(event)
             self._applier.turn()
         except Exception as e:  # an internal error: this member must not continue (ARCHITECTURE.md, G7)
             self._crash(e)
 
-    def _heard(self, event: raftnode.Event) -> None:
+    def _on_event(self, event: raftnode.Event) -> None:
         match event:
             case raftnode.Reads():
                 self._reads.confirmed(event.tickets, event.index)
@@ -239,7 +239,7 @@ class Replica:
                 self._reconsider()
             case raftnode.Contact():
                 self._contacts[event.peer] = event
-                self._tell_change()
+                self._notify_change()
             case raftnode.Health():
                 self._problems.disk_changed(event, self._node.status())
                 self._applier.disk_is_good = not self._problems.disk
@@ -319,9 +319,9 @@ class Replica:
             self._reads.fail(error)
             for listener in self._listeners:
                 listener.refusing(self._refusal)
-        self._tell_change()
+        self._notify_change()
 
-    def _tell_change(self) -> None:
+    def _notify_change(self) -> None:
         if self._change is not None:
             change, self._change = self._change, None
             change.set_result(None)

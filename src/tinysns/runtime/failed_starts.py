@@ -27,14 +27,14 @@ def cannot_start(name: str, why: object) -> int:
     if count is None:
         print(f"{name}: {why}", file=sys.stderr, flush=True)
         return EXIT_USAGE
-    from tinysns.domain.supervision import FOR_A_PERSON_SECONDS  # imported here to keep a normal start fast
+    from tinysns.domain.supervision import OPERATOR_BACK_OFF_SECONDS  # imported here to keep a normal start fast
 
     try:
         before = int(count.read_text() or 0) if count.exists() else 0  # empty if the process was killed while it wrote
         count.write_text(str(before + 1))
     except (OSError, ValueError):  # the file cannot be used: take the longest wait
-        before = len(FOR_A_PERSON_SECONDS)
-    pause_seconds = FOR_A_PERSON_SECONDS[min(before, len(FOR_A_PERSON_SECONDS) - 1)]
+        before = len(OPERATOR_BACK_OFF_SECONDS)
+    pause_seconds = OPERATOR_BACK_OFF_SECONDS[min(before, len(OPERATOR_BACK_OFF_SECONDS) - 1)]
     print(f"{name}: {why}; the next try is in {pause_seconds:g} s", file=sys.stderr, flush=True)
     systemd.notify(f"STATUS={why}\nEXTEND_TIMEOUT_USEC={int(1e6 * (pause_seconds + _SPARE_SECONDS))}")
     time.sleep(pause_seconds)

@@ -12,8 +12,8 @@ class LogLimit:
 
     def __init__(self, log: logging.Logger, clock: Callable[[], float] = time.monotonic) -> None:
         self._log, self._clock = log, clock
-        self._said_at: float | None = None
-        self._unsaid = 0
+        self._logged_at: float | None = None
+        self._suppressed = 0
         self.count = 0
         """all lines, logged or not"""
 
@@ -33,9 +33,9 @@ class LogLimit:
         """Return the text to add to the line, or None if the line must not be logged."""
         self.count += 1
         now = self._clock()
-        if self._said_at is not None and now - self._said_at < PAUSE_SECONDS:
-            self._unsaid += 1
+        if self._logged_at is not None and now - self._logged_at < PAUSE_SECONDS:
+            self._suppressed += 1
             return None
-        more = f" (the last of {self._unsaid + 1}, {self.count} in all)" if self._unsaid else ""
-        self._said_at, self._unsaid = now, 0
+        more = f" (the last of {self._suppressed + 1}, {self.count} in all)" if self._suppressed else ""
+        self._logged_at, self._suppressed = now, 0
         return more

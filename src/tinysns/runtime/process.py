@@ -80,7 +80,7 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     except CannotStart as e:
         return _cannot_start(name, str(e))
     except ImportError:
-        raise  # see patience.run_release
+        raise  # see failed_starts.run_release
     except Exception as e:  # log every error, because `sns why` reads the recent log
         if isinstance(e, OSError) and (why := no_access(e)):
             return _cannot_start(name, why)
@@ -90,7 +90,7 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
 
 
 def _cannot_start(name: str, why: str) -> int:
-    recent_log.last_words(why)
+    recent_log.add_exit_reason(why)
     return cannot_start(name, why)
 
 

@@ -51,7 +51,7 @@ def keep(folder: Path, kind: str) -> None:
     logging.getLogger().addHandler(_Handler(folder, kind))
 
 
-def last_words(sentence: str) -> None:
+def add_exit_reason(sentence: str) -> None:
     """Add the reason why this process ends, if it has a recent log. The caller also prints it to the journal."""
     for handler in logging.getLogger().handlers:
         if isinstance(handler, _Handler):

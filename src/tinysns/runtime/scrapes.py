@@ -41,7 +41,7 @@ def answer(address: str, read: Read) -> None:
 
 class _MetricsServer(WSGIServer):
     def __init__(self, address: tuple[str, int], handler: type[WSGIRequestHandler]) -> None:
-        self._broken_off = LogLimit(log)
+        self._failures = LogLimit(log)
         super().__init__(address, handler)
 
     def server_bind(self) -> None:
@@ -53,7 +53,7 @@ class _MetricsServer(WSGIServer):
 
     def handle_error(self, request: object, client_address: object) -> None:
         """Log a warning at a limited rate, not a traceback for each client that disconnects early."""
-        self._broken_off.warn(f"a scrape failed: {sys.exception()!r}")
+        self._failures.warn(f"a scrape failed: {sys.exception()!r}")
 
 
 class _Scrape(WSGIRequestHandler):

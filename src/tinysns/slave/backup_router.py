@@ -74,15 +74,15 @@ class BackupRouter:
                 finally:
                     await tasks.stop()
         except (PortInUse, CannotStart) as e:
-            self._say(str(e))
+            self._log_problem(str(e))
         except Exception as e:  # no error here may stop the watch over the master
-            self._say(repr(e), e)
+            self._log_problem(repr(e), e)
 
     def _make_server(self, tasks: Tasks) -> RoutingServer:
         here = self._slave
         return RoutingServer(here.name, here.members, here.routers, here.tls_routers, self._settings, tasks)
 
-    def _say(self, problem: str, bug: Exception | None = None) -> None:
+    def _log_problem(self, problem: str, bug: Exception | None = None) -> None:
         if problem != self._problem:
             log.error("there is no backup router on this host: %s", problem, exc_info=bug)
         self._problem = problem

@@ -17,10 +17,10 @@ MAX_BEAT_BYTES = 4096
 
 
 class HeartbeatSocket:
-    """The socket. It calls `heard` for each heartbeat until `close`. Raise OSError if it cannot be created."""
+    """The socket. It calls `on_heartbeat` for each heartbeat until `close`. Raise OSError if it cannot be created."""
 
-    def __init__(self, path: Path, heard: Callable[[slave_pb2.Heartbeat], None]) -> None:
-        self._heard = heard
+    def __init__(self, path: Path, on_heartbeat: Callable[[slave_pb2.Heartbeat], None]) -> None:
+        self._on_heartbeat = on_heartbeat
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             path.unlink(missing_ok=True)  # left by a killed slave: this slave has the port, so no other one runs
@@ -36,10 +36,10 @@ class HeartbeatSocket:
 
     def _read(self) -> None:
         with contextlib.suppress(BlockingIOError, DecodeError):  # already read; not a heartbeat
-            self._heard(slave_pb2.Heartbeat.FromString(self._socket.recv(MAX_BEAT_BYTES)))
+            self._on_heartbeat(slave_pb2.Heartbeat.FromString(self._socket.recv(MAX_BEAT_BYTES)))
 
 
-def somebody_listens(path: Path) -> bool:
+def has_listener(path: Path) -> bool:
     """Return whether a process listens on this socket. The file that a killed slave left does not count."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
         try:

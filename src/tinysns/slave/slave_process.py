@@ -12,7 +12,7 @@ from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import SlaveSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave.backup_router import BackupRouter
-from tinysns.slave.heartbeat_socket import HeartbeatSocket, somebody_listens
+from tinysns.slave.heartbeat_socket import HeartbeatSocket, has_listener
 from tinysns.slave.slave_service import SlaveService
 from tinysns.slave.stopping import MARK_NAME
 from tinysns.slave.watcher import Watcher
@@ -83,7 +83,7 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
     local = runtime / SOCKET_NAME
     if not runtime.is_dir():
         raise CannotStart(f"the runtime folder {runtime} does not exist; systemd creates it (RuntimeDirectory=)")
-    if somebody_listens(local):
+    if has_listener(local):
         raise CannotStart(f"another slave runs on this host already: it listens on {local}")
     name = slave_pb2.DESCRIPTOR.services_by_name["Slave"].full_name
     try:

@@ -35,7 +35,7 @@ class Watcher:
         self._limits, self._command, self._runtime = limits, tuple(command), runtime
         self._tasks = tasks
         self._child: child.Child | None = None
-        self._said = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of a failed start
+        self._last_report = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of a failed start
         self._timer: asyncio.TimerHandle | None = None
 
     def begin(self) -> None:
@@ -51,7 +51,7 @@ class Watcher:
         now = time.monotonic()
         self._feed(rules.Heartbeat(now, beat.pid, beat.incarnation, beat.serving, beat.stuck_seconds))
         if beat.pid == self.watch.pid:
-            self._said = (beat.pid, beat.problem)
+            self._last_report = (beat.pid, beat.problem)
 
     @property
     def problem(self) -> str:
@@ -59,7 +59,7 @@ class Watcher:
 
         The reason of a failed start remains until the next master sends a heartbeat.
         """
-        pid, problem = self._said
+        pid, problem = self._last_report
         return problem if pid in (0, self.watch.pid) else ""
 
     @property
@@ -97,7 +97,7 @@ class Watcher:
                 self._signal(signal.SIGTERM)
             case rules.Kill():
                 self._signal(signal.SIGKILL)
-            case rules.Say():
+            case rules.Log():
                 log.log(logging.WARNING if action.bad else logging.INFO, action.what)
             case rules.Finish():
                 self.finished.set()
@@ -112,7 +112,7 @@ class Watcher:
             event = self._spawn(found) if isinstance(found, pidlock.Claim) else self._adopt(found)
         except (OSError, pidlock.HolderUnknown) as e:
             why = (no_access(e) if isinstance(e, OSError) else "") or str(e)
-            self._said = 0, why
+            self._last_report = 0, why
             event = rules.StartFailed(time.monotonic(), why)
         self._feed(event)
         self.begun.set()
@@ -136,5 +136,5 @@ class Watcher:
 
     def _ended(self, ended: Ended) -> None:
         if ended.status == USAGE_STATUS:
-            self._said = 0, recent_log.last_of(self._runtime, "master", ended.pid)
+            self._last_report = 0, recent_log.last_of(self._runtime, "master", ended.pid)
         self._feed(rules.Exited(time.monotonic(), ended))

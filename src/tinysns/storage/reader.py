@@ -1,7 +1,7 @@
 """Read the state from any thread. Each answer comes from one consistent view.
 
-A user sees a post if they followed its author at its position (schema.py, table follows). Nobody follows themselves, so
-their own posts are left out.
+A user sees a post if they followed its author at its position (schema.py, table follows). A user's own posts are
+left out.
 
 A timeline is merged here from one sequence of posts for each author. Each sequence is read in pieces, by the index
 (author, position), and only if its first post can be on the page. So the cost of a page depends on its length and on
@@ -76,7 +76,7 @@ WHERE user = ?1 AND target = {author} AND posts.author = {author}
   AND position >= max(since + 1, {start}) AND position < until
 ORDER BY since, position LIMIT {limit}
 """
-# Each author whom the user followed after the cursor, with the first visible post, if there is one. For a reader who is
+# Each author that the user followed after the cursor, with the first visible post, if there is one. For a reader who is
 # up to date, this is the only query. It takes some microseconds for each author. (The plus sign makes SQLite use the
 # index `followed`. The primary key is sorted by target, but would read all follows that the user ever had.)
 _AUTHORS = f"""
@@ -87,7 +87,7 @@ WITH authors(name, next) AS MATERIALIZED (
 SELECT ({_VISIBLE.format(columns="position", author="name", start="next", limit=1)}), name
 FROM authors WHERE next IS NOT NULL
 """
-# Each author whom the user follows now, with the last visible post, and the position after which posts are visible.
+# Each author that the user follows now, with the last visible post, and the position after which posts are visible.
 _AUTHORS_NOW = f"""
 SELECT (
   SELECT position FROM posts WHERE author = target AND position > max(since, ?2) ORDER BY position DESC LIMIT 1
@@ -141,7 +141,7 @@ class Reader:
             return Page(view.applied_index, tuple(posts))
 
     def newest(self, user: str, limit: int) -> Page:
-        """Return the newest posts of the authors whom the user follows now, without those from before the follow."""
+        """Return the newest posts of the authors that the user follows now, without those from before the follow."""
         with self._views.view() as view:
             last = list(map(StoredPost._make, _newest(view, _RUN_DESCENDING, user, limit)))
             return Page(view.applied_index, tuple(reversed(last)), complete=len(last) < limit)
@@ -153,7 +153,7 @@ class Reader:
             return oldest[0][0] if oldest else 0
 
     def following(self, user: str) -> tuple[int, set[str]]:
-        """Return the applied index, and the authors whom the user follows at that index."""
+        """Return the applied index, and the authors that the user follows at that index."""
         with self._views.view() as view:
             return view.applied_index, set(_names(view.database, "target", _FOLLOWED, user))
 
@@ -230,7 +230,7 @@ def _ascending(database: Connection, user: str, author: str, start: int, size: i
 
 
 def _newest(view: ReadView, query: str, user: str, limit: int) -> Iterator[Row]:
-    """Yield posts of the authors whom the user follows now, newest first."""
+    """Yield posts of the authors that the user follows now, newest first."""
     nearest = heapq.nlargest(limit, view.database.execute(_AUTHORS_NOW, (user, _gone_position(view))))
     size = _piece_posts(limit, len(nearest))
     runs = [_descending(view.database, query, author, low, size) for _, author, low in nearest]

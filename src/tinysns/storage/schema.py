@@ -23,11 +23,11 @@ CREATE TABLE IF NOT EXISTS accounts(
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
 _TABLES = f"""
--- One row. applied_index: the log entry up to which all of this file was made; it changes in the same transaction.
--- installed_index: where the copy of another member's state, from which this file began, stood; 0 if it began empty.
--- forgotten_index: sessions that were last used up to this entry may have been forgotten, because there were too many.
--- gone_position: posts up to it are not kept any more, and their rows are removed little by little. It will move on to
--- mark_position when enough posts were written behind that, of which there are marked_posts so far. 0: all are kept.
+-- One row. applied_index: the last applied log entry; it changes in the same transaction as the data.
+-- installed_index: the log index of the snapshot from which this file began; 0 if it began empty.
+-- forgotten_index: sessions that were last used up to this entry may have been dropped, because there were too many.
+-- gone_position: posts up to it have expired, and their rows are deleted gradually; 0: all posts are kept.
+-- mark_position: the next gone_position, once enough posts follow it. marked_posts counts these posts.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
@@ -44,7 +44,7 @@ CREATE TABLE users(
 ) WITHOUT ROWID;
 
 -- Intervals, kept for ever: the user sees those posts of the target with since < position < until.
--- until of a follow in force: {FOREVER}. Nobody has a row for following himself.
+-- until of a follow in force: {FOREVER}. Users have no row for following themselves.
 CREATE TABLE follows(
   user TEXT NOT NULL,
   target TEXT NOT NULL,
@@ -75,7 +75,7 @@ CREATE TABLE sessions(
   {_OWNER}
 );
 
--- Registered names, and the SHA-256 of the token that whoever speaks in one must show. All others are anybody's.
+-- Registered names, and the SHA-256 of their tokens. Anyone can use the other names.
 {_ACCOUNTS};
 
 PRAGMA application_id = {_APPLICATION_ID};

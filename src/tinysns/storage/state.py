@@ -86,7 +86,7 @@ class StateMachine:
         self._folder = folder
         self._cluster_id = cluster_id
         self._applied_index = self._installed_index = 0
-        self._broken = self._told_unreadable = False
+        self._broken = self._unreadable_logged = False
         self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
         self._switching = threading.Lock()
@@ -94,7 +94,7 @@ class StateMachine:
         if database is None:
             raise StateError(f"there is no state in {folder}; deploy this master first, or restore its data folder")
         remove_leftovers(folder)
-        with _damage_told(database):
+        with _translate_damage(database):
             self._use(_Opened(database, cluster_id))
 
     @classmethod
@@ -136,7 +136,7 @@ class StateMachine:
     def check(self) -> None:
         """Read the whole file. Raise StateError if it is damaged."""
         database = self._opened.path
-        with _damage_told(database):
+        with _translate_damage(database):
             (verdict,) = self._opened.writer.execute("PRAGMA quick_check(1)").fetchone()
         if verdict != "ok":
             raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
@@ -184,9 +184,9 @@ class StateMachine:
         for index, entry in decoded:
             effects += self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
             if entry.unreadable:
-                self._tell_unreadable(index)
+                self._log_unreadable(index)
         self._ledger.forget_expired(applied_index, changes)
-        with _damage_told(self._opened.path):
+        with _translate_damage(self._opened.path):
             self._write(changes, applied_index)
         self._broken = False
         self._applied_index = applied_index
@@ -213,7 +213,7 @@ class StateMachine:
                 is_long = opened.write_ahead_log.stat().st_size > WAL_LIMIT_BYTES
                 opened.copy_to_database("TRUNCATE" if is_long else "PASSIVE")
                 if is_long:
-                    self._tell_readers(opened)
+                    self._log_readers(opened)
             return applied_index
 
     def copy_to(self, target: Path) -> int:
@@ -244,7 +244,7 @@ class StateMachine:
         self._broken = False
         self._opened = opened
 
-    def _tell_readers(self, opened: "_Opened") -> None:
+    def _log_readers(self, opened: "_Opened") -> None:
         """Log which other processes prevent the reset of the write-ahead log."""
         size_bytes = opened.write_ahead_log.stat().st_size
         if size_bytes > WAL_LIMIT_BYTES and (who := other_lockers(opened.path)):
@@ -252,9 +252,9 @@ class StateMachine:
                 f"{opened.write_ahead_log} has {size_bytes >> 20} MiB and grows while {who} reads the state; close it"
             )
 
-    def _tell_unreadable(self, index: int) -> None:
-        if not self._told_unreadable:  # once per process: a peer that causes one such entry can cause a million
-            self._told_unreadable = True
+    def _log_unreadable(self, index: int) -> None:
+        if not self._unreadable_logged:  # once per process: a peer that causes one such entry can cause a million
+            self._unreadable_logged = True
             log.warning(
                 "log entry %d is not a valid write; all masters skip such entries."
                 " Check which hosts can reach the peer port",
@@ -262,7 +262,7 @@ class StateMachine:
             )
 
     def _begin(self) -> None:
-        with _locks_told(self._opened.path):
+        with _translate_locks(self._opened.path):
             self._opened.writer.execute("BEGIN IMMEDIATE")
 
     def _write(self, changes: Changes, applied_index: int) -> None:
@@ -305,7 +305,7 @@ class _Opened:
         self.write_ahead_log = path.with_name(path.name + "-wal")
         self.writer = connect(path, read_only=False)
         try:
-            with _locks_told(path):
+            with _translate_locks(path):
                 check_belongs(self.writer, cluster_id)
                 complete_schema(self.writer)
                 self.writer.execute("PRAGMA journal_mode = WAL")
@@ -359,7 +359,7 @@ class _Opened:
 
 
 @contextlib.contextmanager
-def _locks_told(path: Path) -> Iterator[None]:
+def _translate_locks(path: Path) -> Iterator[None]:
     """Raise StateLocked instead of SQLite's error for a locked file."""
     try:
         yield
@@ -370,7 +370,7 @@ def _locks_told(path: Path) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _damage_told(path: Path) -> Iterator[None]:
+def _translate_damage(path: Path) -> Iterator[None]:
     """Raise StateError instead of SQLite's errors for a damaged file."""
     try:
         yield

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Coroutine
 
 from tinysns.cli import running, tokens
-from tinysns.cli.client_config import Entrance
+from tinysns.cli.client_config import Endpoints
 from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.name_cache import Names
 from tinysns.cli.shell.screen import EndOfInput, Interrupt, Plain, Screen
@@ -17,7 +17,7 @@ from tinysns.domain.writes import Outcome
 HELP = "commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (or QUIT)"
 
 
-async def run_shell(entrance: Entrance, user: str) -> int:
+async def run_shell(endpoints: Endpoints, user: str) -> int:
     """Run the shell and return its exit status. Raise SnsError if the login fails."""
     notices = asyncio.Queue[str]()
 
@@ -25,8 +25,8 @@ async def run_shell(entrance: Entrance, user: str) -> int:
         if not wait.over:
             notices.put_nowait(f"(no answer for {wait.seconds:.0f} s: {wait.what} waits; nothing is lost)")
 
-    token = tokens.find(user) if entrance.ca else ""
-    async with Client(entrance.routers, ca=entrance.ca, token=token, on_wait=on_wait) as client:
+    token = tokens.find(user) if endpoints.ca else ""
+    async with Client(endpoints.routers, ca=endpoints.ca, token=token, on_wait=on_wait) as client:
         names = Names(client, user)
         with _screen(names) as screen:
             printer = asyncio.create_task(_print_notices(notices, screen), name="notices")
