@@ -125,7 +125,7 @@ def test_errors_are_one_sentence_and_a_status(
 
 
 @pytest.mark.parametrize("command", [("list", "ada"), ("status",)])
-def test_where_else_to_look_is_said_to_whom_nothing_better_was_said(
+def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
     service: Service, sns: Sns, command: tuple[str, ...]
 ) -> None:
     assert "playbooks/status.yml" in sns(*command, "--router", "127.0.0.1:1").stderr
@@ -205,7 +205,7 @@ def test_a_post_is_made_whether_or_not_the_answer_finds_a_place(
 @pytest.mark.parametrize(
     "text", ["東京\u3000大阪", "Bonjour\u202f!", "می\u200cخواهم", "👨\u200d👩\u200d👧", "\U0001fae8"]
 )
-def test_what_people_write_is_shown_as_it_is(text: str) -> None:
+def test_printable_text_is_shown_unchanged(text: str) -> None:
     assert printable(text) == text
 
 

@@ -35,7 +35,7 @@ def test_one_is_dismissed_and_one_admitted(service: Service, sns: Sns) -> None:
     assert service.cluster.changes == asked, "what is done is not asked for"
 
 
-def test_what_is_not_safe_is_said(service: Service, sns: Sns) -> None:
+def test_an_unsafe_change_is_reported(service: Service, sns: Sns) -> None:
     service.cluster.masters[0].refusing = "the leader has no contact to h2"
     result = sns("members", "--dismiss", "3")
     assert (result.exit_code, result.stderr) == (

@@ -11,7 +11,7 @@ from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import until
 
 
-async def test_a_pause_is_told_and_nothing_is_left_behind(tmp_path: Path) -> None:
+async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:
     file = tmp_path / "seen.json"
 
     def told() -> dict[str, float]:

@@ -51,7 +51,7 @@ def test_a_backup_router_is_a_word_beside_its_slave(capsys: pytest.CaptureFixtur
     assert healthy().problems() == ()
 
 
-def test_a_backup_router_that_does_not_answer_is_seen_and_said(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_silent_backup_router_is_shown_and_reported(capsys: pytest.CaptureFixture[str]) -> None:
     status = without("h3")
     assert slave_lines(status, capsys) == ["up", "up, backup router", "up, no backup router"]
     assert status.problems() == ("the backup router 10.0.0.3:3010 does not answer: nothing listens there",)
@@ -63,7 +63,7 @@ def test_the_router_is_not_one_of_the_backup_routers(capsys: pytest.CaptureFixtu
     assert status.problems() == ("the router 10.0.0.1:3010 does not answer: nothing listens there",)
 
 
-def test_a_master_that_no_router_has_heard_of_is_missed() -> None:
+def test_a_master_that_never_reported_is_a_problem() -> None:
     status = healthy()
     leader = dataclasses.replace(status.masters[0], voters=(1, 2, 3, 4))
     (problem,) = dataclasses.replace(status, masters=(leader, *status.masters[1:])).problems()

@@ -50,7 +50,7 @@ def bob(service: Service, tmp_path: Path) -> Iterator[Callable[[], Terminal]]:
         terminal.__exit__(None, None, None)
 
 
-def test_tab_completes_verbs_and_users_behind_the_back_of_whoever_types(
+def test_tab_completes_commands_and_users_fetched_in_the_background(
     service: Service, bob: Callable[[], Terminal]
 ) -> None:
     terminal = bob()

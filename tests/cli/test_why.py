@@ -43,7 +43,7 @@ def said(host: Known) -> dict[str, str]:
     return {name: sentence for name, sentence in lines(host)}
 
 
-def test_it_says_who_leads_since_when_and_why() -> None:
+def test_it_shows_the_leader_with_time_and_reason() -> None:
     found = said(known())
     assert found["leads"].startswith("h3 since ")
     assert found["leads"].endswith(" (1m00s), term 7")
@@ -88,7 +88,7 @@ def test_a_master_that_cannot_start_says_why_once() -> None:
     assert dict(found)["master"].startswith(f"does not serve: {why}; the next one starts in 12 s")
 
 
-def test_a_data_folder_that_is_gone_is_said_and_ends_nothing(tmp_path: Path) -> None:
+def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path) -> None:
     assert disk(tmp_path).endswith(f" GiB free for {tmp_path}")
     assert disk(tmp_path / "gone") == f"cannot access {tmp_path}/gone: No such file or directory"
 

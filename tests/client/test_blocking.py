@@ -95,7 +95,7 @@ def test_a_timeline_that_outlives_its_client_ends_without_noise(cluster: Cluster
         client.login("ada")
 
 
-def test_a_timeline_that_the_garbage_collector_ends_stops_nobody(cluster: Cluster) -> None:
+def test_collecting_a_timeline_does_not_block_the_event_loop(cluster: Cluster) -> None:
     """It may do that on the thread that serves all clients of the process."""
     with BlockingClient(cluster.router_addresses) as client:
         posts = [_begun(client)]

@@ -104,7 +104,7 @@ def test_any_schedule_ends_with_everything_done_once_and_in_order(
             assert isinstance(error, Indefinite)
 
 
-def test_who_insists_writes_again_what_the_service_has_forgotten_in_the_same_order(
+def test_an_insisting_outbox_resends_lost_writes_in_order(
     loop: asyncio.AbstractEventLoop,
 ) -> None:
     for forgotten in (Answer(Outcome.SESSION_EXPIRED, expected=1), Answer(Outcome.GAP, expected=1)):
@@ -128,7 +128,7 @@ def test_who_insists_writes_again_what_the_service_has_forgotten_in_the_same_ord
 
 
 @pytest.mark.parametrize("insists", [False, True])
-def test_what_may_have_taken_effect_before_the_session_was_forgotten_is_not_written_again(
+def test_a_write_that_may_have_taken_effect_is_not_resent_after_expiry(
     loop: asyncio.AbstractEventLoop, insists: bool
 ) -> None:
     sessions = itertools.count(1)

@@ -54,7 +54,7 @@ async def test_a_router_that_knows_no_master_is_passed_over() -> None:
             assert client.route.leader == cluster.leader.address
 
 
-async def test_a_master_that_is_gone_is_forgotten_until_a_router_names_it_again(
+async def test_a_lost_master_is_dropped_until_a_router_names_it_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(links_module, "_LONGEST_PAUSE_SECONDS", 0.1)
@@ -97,7 +97,7 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
         assert second.stays
 
 
-async def test_lower_terms_are_believed_when_nobody_tells_another_for_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 3600.0)
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
@@ -168,7 +168,7 @@ async def test_something_else_that_listens_on_the_port_is_called_that() -> None:
 
 
 @pytest.mark.parametrize("address", ["h1:3010", "10.0.0.1", "", "http://10.0.0.1:3010"])
-def test_what_is_no_address_is_refused_at_once(address: str) -> None:
+def test_an_invalid_address_is_refused_at_once(address: str) -> None:
     async def make() -> None:
         Client([address])
 

@@ -42,7 +42,7 @@ async def test_writes_are_answered_with_what_came_of_them() -> None:
         assert listing.following == ()
 
 
-async def test_who_writes_seldom_knows_how_far_the_log_has_come(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else the service could not tell the next write from one whose session it has forgotten."""
     monkeypatch.setattr(routes, "_LOOK_SECONDS", 0.02)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
@@ -203,7 +203,7 @@ async def test_write_that_was_never_sent_is_definite() -> None:
         assert list(cluster.model.users) == ["bob"]
 
 
-async def test_a_service_that_is_full_is_asked_again_only_when_it_has_said() -> None:
+async def test_an_overloaded_service_is_retried_only_after_its_delay() -> None:
     """Else those who are refused would be most of the load."""
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
@@ -217,7 +217,7 @@ async def test_a_service_that_is_full_is_asked_again_only_when_it_has_said() -> 
         assert (await answer).outcome is Outcome.DONE
 
 
-async def test_forgotten_session_is_replaced_when_nothing_can_be_done_twice() -> None:
+async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await session.login("ada")
@@ -226,7 +226,7 @@ async def test_forgotten_session_is_replaced_when_nothing_can_be_done_twice() ->
         assert [p.text for p in cluster.model.posts] == ["under a new session"]
 
 
-async def test_forgotten_session_is_indefinite_for_what_was_tried_twice() -> None:
+async def test_an_expired_session_is_indefinite_for_a_retried_write() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await session.login("ada")
@@ -266,7 +266,7 @@ async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_
         assert not results[1].definite
 
 
-async def test_a_session_that_nobody_uses_any_more_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_unreferenced_session_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session_module, "_REST_SECONDS", 0.05)
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         for _ in range(10):
@@ -328,7 +328,7 @@ async def test_concurrent_calls_take_effect_in_their_order_also_when_the_window_
         assert [p.text for p in cluster.model.posts] == [str(n) for n in range(200)]
 
 
-async def test_what_gave_up_keeps_nobody_waiting_for_the_rest() -> None:
+async def test_a_write_past_its_deadline_does_not_delay_the_others() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await session.login("ada")
@@ -341,7 +341,7 @@ async def test_what_gave_up_keeps_nobody_waiting_for_the_rest() -> None:
         assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
 
-async def test_many_posts_tell_how_far_they_came() -> None:
+async def test_post_all_reports_its_progress_on_failure() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session(window=4)
         await session.login("ada")

@@ -43,7 +43,7 @@ async def test_unknown_user_is_definite() -> None:
             await client.list("eve")
 
 
-async def test_a_name_that_nobody_can_have_is_definite_and_not_even_sent() -> None:
+async def test_an_invalid_name_fails_definitely_and_is_not_sent() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         for name in ("", "two words", "\udcff"):  # the last: what Python makes of a byte that is no UTF-8
             with pytest.raises(Definite, match="name"):
@@ -88,7 +88,7 @@ async def _posts(client: Client, heartbeat_ms: int) -> AsyncGenerator[TimelinePo
                 yield post
 
 
-async def test_the_word_of_a_death_ends_streams_that_look_well(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
     """The sockets of a dead process stay open for milliseconds; here, for ever."""
     monkeypatch.setattr(links_module, "_FIRST_PAUSE_SECONDS", 3600.0)  # it is away until a router names it again
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
@@ -130,7 +130,7 @@ async def test_death_of_all_routers_is_not_noticed() -> None:
             assert session.master == cluster.leader.address
 
 
-async def test_route_is_heard_from_the_next_router_after_the_death_of_one(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_routes_come_from_the_next_router_after_one_dies(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(routes_module, "_LOOK_SECONDS", 3600.0)  # a death is noticed by itself
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]) as client:
         await cluster.routers[0].kill()
@@ -215,7 +215,7 @@ async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory() -
                 await anext(posts)
 
 
-async def test_who_reads_when_the_client_is_left_is_told_so() -> None:
+async def test_readers_get_an_error_when_the_client_closes() -> None:
     async with Cluster() as cluster:
         async with Client(cluster.router_addresses) as client:
             session = client.session()
@@ -239,7 +239,7 @@ async def test_reads_without_a_deadline_are_answered() -> None:
             assert await client.history("bob") == []
 
 
-async def test_what_masters_said_instead_of_an_answer_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_error_includes_the_reason_of_the_masters(monkeypatch: pytest.MonkeyPatch) -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         await client.session().login("ada")
         for master in cluster.masters:

@@ -10,7 +10,7 @@ from tinysns.client import Client, Limits, Wait
 LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, notice_seconds=1.0)
 
 
-async def test_an_outage_is_told_once_however_many_wait_and_once_when_it_is_over() -> None:
+async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> None:
     told: list[Wait] = []
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=LIMITS, on_wait=told.append) as client:
         session = client.session()
@@ -35,7 +35,7 @@ async def test_an_outage_is_told_once_however_many_wait_and_once_when_it_is_over
     assert over.seconds >= begun.seconds
 
 
-async def test_a_failover_is_not_told() -> None:
+async def test_a_failover_causes_no_notice() -> None:
     told: list[Wait] = []
     # A failover that waited for any timeout would be told, one on a busy machine is not.
     limits = Limits(deadline_seconds=120.0, try_seconds=120.0, notice_seconds=60.0)
@@ -47,7 +47,7 @@ async def test_a_failover_is_not_told() -> None:
         assert not told
 
 
-async def test_silence_of_idle_timelines_sessions_and_readers_is_not_told() -> None:
+async def test_idle_timelines_sessions_and_readers_cause_no_notice() -> None:
     told: list[Wait] = []
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=LIMITS, on_wait=told.append) as client:
         session = client.session()

@@ -40,7 +40,7 @@ def test_no_change_costs_the_quorum(voters: set[int]) -> None:
                 assert 2 * len(changed & set(present)) > len(changed), (group, node, part, present)
 
 
-def test_who_is_missing_is_known() -> None:
+def test_missing_members_are_listed() -> None:
     assert missing(FOUR, 3, Part.NONE, {1, 2}) == {4}
     assert missing(Group(frozenset({1, 2, 4}), frozenset({5})), 5, Part.VOTER, {1, 2, 4}) == {5}
 
@@ -54,5 +54,5 @@ def test_who_is_missing_is_known() -> None:
         (Group(frozenset({1, 2, 4})), 5, Part.VOTER, "h5 must be a learner first"),
     ],
 )
-def test_what_is_never_safe_is_refused_with_the_reason(group: Group, node: int, part: Part, sentence: str) -> None:
+def test_an_unsafe_change_is_refused_with_the_reason(group: Group, node: int, part: Part, sentence: str) -> None:
     assert sentence in objection(group, node, part, lambda node: f"h{node}")

@@ -120,7 +120,7 @@ def test_the_restart_delay_holds_every_restart_back() -> None:
     assert story.now == died_at + 25.0
 
 
-def test_a_crash_loop_backs_off_up_to_a_cap_and_is_forgotten_after_one_settled_run() -> None:
+def test_a_crash_loop_backs_off_up_to_a_cap_until_one_run_settles() -> None:
     story, waited = Story(), []
     for pid in range(1, 9):
         story.serving(pid).exits(CRASH)
@@ -135,7 +135,7 @@ def test_a_crash_loop_backs_off_up_to_a_cap_and_is_forgotten_after_one_settled_r
     assert story.does(Start), "the first crash after a settled run costs nothing"
 
 
-def test_what_a_person_must_change_is_tried_again_later_and_later() -> None:
+def test_a_failure_that_needs_an_operator_is_retried_with_back_off() -> None:
     story, waited = Story(), []
     for pid in range(1, 8):
         story.started(pid).exits(CANNOT_START)
@@ -184,7 +184,7 @@ def test_a_heartbeat_of_a_master_that_does_not_serve_is_a_sign_of_life_too() -> 
     assert story.watch.incarnation == 5
 
 
-def test_a_slave_that_slept_does_not_kill_for_what_it_did_not_hear() -> None:
+def test_a_suspended_slave_does_not_kill_for_missed_heartbeats() -> None:
     story = Story().serving()
     story.now += 30.0
     story.feed(Tick(story.now))
@@ -254,7 +254,7 @@ def test_a_stop_does_not_wait_for_a_disk_that_does_not_come_back() -> None:
     assert "waits for its disk" in sentences(story.actions)
 
 
-def test_a_busy_master_is_said_to_be_so_once_and_killed_only_when_it_is_stuck() -> None:
+def test_a_busy_master_is_logged_once_and_killed_only_when_stuck() -> None:
     story = Story().serving()
     said = []
     for stuck_seconds in (0.5, 3.5, 10.0, 0.0, 4.0, 29.9):

@@ -76,7 +76,7 @@ def test_an_interrupted_confirmation_does_not_go_on_with_other_members(
     founding.confirm(settings(tmp_path))
 
 
-def test_a_state_with_a_life_is_never_founded_again(tmp_path: Path) -> None:
+def test_a_used_state_is_never_created_again(tmp_path: Path) -> None:
     """cluster.json was lost, and with it the proof that this host was founded."""
     host = settings(tmp_path)
     founding.invite(host, "c1")
@@ -89,7 +89,7 @@ def test_a_state_with_a_life_is_never_founded_again(tmp_path: Path) -> None:
         founding.confirm(host)
 
 
-def test_without_an_invitation_nothing_is_founded(tmp_path: Path) -> None:
+def test_no_member_is_created_without_an_invitation(tmp_path: Path) -> None:
     with pytest.raises(CannotStart, match="no invitation"):
         founding.confirm(settings(tmp_path))
     with pytest.raises(CannotStart, match="holds no member"):
@@ -147,7 +147,7 @@ def test_damage_that_a_write_has_found_in_the_state_is_explained_by_each_start_b
             open_member(host, "c1", incarnation)
 
 
-def test_incarnations_grow_and_a_damaged_count_is_said_clearly(tmp_path: Path) -> None:
+def test_incarnations_grow_and_a_damaged_count_is_reported(tmp_path: Path) -> None:
     assert [founding.next_incarnation(tmp_path) for _ in range(3)] == [1, 2, 3]
     (tmp_path / "incarnation").write_text("")
     with pytest.raises(CannotStart, match="incarnation"):
@@ -155,14 +155,14 @@ def test_incarnations_grow_and_a_damaged_count_is_said_clearly(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("content", ["", "[]", json.dumps({"cluster_id": "c1"})])
-def test_a_damaged_membership_is_said_clearly(tmp_path: Path, content: str) -> None:
+def test_a_damaged_membership_is_reported(tmp_path: Path, content: str) -> None:
     host = settings(tmp_path)
     (host.data / "cluster.json").write_text(content)
     with pytest.raises(CannotStart, match="damaged"):
         founding.membership(host)
 
 
-def test_a_state_that_somebody_has_locked_is_not_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_locked_state_does_not_count_as_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def locked(*_: object) -> StateMachine:
         raise StateLocked(tmp_path, "sqlite3 (pid 7)")
 

@@ -150,7 +150,7 @@ def test_a_backup_of_a_state_that_is_behind_is_refused(tmp_path: Path) -> None:
         backups.make(host.data / "state", tmp_path / "backup.db", 6, 0.0)
 
 
-def test_what_is_no_whole_backup_is_refused(tmp_path: Path, backup: Path) -> None:
+def test_an_incomplete_backup_is_refused(tmp_path: Path, backup: Path) -> None:
     host = settings(tmp_path)
     backup.write_bytes(backup.read_bytes()[:9000])
     with pytest.raises(StateError, match="use another backup"):

@@ -83,7 +83,7 @@ def state(tmp_path: Path) -> StateMachine:
 REQUEST = pb.FetchStateRequest(cluster_id="c1", at_least_index=7)
 
 
-async def test_all_who_ask_at_a_moment_get_one_copy_that_leaves_nothing_behind(
+async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made, copy_to = list[Path](), state.copy_to
@@ -177,7 +177,7 @@ async def test_a_reader_that_stands_still_is_dropped(
     assert not master._copies.is_there
 
 
-async def test_who_waits_for_a_large_copy_hears_that_it_is_being_made(
+async def test_a_reader_gets_keepalives_while_a_large_snapshot_is_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)
@@ -223,16 +223,14 @@ async def test_a_copy_is_refused(
         await service(tmp_path, state, replica).FetchState(request, Context())
 
 
-async def test_who_asks_for_one_leader_after_the_other_does_not_stop_writers(
-    tmp_path: Path, state: StateMachine
-) -> None:
+async def test_repeated_leadership_transfers_do_not_stop_writers(tmp_path: Path, state: StateMachine) -> None:
     leader = Standing()
     reply = await service(tmp_path, state, leader).TransferLeadership(pb.TransferLeadershipRequest(), Context())
     assert (reply.leader, reply.term) == (2, 9)
     assert leader.led_seconds[0] > 0.9 * LEAST_LEADING_SECONDS
 
 
-async def test_the_whole_state_is_read_once_for_all_who_want_its_digest(tmp_path: Path, state: StateMachine) -> None:
+async def test_concurrent_digest_requests_read_the_state_once(tmp_path: Path, state: StateMachine) -> None:
     reads, begun, goes_on = list[int](), threading.Event(), threading.Event()
 
     def digest() -> tuple[int, str]:

@@ -126,7 +126,7 @@ def test_too_much_is_refused_at_once_and_has_no_effect(tmp_path: Path, peers: di
             alone.node.propose([b"small", megabyte + b"x"])
 
 
-def test_what_python_does_not_take_comes_later_and_whole(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_entries_that_python_does_not_take_arrive_later_and_complete(tmp_path: Path, peers: dict[int, str]) -> None:
     with three(tmp_path, peers) as members:
         leads = leader(members)
         idle = next(member for member in members if not member.leads)
@@ -188,7 +188,7 @@ def test_a_state_that_the_log_does_not_reach_is_refused(tmp_path: Path) -> None:
         Member(tmp_path, 1, peers, applied=50)
 
 
-def test_an_address_that_is_taken_is_said(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_an_address_in_use_is_reported(tmp_path: Path, peers: dict[int, str]) -> None:
     host, port = peers[1].split(":")
     with socket.create_server((host, int(port))), pytest.raises(raftnode.CannotListen, match=peers[1]):
         Member(tmp_path, 1, peers)
@@ -211,7 +211,7 @@ def test_settings_that_cannot_work_are_refused(
         Member(tmp_path, 1, peers, **wrong)
 
 
-def test_certificates_that_cannot_be_used_are_said(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_unusable_certificates_are_reported(tmp_path: Path, peers: dict[int, str]) -> None:
     folder = authority(tmp_path, peers)
     (tmp_path / "tls" / "h1.master.pem").write_text("none")
     with pytest.raises(ValueError, match=r"h1\.master\.pem cannot be used for TLS: there is no certificate in it"):
@@ -329,7 +329,7 @@ def test_a_leader_whose_python_is_stuck_hands_over(tmp_path: Path) -> None:
         wait_for(lambda: others[0].ask()["leader"] not in (0, leads.id))
 
 
-def test_a_stopped_follower_disturbs_nobody_when_it_goes_on(tmp_path: Path) -> None:
+def test_a_resumed_follower_does_not_disturb_the_cluster(tmp_path: Path) -> None:
     with processes(tmp_path, 3, durations_ms=UNHURRIED) as members:
         leads = leading(members)
         others = [member for member in members if member is not leads]

@@ -9,7 +9,7 @@ from tests.play.running import Playground
 from tinysns.play import registration
 
 
-def test_what_it_tells_to_type_kills_the_leader_and_posts_arrive_before_and_after() -> None:
+def test_the_printed_commands_kill_the_leader_and_posts_still_arrive() -> None:
     with Playground("--hosts", "3") as playground:
         timeline, post, kill = playground.commands
         playground.type(post)

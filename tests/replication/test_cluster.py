@@ -139,7 +139,7 @@ async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_re
 
 
 @pytest.mark.parametrize(("limit", "value"), [("MOST_SESSIONS", 3), ("SESSION_LIFETIME_ENTRIES", 4)])
-async def test_what_a_member_that_was_cut_off_still_holds_is_not_done_again_when_its_session_is_forgotten(
+async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_its_session_expires(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
     for module in ("sessions", "reader"):  # the latter leaves expired ones out of what members compare

@@ -22,7 +22,7 @@ def disk_at(tmp_path: Path) -> Path:
     return path
 
 
-def test_such_a_disk_says_that_all_is_well_when_it_is_asked_again(tmp_path: Path, disk_at: Path) -> None:
+def test_a_failing_disk_reports_success_on_the_second_fsync(tmp_path: Path, disk_at: Path) -> None:
     """Why the rule is what it is: who tries again believes in data that is nowhere."""
     with failing_disk(tmp_path, disk_at) as disk, (disk_at / "file").open("wb", buffering=0) as file:
         disk.fail()
@@ -32,7 +32,7 @@ def test_such_a_disk_says_that_all_is_well_when_it_is_asked_again(tmp_path: Path
         os.fsync(file.fileno())
 
 
-def test_a_checkpoint_that_failed_promises_nothing(tmp_path: Path, disk_at: Path) -> None:
+def test_a_failed_checkpoint_does_not_count_as_durable(tmp_path: Path, disk_at: Path) -> None:
     with failing_disk(tmp_path, disk_at) as disk:
         state = StateMachine.create(disk_at / "state", CLUSTER)
         log = Log(state)
@@ -100,7 +100,7 @@ class Storing:
         return subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
 
 
-def test_what_a_member_acknowledges_behind_a_failed_fsync_is_on_the_disk(tmp_path: Path, disk_at: Path) -> None:
+def test_writes_acknowledged_after_a_failed_fsync_are_durable(tmp_path: Path, disk_at: Path) -> None:
     """The kernel lets the next process read what it has failed to write, as if it were there."""
     with failing_disk(tmp_path, disk_at) as disk:
         member = Storing(disk_at)

@@ -11,7 +11,7 @@ def effect(session: int, number: int, answer: Answer) -> Effect:
     return Effect(1, Command(session, number, Login("ann")), answer, fresh=True, time_unix_ns=0)
 
 
-async def test_the_answer_reaches_everybody_who_waits_for_the_same_command() -> None:
+async def test_all_callers_of_the_same_command_get_the_answer() -> None:
     pending = Pending()
     pending.add((7, 1), b"a")
     first, second = pending.wait((7, 1)), pending.wait((7, 1))
@@ -20,7 +20,7 @@ async def test_the_answer_reaches_everybody_who_waits_for_the_same_command() -> 
     assert (7, 1) not in pending
 
 
-async def test_a_gap_whose_predecessor_is_pending_here_is_not_told_to_the_client() -> None:
+async def test_a_gap_is_not_returned_while_its_predecessor_is_pending() -> None:
     pending = Pending()
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")
@@ -30,7 +30,7 @@ async def test_a_gap_whose_predecessor_is_pending_here_is_not_told_to_the_client
     assert pending.encoded(pending.names()) == [b"a", b"b"]
 
 
-async def test_a_gap_that_only_the_client_can_close_is_told() -> None:
+async def test_a_gap_that_only_the_client_can_close_is_returned() -> None:
     pending = Pending()
     pending.add((7, 3), b"c")
     third = pending.wait((7, 3))
@@ -51,7 +51,7 @@ async def test_failed_waiters_leave_their_commands_so_that_a_session_gets_no_hol
     assert (await again).outcome is Outcome.DONE
 
 
-async def test_refused_commands_are_forgotten() -> None:
+async def test_refused_commands_are_dropped() -> None:
     pending = Pending()
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")

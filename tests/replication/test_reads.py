@@ -60,7 +60,7 @@ async def test_a_reader_that_comes_later_has_a_ticket_of_its_own() -> None:
     assert await answered(late) == 1
 
 
-async def test_tickets_of_nobody_mean_nothing() -> None:
+async def test_unknown_tickets_are_ignored() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
     (reader,) = await waiting(reads)
@@ -72,7 +72,7 @@ async def test_tickets_of_nobody_mean_nothing() -> None:
     assert await answered(reader) == 1
 
 
-async def test_a_reader_that_gives_up_takes_nobody_along() -> None:
+async def test_a_cancelled_reader_does_not_affect_the_others() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
     gone, reader = await waiting(reads, 2)
@@ -82,7 +82,7 @@ async def test_a_reader_that_gives_up_takes_nobody_along() -> None:
     assert await answered(reader) == 1
 
 
-async def test_failed_readers_hear_why() -> None:
+async def test_failed_readers_get_the_reason() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
     (ripening,) = await waiting(reads)

@@ -12,7 +12,7 @@ from tinysns.replication.interface import Overloaded
 from tinysns.storage.reader import Reader
 
 
-async def test_what_is_submitted_in_one_turn_is_proposed_at_once_and_in_order(tmp_path: Path) -> None:
+async def test_commands_of_one_turn_are_proposed_together_and_in_order(tmp_path: Path) -> None:
     async with running(tmp_path) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))
@@ -57,7 +57,7 @@ async def test_a_gap_is_closed_here_when_its_beginning_comes_later(tmp_path: Pat
         assert (answer.outcome, answer.expected) == (Outcome.GAP, 4)
 
 
-async def test_what_is_too_much_is_refused_for_certain_and_leaves_no_trace(tmp_path: Path) -> None:
+async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: Path) -> None:
     async with running(tmp_path, election_ms=3000) as cluster:  # it serves on for twice as long
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))
@@ -89,7 +89,7 @@ async def test_the_settings_say_how_many_posts_are_kept(tmp_path: Path) -> None:
         reader.close()
 
 
-async def test_a_loop_that_stood_still_blames_nobody(tmp_path: Path) -> None:
+async def test_a_blocked_event_loop_causes_no_false_problem(tmp_path: Path) -> None:
     async with running(tmp_path, election_ms=200, heartbeat_ms=50) as cluster:
         leader = await cluster.settled()
         other = next(m for m in cluster.alive if m is not leader)

@@ -29,7 +29,7 @@ def test_each_try_in_a_row_waits_longer(tmp_path: Path, monkeypatch: pytest.Monk
     assert waits[-1] == OPERATOR_BACK_OFF_SECONDS[0]
 
 
-def test_without_a_service_manager_nobody_waits(
+def test_without_a_service_manager_there_is_no_wait(
     monkeypatch: pytest.MonkeyPatch, waits: list[float], capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("RUNTIME_DIRECTORY", raising=False)
@@ -44,7 +44,9 @@ def test_a_count_that_was_cut_off_is_none(tmp_path: Path, monkeypatch: pytest.Mo
     assert waits == [OPERATOR_BACK_OFF_SECONDS[0]]
 
 
-def test_who_cannot_count_waits_longest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
+def test_an_unusable_count_file_gives_the_longest_wait(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]
+) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     (tmp_path / failed_starts.COUNT_NAME).mkdir()
     failed_starts.cannot_start("router", "the port is taken")

@@ -7,7 +7,7 @@ import pytest
 from tinysns.runtime.log_limit import PAUSE_SECONDS, LogLimit
 
 
-def test_the_first_line_is_said_at_once_and_the_next_one_tells_how_many_there_were(
+def test_the_first_line_is_logged_at_once_and_the_next_has_the_count(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     now = [0.0]

@@ -20,7 +20,7 @@ sys.exit(run("master", main))
 """
 
 
-def test_what_crashes_before_it_serves_says_why_in_its_diary_too(tmp_path: Path) -> None:
+def test_a_crash_during_the_start_is_in_the_recent_log(tmp_path: Path) -> None:
     ended = subprocess.run((sys.executable, "-c", CRASHES, tmp_path), capture_output=True, text=True, timeout=120)
     assert ended.returncode == 70, ended.stderr
     assert "No space left on device" in ended.stderr
@@ -50,7 +50,7 @@ sys.exit(run("master", main))
 """
 
 
-def test_calls_that_nobody_can_read_do_not_fill_the_journal() -> None:
+def test_unreadable_calls_do_not_fill_the_journal() -> None:
     ended = subprocess.run((sys.executable, "-c", GARBAGE), capture_output=True, text=True, timeout=120)
     assert ended.returncode == 0, ended.stderr
     assert ended.stderr.count("ERROR master grpc._cython.cygrpc: ") == 1

@@ -36,7 +36,7 @@ def test_lines_come_back_in_the_order_of_their_times(folder: Path) -> None:
     assert (leader.event, leader.leader, leader.term, leader.pid) == (ELECTED, "h2", 3, os.getpid())
 
 
-def test_anybody_on_the_host_may_read_it(folder: Path) -> None:
+def test_every_user_of_the_host_can_read_it(folder: Path) -> None:
     log.info("hello")
     assert (folder / "master.diary").stat().st_mode & 0o777 == 0o644
 

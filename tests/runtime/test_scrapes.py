@@ -14,7 +14,7 @@ from tinysns.local.ports import free_ports
 from tinysns.runtime import metrics, scrapes
 
 
-async def test_however_many_connect_and_say_nothing_one_thread_answers_who_asks() -> None:
+async def test_one_thread_answers_despite_many_idle_connections() -> None:
     async def read() -> Iterable[metrics.Figure]:
         return [metrics.Figure("tinysns_threads", len({*threading.enumerate()} - before), "How many are new")]
 
@@ -34,7 +34,7 @@ async def test_however_many_connect_and_say_nothing_one_thread_answers_who_asks(
     silent[0].close()
 
 
-async def test_who_hangs_up_in_the_middle_leaves_no_traceback(
+async def test_an_early_disconnect_leaves_no_traceback(
     capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture
 ) -> None:
     async def read() -> Iterable[metrics.Figure]:

@@ -26,7 +26,7 @@ async def test_stopping_ends_tasks_even_if_they_lose_the_first_cancellation() ->
     assert not crashes
 
 
-async def test_a_crash_is_told_with_its_error() -> None:
+async def test_a_crash_is_reported_with_its_error() -> None:
     crashes: list[BaseException] = []
     tasks = Tasks(crashes.append)
 

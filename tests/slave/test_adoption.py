@@ -92,7 +92,7 @@ def test_a_missing_runtime_folder_is_one_sentence(host: Host) -> None:
 
 
 @pytest.mark.parametrize("content", ["", "not a pid", "4194304000"])
-def test_a_lock_whose_holder_does_not_say_who_it_is_is_not_taken(host: Host, content: str) -> None:
+def test_a_held_lock_without_a_pid_is_not_taken(host: Host, content: str) -> None:
     lock = host.folder / "lock"
     held = pidlock.hold(lock)
     assert held is not None

@@ -97,7 +97,7 @@ async def test_a_bug_in_it_closes_it_and_opens_it_again(monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize("step", ["start", "stop"])
-async def test_a_bug_while_it_opens_or_closes_harms_nobody_else(
+async def test_a_bug_while_it_opens_or_closes_does_not_affect_the_slave(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, step: str
 ) -> None:
     at, crashes, right = address(), list[str](), getattr(RoutingServer, step)

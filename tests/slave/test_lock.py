@@ -13,7 +13,7 @@ from tinysns.runtime import pidlock
 from tinysns.runtime.process import CannotStart
 
 
-def test_a_second_master_is_told_who_the_first_one_is(tmp_path: Path) -> None:
+def test_a_second_master_reports_the_pid_of_the_first(tmp_path: Path) -> None:
     lock = tmp_path / "master.lock"
     with hold_lock(lock):
         assert pidlock.read_pid(lock) == os.getpid()

@@ -100,7 +100,7 @@ async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(m
     assert "sent no heartbeat" not in said
 
 
-async def test_a_master_that_never_speaks_is_replaced_after_its_time_to_start(make_host: MakeHost) -> None:
+async def test_a_master_without_heartbeats_is_replaced_after_its_start_timeout(make_host: MakeHost) -> None:
     host = make_host(silence_seconds=SILENCE_SECONDS)
     start_seconds = max(SILENCE_SECONDS, round(4 * await host.come_up_seconds(), 1))
     host.write_config(start_seconds=start_seconds)

@@ -31,7 +31,7 @@ def owned(machine: StateMachine, log: Log) -> StateMachine:
 
 @pytest.mark.parametrize("write", [Login("ann"), _ANN_POSTS, Follow("ann", "bob"), Unfollow("ann", "bob")])
 @pytest.mark.parametrize("proof", [b"", NEW])
-def test_only_who_has_the_token_writes_in_a_registered_name(owned: StateMachine, write: Write, proof: bytes) -> None:
+def test_writes_in_a_registered_name_need_its_token(owned: StateMachine, write: Write, proof: bytes) -> None:
     before = digest(owned)[1]
     assert told(owned, write, proof) is Outcome.DENIED
     assert told(owned, write, OLD) is not Outcome.DENIED
@@ -51,7 +51,7 @@ def test_a_new_token_ends_the_old_one_from_its_place_in_the_log_on(owned: StateM
     assert told(owned, _ANN_POSTS, NEW) is Outcome.DONE
 
 
-def test_nobody_takes_a_registered_name_and_who_got_no_answer_may_try_again(owned: StateMachine) -> None:
+def test_a_registered_name_cannot_be_taken_but_its_owner_can_retry(owned: StateMachine) -> None:
     assert told(owned, Register("ann", NEW)) is Outcome.DENIED
     assert told(owned, Register("ann", b"")) is Outcome.DENIED
     assert told(owned, Register("ann", OLD)) is Outcome.DONE  # as it was
@@ -64,7 +64,7 @@ def test_a_name_that_is_given_back_is_anybodys(owned: StateMachine, reader: Read
     assert reader.token_of("ann")[1] == b""
 
 
-def test_a_session_belongs_to_whoever_began_it(owned: StateMachine) -> None:
+def test_a_session_belongs_to_the_token_of_its_first_write(owned: StateMachine) -> None:
     index = owned.applied_index + 1
     own, stranger = Command(9, 1, _ANN_POSTS, index, OLD), post(9, 2, "bob", "y")
     again, next_one = own, Command(9, 2, _ANN_POSTS, index, OLD)

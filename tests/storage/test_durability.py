@@ -38,7 +38,7 @@ def test_killed_at_any_moment_and_replayed_it_is_the_same_state(tmp_path: Path, 
     killed.close()
 
 
-def test_what_a_checkpoint_promises_is_in_what_was_synced_even_if_a_reader_holds_the_file(
+def test_a_checkpoint_is_synced_even_if_a_reader_holds_the_file(
     tmp_path: Path, machine: StateMachine, log: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A power cut keeps what was synced: here the database as it was made, and the write-ahead log at its sync."""

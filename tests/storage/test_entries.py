@@ -33,7 +33,7 @@ def test_an_empty_entry_holds_nothing() -> None:
 @pytest.mark.parametrize(
     "unreadable", [b"\xff", b"", b"\x0a\x02\xff\xff", sns_pb2.Command(session=1).SerializeToString()]
 )
-def test_what_cannot_be_read_takes_nothing_with_it(unreadable: bytes) -> None:
+def test_an_unreadable_command_does_not_affect_the_others(unreadable: bytes) -> None:
     ann, bob = Command(5, 1, Login("ann")), Command(6, 1, Login("bob"))
     items = [log_pb2.Item(command=data) for data in (encode_command(ann), unreadable, encode_command(bob))]
     data = log_pb2.Entry(items=items, time_unix_ns=7).SerializeToString()
@@ -45,7 +45,7 @@ def test_any_bytes_are_an_entry(data: bytes) -> None:
     decode_entry(data)
 
 
-def test_what_a_command_can_say_changes_only_with_format_and_schema() -> None:
+def test_command_fields_change_only_with_format_and_schema() -> None:
     greeting = (Path(__file__).parents[2] / "native/node/src/link/greeting.rs").read_text()
     link_format = re.search(r"const FORMAT: u32 = (\d+);", greeting)
     assert link_format

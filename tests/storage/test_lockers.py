@@ -39,7 +39,7 @@ def somebody(database: Path, *statements: str) -> Iterator[int]:
         process.communicate()
 
 
-def test_who_holds_a_lock_is_named_and_nothing_has_changed(machine: StateMachine) -> None:
+def test_the_holder_of_a_lock_is_named_and_nothing_changes(machine: StateMachine) -> None:
     log = Log(machine)
     log.login("ann")
     with somebody(machine.database(), "BEGIN IMMEDIATE") as pid:
@@ -50,7 +50,7 @@ def test_who_holds_a_lock_is_named_and_nothing_has_changed(machine: StateMachine
     log.login("bob")
 
 
-def test_who_has_locked_a_state_that_is_to_be_brought_up_to_date_is_named(
+def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     machine: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(state, "connect", partial(connect, busy_seconds=0.05))

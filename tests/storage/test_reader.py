@@ -65,7 +65,7 @@ def test_a_timeline_shows_what_was_posted_between_follow_and_unfollow(users: Log
     assert texts(reader.timeline("ann", 0, 10)) == ["first", "second"]
 
 
-def test_an_unfollow_tears_no_hole_for_a_reader_who_comes_from_before_it(users: Log, reader: Reader) -> None:
+def test_an_unfollow_leaves_no_gap_for_an_earlier_cursor(users: Log, reader: Reader) -> None:
     users.follow("ann", "bob")
     cursor = users.post("bob", "read")
     users.post("bob", "posted while followed")
@@ -182,7 +182,7 @@ def test_lists_are_sorted_and_a_user_follows_itself_by_rule(users: Log, reader: 
     assert reader.following("bob")[1] == {"ann", "cid"}
 
 
-def test_only_whoever_logged_in_is_known(users: Log, reader: Reader) -> None:
+def test_only_users_that_logged_in_are_known(users: Log, reader: Reader) -> None:
     assert [reader.token_of(name)[1] for name in ("ann", "Ann", "")] == [b"", None, None]
 
 
@@ -200,7 +200,7 @@ def test_neighbours_are_sorted_and_each_user_is_its_own(users: Log, reader: Read
     assert reader.neighbours(names - 1) is None
 
 
-def test_nobody_has_no_neighbours(reader: Reader) -> None:
+def test_an_unknown_user_has_no_neighbours(reader: Reader) -> None:
     assert reader.neighbours(0) == {}
 
 

@@ -91,7 +91,7 @@ def test_rows_of_posts_that_are_gone_are_removed_little_by_little() -> None:
             machine.apply([entry(index, Command(index, 1, Login("ann")))], index)
 
 
-def test_all_are_kept_unless_somebody_says_how_many() -> None:
+def test_all_posts_are_kept_without_a_limit() -> None:
     with empty_state() as machine:
         begin(machine)
         texts, commands = posts([("ann", 5)] * 10, keep=0)

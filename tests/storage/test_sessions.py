@@ -45,7 +45,7 @@ def written(drawn: Drawn) -> list[tuple[int, list[Command]]]:
 
 @settings(max_examples=500, deadline=None)
 @given(LOGS)
-def test_no_write_is_executed_twice_and_who_is_told_that_it_never_was_can_rely_on_it(drawn: Drawn) -> None:
+def test_no_write_is_executed_twice_and_definite_failures_are_true(drawn: Drawn) -> None:
     ledger, executed = Ledger(), set[tuple[int, int]]()
     for index, commands in written(drawn):
         for effect in ledger.execute(index, 0, commands, Changes()):
@@ -61,7 +61,7 @@ def test_no_write_is_executed_twice_and_who_is_told_that_it_never_was_can_rely_o
 
 @settings(max_examples=50, deadline=None)
 @given(LOGS, st.data())
-def test_members_that_took_the_log_in_other_batches_forget_the_same(drawn: Drawn, data: st.DataObject) -> None:
+def test_members_drop_the_same_sessions_whatever_their_batches(drawn: Drawn, data: st.DataObject) -> None:
     log: list[Entry] = [entry(index, *commands) for index, commands in written(drawn)]
     with tempfile.TemporaryDirectory() as one, tempfile.TemporaryDirectory() as two:
         first, other = (StateMachine.create(Path(folder) / "state", CLUSTER) for folder in (one, two))

@@ -118,7 +118,7 @@ def test_the_window_survives_a_restart(machine: StateMachine, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(("unused", "known"), [(SESSION_LIFETIME_ENTRIES, True), (SESSION_LIFETIME_ENTRIES + 1, False)])
-def test_a_session_is_forgotten_by_log_position_alone(machine: StateMachine, unused: int, known: bool) -> None:
+def test_a_session_expires_by_log_position_alone(machine: StateMachine, unused: int, known: bool) -> None:
     machine.apply([entry(1, Command(5, 1, Login("ann")))], 1)
     (effect,) = machine.apply([entry(1 + unused, Command(5, 2, Login("bob")))], 1 + unused)
     assert effect.answer.outcome is (Outcome.DONE if known else Outcome.SESSION_EXPIRED)
