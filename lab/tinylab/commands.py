@@ -139,9 +139,12 @@ def _have_state_folder(lab: Lab) -> None:
 
 def _have_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
     """Give every host the root file system of its suite. Build those that are missing."""
-    standing = [base for host in lab.hosts if (base := disks.base(lab, host)).is_symlink()]
-    if not all(map(image.is_built, standing)):
-        print("lab: the recipe of the root file system has changed: the hosts are removed and made anew", flush=True)
+    links = [disks.base(lab, host) for host in lab.hosts if lab.home(host).exists()]
+    in_use = {link.resolve() if link.is_symlink() else lab.base for link in links}  # hosts of 4a76d1e have no link
+    if outdated := [base for base in in_use if not image.is_built(base)]:
+        for base in outdated:
+            _check_replaceable(lab, base)
+        print("lab: the root file system is outdated; removing the hosts and creating new ones", flush=True)
         _remove_hosts(lab)
     for host, suite in zip(hosts, cycle(suites or [image.usual_suite(lab)]), strict=False):
         base, link = image.base_of(lab, suite), disks.base(lab, host)
@@ -155,11 +158,17 @@ def _have_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> Non
 
 def _have_image(lab: Lab, suite: str) -> None:
     base = image.base_of(lab, suite)
-    if image.is_built(base):
-        return
+    if not image.is_built(base):
+        _check_replaceable(lab, base)
+        image.build(lab, suite)
+
+
+def _check_replaceable(lab: Lab, base: Path) -> None:
+    """Raise LabError if another lab owns this root file system, or runs on it."""
     if lab.base_is_borrowed:
-        raise LabError(f"LAB_BASE: {base} is no root file system of this version; run `lab/hosts up` without it first")
-    image.build(lab, suite)
+        raise LabError(f"LAB_BASE: {base} is missing or outdated; run `lab/hosts up` without LAB_BASE first")
+    if others := disks.labs_running_on(base) - {lab.prefix}:
+        raise LabError(f"cannot rebuild {base}: another lab runs on it; run `LAB_PREFIX={min(others)} lab/hosts down`")
 
 
 def _remove_hosts(lab: Lab) -> None:

@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -70,6 +72,16 @@ def mounted(lab: Lab, host: Host, command: list[str]) -> list[str]:
     layers = f"lowerdir={base(lab, host).resolve()},upperdir={changes(lab, host)},workdir={lab.home(host)}/work"
     mounts = [lab.machine(host), layers, str(root(lab, host)), str(_image(lab, host)), str(data(lab, host))]
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT_AND_BECOME, "sh", *mounts, *command]
+
+
+def labs_running_on(base: Path) -> set[str]:
+    """Return the prefix of each lab that has a running host with this root file system."""
+    overlay = re.compile(rf"^(\S+)-h\d+ \S+ overlay \S*lowerdir={re.escape(str(base))},", re.MULTILINE)
+    found: set[str] = set()
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        with suppress(OSError):  # the process has ended
+            found.update(overlay.findall(Path(f"/proc/{pid}/mounts").read_text(errors="replace")))
+    return found
 
 
 def thaw(lab: Lab, host: Host, pid: int) -> None:
