@@ -210,7 +210,9 @@ class Tail:
                 line = json.loads(text.decode(errors="replace"))
                 if not isinstance(line, dict):
                     raise ValueError(f"{self.path} holds a line that is not an event: {text[:80]!r}")
-                yield line
+                if "trouble" in line:  # commit 4a76d1e writes this name
+                    line["problem"] = line.pop("trouble")
+                yield line | {"e": "problem"} if line.get("e") == "trouble" else line
 
 
 def lines_of(path: Path) -> Iterator[Line]:

@@ -115,3 +115,16 @@ def test_the_exit_status_is_the_verdict(tmp_path: Path, spoil: bool, status: int
     if spoil:
         append(folder / "history/follower-1.jsonl", [{"t": 9, "e": "got", "p": 1 << 40, "a": "w0", "x": "r/w0/400"}])
     assert CliRunner().invoke(cli, ["report", str(folder)]).exit_code == status
+
+
+def test_problems_in_a_run_directory_of_4a76d1e_are_reported(tmp_path: Path) -> None:
+    write_run(tmp_path)
+    fault = {"window": 2, "kind": "kill", "target": "slave", "asked_ns": 5, "trouble": "the slave is not back"}
+    append(tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}, {"t": 9, "e": "trouble", "sentence": "h2 hangs"}])
+    append(tmp_path / "history/follower-1.jsonl", [{"t": 9, "e": "end", "trouble": "no answer"}])
+    build(tmp_path)
+    report = json.loads((tmp_path / "report.json").read_text())
+    assert report["verdict"] == "fail"
+    assert [check["problem"] for check in report["checks"] if check["problem"]] == ["the slave is not back"]
+    assert "h2 hangs" in report["reasons"]
+    assert report["readers"][0]["problem"] == "no answer"
