@@ -48,7 +48,10 @@ class Fault(ABC):
         """
 
     def heal(self, remotes: Remotes, victim: Victim) -> str:
-        """Undo the fault, and return the host's evidence. May be called again. Raises RemoteError."""
+        """Undo the fault, and return the host's evidence. May be called again.
+
+        Raises RemoteError, or NotNow if the fault did not last.
+        """
         return ""
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:

@@ -2,6 +2,8 @@
 
 The right time is computed from the uptime, which nobody can set. The lab's hosts are containers, which share the clock
 of their machine. There, the service uses a simulated clock, which adds the number of seconds in the file LAB_CLOCK.
+
+A time service would correct the clock at once, so it is stopped during the fault.
 """
 
 import shlex
@@ -27,6 +29,13 @@ put_ahead() {{
   fi
 }}
 """
+_PREPARE = f"""{_CLOCK}
+for unit in systemd-timesyncd chrony chronyd ntp ntpd ntpsec ntpd-rs openntpd; do
+  systemctl is-active --quiet $unit || continue
+  echo $unit >> {FOLDER}/time-services
+  systemctl stop $unit
+done
+begin > {FOLDER}/began"""
 
 
 class Clock(Lasting):
@@ -34,18 +43,18 @@ class Clock(Lasting):
 
     kind: ClassVar[str] = "clock"
     ahead_seconds: ClassVar[int] = 3600
+    if_ended_early: ClassVar[str] = "another program corrected the clock; stop that time service for the run"
 
     def possible(self, host: Host) -> str:
         return f"""{_CLOCK}
 test -n "$file" && exit
 capabilities=$(sed -n 's/^CapEff:[[:space:]]*/0x/p' /proc/self/status)
 test $((capabilities >> {_MAY_SET_CLOCK} & 1)) = 1 && exit
-echo "nobody there may set the clock, which a container shares with its machine" >&2
+echo "root may not set the clock; containers share it with their machine" >&2
 exit 1"""
 
     def do(self, place: Place) -> str:
-        return f"""{_CLOCK}
-begin > {FOLDER}/began
+        return f"""{_PREPARE}
 put_ahead {self.ahead_seconds}"""
 
     def proof(self, place: Place) -> str:
@@ -58,7 +67,8 @@ test "${{wrong#-}}" -lt 10"""
     def undo(self, place: Place) -> str:
         return f"""{_CLOCK}
 test ! -e {FOLDER}/began || put_ahead 0
-rm -f {FOLDER}/began"""
+test ! -e {FOLDER}/time-services || systemctl start $(cat {FOLDER}/time-services)
+rm -f {FOLDER}/began {FOLDER}/time-services"""
 
 
 class ClockBehind(Clock):
@@ -75,14 +85,13 @@ class ClockDrift(Clock):
 
     def do(self, place: Place) -> str:
         drift = f"{_CLOCK}\nn=0; while sleep 0.5; do n=$((n + 30)); put_ahead $n; done"
-        return f"""{_CLOCK}
-begin > {FOLDER}/began
+        return f"""{_PREPARE}
 systemd-run --quiet --collect --unit={_DRIFTS} sh -c {shlex.quote(drift)}"""
 
     def proof(self, place: Place) -> str:
         return f"""{_CLOCK}
 ahead=$(ahead)
-echo "the clock is $ahead s ahead by now"
+echo "the clock is $ahead s ahead"
 test "$ahead" -gt 10"""
 
     def undo(self, place: Place) -> str:

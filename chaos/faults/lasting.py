@@ -13,7 +13,7 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults.base import Fault, Injection
-from chaos.faults.targets import Target, Victim
+from chaos.faults.targets import NotNow, Target, Victim
 from chaos.hosts import Remote, RemoteError, Remotes, first_line
 from chaos.inventory import Host
 
@@ -51,7 +51,7 @@ exit 3
 """
 _HEAL = """\
 test -e {folder}/{name}.sh || exit 0
-sh -euc {proof} 2>/dev/null || true
+sh -euc {proof} 2>/dev/null || echo {if_ended_early}
 sh {folder}/{name}.sh
 {stop_timer}
 """
@@ -86,6 +86,7 @@ class Lasting(Fault):
 
     lasts: ClassVar[bool] = True
     do_seconds: ClassVar[float] = 0.0  # how long `do` may take; the timer of the host waits that much longer
+    if_ended_early: ClassVar[str] = ""  # the error if `proof` fails at the end of the fault; empty: it may fail then
 
     def possible(self, host: Host) -> str:
         """Return a script that fails on a host without support for this fault, with the reason on standard error."""
@@ -155,12 +156,16 @@ class Lasting(Fault):
     def _heal(self, remotes: Remotes, victim: Victim) -> str:
         place = _place(remotes, victim)
         script = _HEAL.format(
+            if_ended_early=shlex.quote(self.if_ended_early),
             folder=folder_of(place.host),
             name=self._name,
             proof=shlex.quote(self.proof(place)),
             stop_timer=_stop_timer(place.host, self._name),
         )
-        return _sentence(place.remote.as_root(script, seconds=_UNDO_SECONDS).splitlines())
+        evidence = _sentence(place.remote.as_root(script, seconds=_UNDO_SECONDS).splitlines())
+        if self.if_ended_early and self.if_ended_early in evidence:
+            raise NotNow(f"on {victim.host}, {self.if_ended_early}")
+        return evidence
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
         return "; ".join(cluster.problems())
