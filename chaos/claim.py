@@ -17,7 +17,7 @@ from typing import Self
 
 from chaos.errors import CannotRun
 from chaos.faults.lasting import folder_of, heal_all
-from chaos.hosts import Held, RemoteError, Remotes
+from chaos.hosts import RemoteError, Remotes, Running
 
 _AGAIN_SECONDS = 1.0
 _HOLD = """\
@@ -68,11 +68,12 @@ class Claim:
         self._leaving = True
         self._held.close()
 
-    def _hold(self) -> Held:
+    def _hold(self) -> Running:
         """Take the lock. Raises RemoteError, with exit status 3 if another runner holds it."""
         host = self._remotes.inventory.hosts[0]
         script = _HOLD % {"folder": folder_of(host), "runner": shlex.quote(self._me)}
-        return self._remotes[host.name].start_as_root(script, "held")
+        remote = self._remotes[host.name]
+        return remote.start(remote.root_command(script), "held")
 
     def _watch(self) -> None:
         """Interrupt this runner when `stop` ends the process that holds its lock.
@@ -80,7 +81,7 @@ class Claim:
         If the connection is lost, take the lock again: the host may be without power, which is one of the faults.
         """
         while True:
-            still_connected = self._held.wait()
+            still_connected = self._held.wait() >= 0
             if self._leaving:
                 return
             if still_connected or not self._hold_again():

@@ -1,25 +1,29 @@
-"""Runs commands on the hosts over SSH, with one connection for each host and a deadline for each command.
+"""Runs commands on the hosts, each with a deadline.
 
-The hosts of a playground are all this machine. Their commands are child processes of the runner.
+paramiko keeps a connection to each host. If it cannot log in, the `ssh` program runs the commands. The hosts of a
+playground are all this machine, so a shell runs theirs.
 """
 
+import contextlib
 import logging
 import shlex
 import subprocess
 import textwrap
 import time
-from collections.abc import Callable, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from types import TracebackType
-from typing import Protocol, Self
+from typing import Self
 
 import paramiko
 
 from chaos.errors import CannotRun
 from chaos.inventory import Host, Inventory
-from chaos.ssh import connect, find_way
+from chaos.ssh import log_in, ssh_command
 
-_CONNECT_SECONDS = 5.0
+_LOGIN_SECONDS = 60.0  # as in ansible.cfg
+_SSH_OPTIONS = ("-T", "-oBatchMode=yes", "-oConnectTimeout=30", "-oServerAliveInterval=5")
+_SSH_FAILED = 255  # the exit status of ssh for its own errors
 _COMMAND_SECONDS = 10.0
 _SILENT_SECONDS = 60.0  # the longest wait for output of a running command
 _SHOWN_CHARACTERS = 100  # of a failed command, in its error
@@ -28,7 +32,7 @@ _ANSWER = "sns-chaos-answer:"
 logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # paramiko also raises the errors that it logs
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(eq=False)  # not frozen, because contextlib sets __traceback__
 class RemoteError(Exception):
     """A command failed on a host."""
 
@@ -40,7 +44,7 @@ class RemoteError(Exception):
     def __str__(self) -> str:
         status = "without an exit status" if self.exit_status < 0 else f"with exit status {self.exit_status}"
         command = textwrap.shorten(self.command, _SHOWN_CHARACTERS, placeholder=" ...")
-        return f"on {self.host}, `{command}` ended {status}: {self.stderr.strip() or 'it said nothing'}"
+        return f"on {self.host}, `{command}` ended {status}: {self.stderr.strip() or 'no output'}"
 
 
 class Deadline(Exception):
@@ -65,182 +69,188 @@ def wait_until(
         time.sleep(every_seconds)
 
 
-class Held(Protocol):
-    """A command that holds something, for example a lock, until it ends."""
-
-    def wait(self) -> bool:
-        """Wait for its end. Return False if only the connection was lost."""
-
-    def close(self) -> None:
-        """End the command's standard input, and therefore the command."""
-
-
 @dataclass(frozen=True, slots=True)
 class Running:
-    """A running command, and its output."""
+    """A running command."""
 
-    channel: paramiko.Channel
-    output: paramiko.ChannelFile
-
-    def tell(self, line: str) -> None:
-        self.channel.sendall(f"{line}\n".encode())
-
-    def wait(self) -> bool:
-        """Wait for the end of the command. Return False if only the connection was lost."""
-        self.channel.recv_exit_status()
-        return self.channel.get_transport().is_active()
-
-    def close(self) -> None:
-        """Close the connection, which also ends the command's standard input."""
-        self.channel.close()
+    output: Iterator[str]  # lines
+    send: Callable[[str], None]  # writes to its standard input
+    wait: Callable[[], int]  # returns its exit status; -1: the connection was lost
+    errors: Callable[[], str]  # returns its standard error, once it has ended
+    close: Callable[[], object]  # ends its standard input
 
 
-@dataclass(frozen=True, slots=True)
-class RunningHere:
-    """A running command on this machine."""
-
-    process: "subprocess.Popen[str]"
-
-    def wait(self) -> bool:
-        self.process.wait()
-        return True
-
-    def close(self) -> None:
-        self.process.communicate()
-
-
-class Remote:
-    """One host and its SSH connection, which is opened again after a loss."""
+class Remote(ABC):
+    """One host that runs shell commands."""
 
     def __init__(self, host: Host) -> None:
         self.host = host
-        self._client = paramiko.SSHClient()
-
-    def connect(self) -> None:
-        """Connect to the host. Raises CannotRun."""
-        way = find_way(self.host)
-        client = paramiko.SSHClient()  # rejects unknown host keys
-        if way.trusts_new_keys:
-            client.set_missing_host_key_policy(paramiko.WarningPolicy())
-        try:
-            for file in way.known_hosts:
-                client.load_host_keys(file)
-            client.connect(
-                way.key_alias or way.hostname,
-                port=22 if way.key_alias else way.port,  # only selects the host key: the socket is connected
-                username=way.user or None,
-                key_filename=list(way.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
-                allow_agent=not way.only_these_keys,
-                look_for_keys=False,  # `ssh -G` has listed them
-                timeout=_CONNECT_SECONDS,
-                banner_timeout=_CONNECT_SECONDS,
-                auth_timeout=_CONNECT_SECONDS,
-                sock=connect(way),
-            )
-        except (paramiko.SSHException, OSError, EOFError, subprocess.TimeoutExpired) as e:
-            client.close()
-            raise CannotRun(
-                f"{self.host.name} ({self.host.address}) cannot be reached by SSH: {e or type(e).__name__};"
-                f" `ansible {self.host.name} -m ping` must work"
-            ) from e
-        if transport := client.get_transport():
-            transport.set_keepalive(2)
-        self._client = client
 
     def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
         """Run a command, and return its output. Raises RemoteError unless it ends with status 0 in time."""
-        # Marks the beginning of the output, because a login script may print something first.
-        marked = shlex.join(("sh", "-c", f"echo {_ANSWER}; {command}"))
-        try:
-            if not self._connected:
-                self.connect()
-            _, out, err = self._client.exec_command(marked, timeout=seconds)
-            text = out.read().decode(errors="replace").partition(f"{_ANSWER}\n")[2]
-            status, complaint = out.channel.recv_exit_status(), err.read().decode(errors="replace")
-        except (paramiko.SSHException, OSError, EOFError, CannotRun) as e:  # OSError: TimeoutError too
-            raise RemoteError(self.host.name, command, -1, str(e) or type(e).__name__) from e
+        with self._failing(command):
+            status, output, errors = self._run(_command_line(command), seconds)
+        output = output.partition(f"{_ANSWER}\n")[2]
         if status != 0:
-            raise RemoteError(self.host.name, command, status, complaint or text)
-        return text
+            raise RemoteError(self.host.name, command, status, errors.rpartition(f"{_ANSWER}\n")[2] or output)
+        return output
 
-    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        """Run a shell script as root until a command fails, and return its output. Raises RemoteError."""
-        return self.run(f"sudo -n sh -c {shlex.quote('set -eu' + chr(10) + script)}", seconds=seconds)
-
-    def start_as_root(self, script: str, word: str) -> Held:
-        """Start a shell script as root, and return once it has printed `word`. Raises RemoteError.
-
-        The script must end when its standard input does.
-        """
-        return self.start(f"sudo -n sh -euc {shlex.quote(script)}", word)
-
-    def start(self, command: str, word: str) -> "Running":
+    def start(self, command: str, word: str) -> Running:
         """Start a command, and return once it has printed `word`. Raises RemoteError.
 
         The command must end when its standard input does.
         """
+        with self._failing(command):
+            running = self._start(_command_line(command))
+            if any(line.strip() == word for line in running.output):
+                return running
+            errors, status = running.errors().rpartition(f"{_ANSWER}\n")[2], running.wait()
+            running.close()
+        raise RemoteError(self.host.name, command, status, errors)
+
+    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
+        """Run a shell script as root until a command fails, and return its output. Raises RemoteError."""
+        return self.run(self.root_command(script), seconds=seconds)
+
+    def root_command(self, script: str) -> str:
+        """Return the command that runs a script as root. The playground needs no root."""
+        return f"{'' if self.host.playground else 'sudo -n '}sh -euc {shlex.quote(script)}"
+
+    @abstractmethod
+    def close(self) -> None:
+        """Close all connections to the host."""
+
+    @abstractmethod
+    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
+        """Return the exit status, standard output and standard error of a command line."""
+
+    @abstractmethod
+    def _start(self, line: str) -> Running: ...
+
+    @contextlib.contextmanager
+    def _failing(self, command: str) -> Iterator[None]:
         try:
-            if not self._connected:
-                self.connect()
-            transport = self._client.get_transport()
-            assert transport is not None  # it is connected
-            channel = transport.open_session(timeout=_COMMAND_SECONDS)
-            channel.settimeout(_SILENT_SECONDS)
-            channel.exec_command(command)
-            running = Running(channel, channel.makefile("r"))
-            for line in running.output:  # a login script may print something first
-                if line.strip() == word:
-                    return running
-            complaint = channel.makefile_stderr("r").read().decode(errors="replace")
-            raise RemoteError(self.host.name, command, channel.recv_exit_status(), complaint)
+            yield
+        except (TimeoutError, subprocess.TimeoutExpired) as e:
+            raise RemoteError(self.host.name, command, -1, "timed out") from e
         except (paramiko.SSHException, OSError, EOFError, CannotRun) as e:
             raise RemoteError(self.host.name, command, -1, str(e) or type(e).__name__) from e
 
+
+def _command_line(command: str) -> str:
+    """Wrap a command for any login shell.
+
+    Marks separate its output from that of login scripts. `exit` turns a signal into an exit status, because a signal
+    would look like a lost connection.
+    """
+    return shlex.join(("sh", "-c", f"echo {_ANSWER}; echo {_ANSWER} >&2; {command}\nexit $?"))
+
+
+class ParamikoRemote(Remote):
+    """Runs commands over paramiko's connections."""
+
+    def __init__(self, host: Host) -> None:
+        """Log in. Raises CannotRun."""
+        super().__init__(host)
+        self._clients = [log_in(host)]
+
     def close(self) -> None:
-        self._client.close()
+        for client in self._clients:
+            client.close()
 
-    @property
-    def _connected(self) -> bool:
-        transport = self._client.get_transport()
-        return transport is not None and transport.is_active()
+    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
+        with self._open_session() as channel:
+            channel.settimeout(seconds)
+            channel.exec_command(line)
+            output, errors = channel.makefile().read(), channel.makefile_stderr().read()
+            return channel.recv_exit_status(), output.decode(errors="replace"), errors.decode(errors="replace")
 
-
-class LocalRemote(Remote):
-    """A host of the playground. Its processes belong to the runner's user, so nothing needs root."""
-
-    def connect(self) -> None:
-        """Do nothing: the host is this machine."""
-
-    def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        try:
-            done = subprocess.run(
-                ("sh", "-c", command),
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                errors="replace",
-                timeout=seconds,
-                start_new_session=True,  # Ctrl-C is for the runner
-            )
-        except (OSError, subprocess.TimeoutExpired) as e:
-            raise RemoteError(self.host.name, command, -1, str(e)) from e
-        if done.returncode != 0:
-            raise RemoteError(self.host.name, command, done.returncode, done.stderr or done.stdout)
-        return done.stdout
-
-    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        return self.run(f"set -eu\n{script}", seconds=seconds)
-
-    def start_as_root(self, script: str, word: str) -> Held:
-        pipe = subprocess.PIPE
-        process = subprocess.Popen(
-            ("sh", "-euc", script), stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True
+    def _start(self, line: str) -> Running:
+        channel = self._open_session()
+        channel.settimeout(_SILENT_SECONDS)
+        channel.exec_command(line)
+        return Running(
+            output=channel.makefile("r"),
+            send=lambda text: channel.sendall(text.encode()),
+            wait=channel.recv_exit_status,
+            errors=lambda: channel.makefile_stderr().read().decode(errors="replace"),
+            close=channel.close,
         )
+
+    def _open_session(self) -> paramiko.Channel:
+        """Open a session. Log in again if each connection is lost or has reached sshd's MaxSessions."""
+        for client in self._clients:
+            with contextlib.suppress(paramiko.SSHException, OSError, EOFError):
+                return _session_of(client)
+        self._clients.append(client := log_in(self.host))
+        return _session_of(client)
+
+
+def _session_of(client: paramiko.SSHClient) -> paramiko.Channel:
+    if (transport := client.get_transport()) is None:
+        raise EOFError
+    return transport.open_session(timeout=_COMMAND_SECONDS)
+
+
+class ProgramRemote(Remote):
+    """Runs each command through a child process: ssh, or a shell in the playground. Ctrl-C does not reach it."""
+
+    def __init__(self, host: Host) -> None:
+        super().__init__(host)
+        self._program = ("sh", "-c") if host.playground else ssh_command(host, *_SSH_OPTIONS)
+
+    def close(self) -> None:
+        """Do nothing: each connection ends with its command."""
+
+    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
+        with self._spawn(line) as process:
+            try:
+                output, errors = process.communicate(timeout=seconds)
+            finally:
+                process.kill()
+        return _exit_status(process), output, errors
+
+    def _start(self, line: str) -> Running:
+        process = self._spawn(line)
         assert process.stdout is not None
-        if process.stdout.readline().strip() == word:
-            return RunningHere(process)
-        _, complaint = process.communicate()
-        raise RemoteError(self.host.name, script, process.returncode, complaint)
+        assert process.stderr is not None
+
+        def close() -> None:
+            try:
+                process.communicate(timeout=_COMMAND_SECONDS)
+            except subprocess.TimeoutExpired:
+                process.kill()
+
+        return Running(
+            output=process.stdout,
+            send=lambda text: print(text, end="", file=process.stdin, flush=True),
+            wait=lambda: _exit_status(process),
+            errors=process.stderr.read,
+            close=close,
+        )
+
+    def _spawn(self, line: str) -> "subprocess.Popen[str]":
+        command, pipe = (*self._program, line), subprocess.PIPE
+        return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True)
+
+
+def _exit_status(process: "subprocess.Popen[str]") -> int:
+    return -1 if process.wait() == _SSH_FAILED else process.returncode
+
+
+def open_remote(host: Host) -> Remote:
+    """Log in to a host, with paramiko if possible. Raises CannotRun."""
+    if host.playground:
+        return ProgramRemote(host)
+    with contextlib.suppress(CannotRun):  # ssh decides, and reports the reason
+        return ParamikoRemote(host)
+    remote = ProgramRemote(host)
+    try:
+        remote.run("true", seconds=_LOGIN_SECONDS)
+    except RemoteError as e:
+        remedy = f"check it with `ansible {host.name} -m ping`"
+        raise CannotRun(f"cannot log in to {host.name} ({host.address}): {e.stderr.strip()}; {remedy}") from e
+    return remote
 
 
 class Remotes:
@@ -248,29 +258,24 @@ class Remotes:
 
     def __init__(self, inventory: Inventory) -> None:
         self.inventory = inventory
-        self._remotes = {host.name: LocalRemote(host) if host.playground else Remote(host) for host in inventory.hosts}
+        self._remotes: dict[str, Remote] = {}
 
     def __enter__(self) -> Self:
-        """Connect to all hosts. Raises CannotRun if one cannot be reached."""
+        """Log in to all hosts. Raises CannotRun."""
         try:
-            for remote in self._remotes.values():
-                remote.connect()
+            for host in self.inventory.hosts:
+                self._remotes[host.name] = open_remote(host)
         except CannotRun:
-            self._close()
+            self.__exit__()
             raise
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        self._close()
+    def __exit__(self, *_: object) -> None:
+        for remote in self._remotes.values():
+            remote.close()
 
     def __getitem__(self, name: str) -> Remote:
         return self._remotes[name]
-
-    def _close(self) -> None:
-        for remote in self._remotes.values():
-            remote.close()
 
 
 def first_line(text: str) -> str:

@@ -20,15 +20,25 @@ from chaos.errors import CannotRun
 
 ANY = "any"
 _ANSIBLE_SECONDS = 60
+
+
+def _ssh_option(name: str, variable: str = "", then: str = "default('', true)") -> str:
+    """Return a template for an option of Ansible's ssh plugin: from one of its two variables, else from ansible.cfg."""
+    configured = f"lookup('config', '{name}', plugin_type='connection', plugin_name='ssh')"  # evaluates no templates
+    variable = variable or name
+    return f"{{{{ ansible_ssh_{variable} | default(ansible_{variable}) | default({configured}) | {then} }}}}"
+
+
 _FACTS = {
     "name": "{{ inventory_hostname }}",
     "groups": "{{ group_names }}",
     "rank": "{{ (groups['masters'] | default([])).index(inventory_hostname) + 1 if 'masters' in group_names else 0 }}",
-    "address": "{{ ansible_host | default(inventory_hostname) }}",
-    "port": "{{ ansible_port | default(0) }}",
-    "user": "{{ ansible_user | default('') }}",
-    "key_file": "{{ ansible_ssh_private_key_file | default('') }}",
-    "ssh_arguments": "{{ ansible_ssh_common_args | default('') }} {{ ansible_ssh_extra_args | default('') }}",
+    "address": "{{ ansible_ssh_host | default(ansible_host) | default(inventory_hostname) }}",
+    "port": _ssh_option("port", then="default(0, true)"),
+    "user": _ssh_option("remote_user", "user"),
+    "key_file": _ssh_option("private_key_file"),
+    "ssh_arguments": _ssh_option("host_key_checking", then="bool | ternary('', '-o StrictHostKeyChecking=no ')")
+    + " ".join(map(_ssh_option, ("ssh_args", "ssh_common_args", "ssh_extra_args"))),
     "service_ip": "{{ service_ip | default(ansible_host) | default(inventory_hostname) }}",
     "master_port": "{{ master_port | default(3011) }}",
     "slave_port": "{{ slave_port | default(3012) }}",

@@ -1,7 +1,7 @@
-"""Connects to a host as OpenSSH does, with the settings that `ssh -G` prints.
+"""Logs in to a host with paramiko, with the settings that `ssh -G` prints.
 
-This supports everything in ~/.ssh/config, such as Include, Match and ProxyJump. Any host that Ansible reaches can
-therefore be reached. The connected socket is passed to paramiko.
+paramiko supports only a part of OpenSSH's settings, and trusts only hosts that known_hosts lists by name. For all other
+logins, `ssh_command` runs OpenSSH itself.
 """
 
 import itertools
@@ -35,25 +35,58 @@ class Way:
     keys: tuple[str, ...]  # only those that exist
     known_hosts: tuple[str, ...]  # only those that exist
     key_alias: str  # the name of the host in the known_hosts files; empty: its own name
-    trusts_new_keys: bool
+    has_revoked_keys: bool
     only_these_keys: bool
     proxy: str  # a command that connects; empty: connect directly
     proxy_passes_socket: bool  # the command passes a connected socket, and ends
 
 
+def ssh_command(host: Host, *options: str) -> tuple[str, ...]:
+    """Return the command line with which Ansible logs in to a host, with more options."""
+    words = ["-p", str(host.port)] if host.port else []
+    words += ["-l", host.user] if host.user else []
+    words += ["-o", f'IdentityFile="{host.key_file}"'] if host.key_file else []
+    return ("ssh", *words, *host.ssh_arguments, *options, host.address)
+
+
+def log_in(host: Host) -> paramiko.SSHClient:
+    """Log in with paramiko. Raises CannotRun."""
+    way = find_way(host)
+    if way.has_revoked_keys:
+        raise CannotRun(f"cannot log in to {host.name} with paramiko: it does not support RevokedHostKeys")
+    client = paramiko.SSHClient()
+    try:
+        for file in way.known_hosts:
+            client.load_system_host_keys(file)
+        client.connect(
+            way.key_alias or way.hostname,
+            port=22 if way.key_alias else way.port,  # only selects the host key: the socket is connected
+            username=way.user or None,
+            key_filename=list(way.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
+            allow_agent=not way.only_these_keys,
+            look_for_keys=False,  # `ssh -G` has listed them
+            timeout=_CONNECT_SECONDS,
+            banner_timeout=_CONNECT_SECONDS,
+            auth_timeout=_CONNECT_SECONDS,
+            sock=connect(way),
+        )
+    except Exception as e:  # paramiko's errors for unsupported keys and files have no common class
+        client.close()
+        raise CannotRun(f"cannot log in to {host.name} with paramiko: {str(e) or type(e).__name__}") from e
+    if transport := client.get_transport():
+        transport.set_keepalive(2)
+    return client
+
+
 def find_way(host: Host) -> Way:
     """Return the SSH settings of a host. Raises CannotRun if `ssh -G` fails."""
-    words = list(host.ssh_arguments)
-    words += ["-o", f"Port={host.port}"] if host.port else []
-    words += ["-o", f"User={host.user}"] if host.user else []
-    words += ["-o", f"IdentityFile={host.key_file}"] if host.key_file else []
-    command = ("ssh", "-G", *words, host.address)
+    command = ssh_command(host, "-G")
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=_ASK_SECONDS, stdin=subprocess.DEVNULL)
     except (OSError, subprocess.TimeoutExpired) as e:
-        raise CannotRun(f"`{shlex.join(command)}` cannot be asked for the way to {host.name}: {e}") from e
+        raise CannotRun(f"`{shlex.join(command)}` failed: {e}") from e
     if done.returncode:
-        raise CannotRun(f"`{shlex.join(command)}` knows no way to {host.name}: {done.stderr.strip()}")
+        raise CannotRun(f"`{shlex.join(command)}` failed: {done.stderr.strip()}")
     return read_way(done.stdout, host.ssh_arguments)
 
 
@@ -70,9 +103,9 @@ def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
 
     hostname, port, user = one("hostname"), int(one("port") or 22), one("user")
     proxy = one("proxycommand") or _jump(one("proxyjump"), arguments)
-    for token, value in (("%h", hostname), ("%p", str(port)), ("%r", user), ("%n", hostname), ("%%", "%")):
+    for token, value in (("%h", hostname), ("%p", str(port)), ("%r", user), ("%n", one("host")), ("%%", "%")):
         proxy = proxy.replace(token, value)
-    known = [path for key in ("userknownhostsfile", "globalknownhostsfile") for path in shlex.split(one(key))]
+    known = [path for key in ("userknownhostsfile", "globalknownhostsfile") for path in one(key).split()]
     return Way(
         hostname=hostname,
         port=port,
@@ -80,7 +113,7 @@ def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
         keys=_existing(found.get("identityfile", [])),
         known_hosts=_existing(known),
         key_alias=one("hostkeyalias"),
-        trusts_new_keys=one("stricthostkeychecking") in ("no", "off", "false", "accept-new"),
+        has_revoked_keys=bool(one("revokedhostkeys")),
         only_these_keys=one("identitiesonly") == "yes",
         proxy=proxy,
         proxy_passes_socket=one("proxyusefdpass") == "yes",
@@ -108,7 +141,7 @@ def _passed_socket(proxy: str) -> socket.socket:
         theirs.close()
         _, descriptors, _, _ = socket.recv_fds(ours, 1, 1)
     if not descriptors:
-        raise OSError(done.stderr.decode(errors="replace").strip() or f"`{proxy}` handed no connection over")
+        raise OSError(done.stderr.decode(errors="replace").strip() or f"`{proxy}` passed no socket")
     return socket.socket(fileno=descriptors[0])
 
 

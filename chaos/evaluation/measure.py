@@ -85,7 +85,7 @@ class Evaluation:
                     stack.callback(clients[-1].close)
             begin = time.time() + _SOON_SECONDS
             for client in clients:
-                client.tell(f"{begin} {seconds} {every_ms}")
+                client.send(f"{begin} {seconds} {every_ms}\n")
             killed = list(self._kill(begin, seconds, kills)) if kills else []
             time.sleep(max(0.0, begin + seconds + LATE_SECONDS - time.time()))  # until the clients have ended
             answers = [_answer(client) for client in clients]

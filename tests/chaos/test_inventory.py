@@ -36,7 +36,7 @@ def test_the_same_variables_name_another_lab_here_as_for_the_lab_itself(
         monkeypatch.delenv(name, raising=False)
     for name, value in environment.items():
         monkeypatch.setenv(name, value)
-    assert read_inventory(ROOT / "inventory/lab-three.yml").host("h1").ssh_arguments == ("-F", ssh_config)
+    assert read_inventory(ROOT / "inventory/lab-three.yml").host("h1").ssh_arguments[-2:] == ("-F", ssh_config)
 
 
 def test_the_service_network_defaults_to_the_one_of_ansible(tmp_path: Path) -> None:
@@ -59,3 +59,17 @@ def test_a_wrong_inventory_is_refused(tmp_path: Path, content: str, sentence: st
 def test_a_missing_inventory_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CannotRun, match="there is no inventory"):
         read_inventory(tmp_path / "nowhere.yml")
+
+
+def test_ssh_settings_come_from_all_places_that_ansible_reads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ANSIBLE_REMOTE_USER", "admin")
+    (tmp_path / "hosts.ini").write_text(
+        "[masters]\na ansible_ssh_host=192.0.2.1 ansible_ssh_port=2200 ansible_ssh_user=lin ansible_ssh_args=-4"
+        " ansible_private_key_file=/keys/{{inventory_hostname}} ansible_host_key_checking=false\n[router]\nb\n"
+        "c ansible_host=192.0.2.3 ansible_user=kim ansible_port=23\n"
+    )
+    a, b, c = read_inventory(tmp_path / "hosts.ini").hosts
+    assert (a.address, a.port, a.user, a.key_file) == ("192.0.2.1", 2200, "lin", "/keys/a")
+    assert a.ssh_arguments == ("-o", "StrictHostKeyChecking=no", "-4")
+    assert (b.address, b.port, b.user, b.key_file) == ("b", 0, "admin", "")
+    assert (c.address, c.port, c.user) == ("192.0.2.3", 23, "kim")
