@@ -9,9 +9,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 from rich.console import Console
 from rich.table import Table
 
+from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
 from chaos.claim import stop
 from chaos.command import COULD_NOT_RUN, Screen, inventory_option, run_cli
@@ -27,6 +29,7 @@ from chaos.report import build, publish
 from chaos.report.compare import compare, read_report, show_comparison
 from chaos.report.terminal import show
 from chaos.run import Options, new_folder, run
+from chaos.traffic.course import FAMILIES, is_served
 from chaos.traffic.processes import Load
 from chaos.traffic.writer import Pace
 from chaos.window import Timeouts
@@ -96,7 +99,11 @@ def run_command(
     recover_seconds: float,
     output: Path,
 ) -> None:
-    """Inject one fault per window, then write a report."""
+    """Inject one fault per window, then write a report.
+
+    The runner lowers the load to keep a third of this machine's cores idle. To choose the load yourself, set --writers,
+    --followers or --every-ms.
+    """
     console = Screen()
     hosts = read_playground() if local else read_inventory(inventory)
     left_out: tuple[str, ...] = ()
@@ -118,17 +125,17 @@ def run_command(
                 plan = make_plan(seed, windows or max(_WINDOWS, len(possible)), window_seconds, possible)
     if budgets:
         plan = dataclasses.replace(plan, budgets_ms=read_budgets(budgets))
+    families = tuple(family for family in FAMILIES if dry_run or is_served(family, hosts.router_addresses[0]))
+    left_out += tuple(f"{name} clients: the deployed release lacks them" for name in FAMILIES if name not in families)
     console.print(f"seed {plan.seed}, {len(plan.steps)} windows of {plan.window_seconds:g} s")
     for sentence in left_out:
         console.print(f"left out: {sentence}", markup=False, soft_wrap=True)
     if dry_run:
         _show_plan(console, plan)
         return
-    options = Options(
-        plan=plan,
-        load=Load(writers, followers, Pace(every_ms), mixers=1, visitors=1, course_clients=2),
-        timeouts=Timeouts(recover_seconds),
-    )
+    load = _fit_to_machine(console, Load(writers, followers, Pace(every_ms)))
+    load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families)
+    options = Options(plan, load, Timeouts(recover_seconds))
     sys.exit(_run(console, hosts, options, new_folder(output), left_out))
 
 
@@ -171,11 +178,25 @@ def compare_command(before: Path, after: Path) -> None:
 
     BEFORE and AFTER are run directories, or their report.json. Exit status 2: something got worse by more than noise.
     """
-    rows = compare(read_report(before), read_report(after))
+    old, new = read_report(before), read_report(after)
+    if old.get("load") != new.get("load"):
+        print(f"warning: the loads differ: {old.get('load') or 'unknown'} before, {new.get('load') or 'unknown'} after")
+    rows = compare(old, new)
     if not rows:
         raise CannotRun("these runs have no fault in common")
     show_comparison(Screen(), rows)
     sys.exit(EXIT[Word.TOO_SLOW] if any(row.got_worse for row in rows) else 0)
+
+
+def _fit_to_machine(console: Console, given: Load) -> Load:
+    """Return the load for this machine, or `given` if the user has set one of its options."""
+    source = click.get_current_context().get_parameter_source
+    if any(source(name) is not ParameterSource.DEFAULT for name in ("writers", "followers", "every_ms")):
+        return given
+    meter = IdleMeter()
+    idle = meter.idle_cores()
+    console.print(f"{idle:.1f} of {meter.cores} cores are idle; the load should leave {RESERVE * meter.cores:.1f} idle")
+    return choose_load(meter.cores, idle)
 
 
 def _run(console: Console, hosts: Inventory, options: Options, folder: Path, left_out: Sequence[str]) -> int:

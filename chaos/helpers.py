@@ -11,16 +11,22 @@ from chaos.errors import CannotRun
 _END_SECONDS = 15.0
 
 
+def with_death_signal(name: str, *command: str) -> tuple[str, ...]:
+    """Return a command whose process receives this signal when the runner ends."""
+    setpriv = shutil.which("setpriv")
+    return (setpriv, "--pdeathsig", name, "--", *command) if setpriv else command
+
+
 def start(command: Sequence[str], *, talks: bool = False) -> "subprocess.Popen[str]":
     """Start a process in a session of its own, so that Ctrl-C reaches only the runner. Raises CannotRun.
 
     If the runner is killed, the kernel sends the process SIGTERM. `talks`: connect its input and output, for `ask`.
     """
-    setpriv = shutil.which("setpriv")
-    prefix = (setpriv, "--pdeathsig", "TERM", "--") if setpriv else ()
     pipe = subprocess.PIPE if talks else subprocess.DEVNULL
     try:
-        return subprocess.Popen((*prefix, *command), stdin=pipe, stdout=pipe, start_new_session=True, text=True)
+        return subprocess.Popen(
+            with_death_signal("TERM", *command), stdin=pipe, stdout=pipe, start_new_session=True, text=True
+        )
     except OSError as e:
         raise CannotRun(f"cannot execute {command[0]}: {e.strerror}") from e
 

@@ -6,6 +6,7 @@ at most the last one. Readers ignore an incomplete last line.
 
 import json
 import time
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -160,6 +161,24 @@ class CourseHistory:
 
 
 @dataclass(frozen=True, slots=True)
+class StoppedReaderHistory:
+    """One course client that was stopped while an author posted. Posts are given by their numbers."""
+
+    name: str
+    author: str
+    door: str  # the router that it used, "address:port"
+    opened_ns: int
+    last: int  # the post that it had to reach
+    received: tuple[int, ...]
+    cut_off_ns: int  # when it noticed that its timeline had ended or was silent; 0: never
+    ended: bool
+
+    @property
+    def caught_up(self) -> bool:
+        return self.ended and not self.cut_off_ns
+
+
+@dataclass(frozen=True, slots=True)
 class Histories:
     """The histories of all clients of a run."""
 
@@ -168,6 +187,7 @@ class Histories:
     mixers: tuple[MixerHistory, ...] = ()
     courses: tuple[CourseHistory, ...] = ()
     visitors: tuple[VisitorHistory, ...] = ()
+    stopped_readers: tuple[StoppedReaderHistory, ...] = ()
 
 
 def text_of(run: str, author: str, number: int) -> str:
@@ -323,7 +343,7 @@ def read_course(path: Path) -> CourseHistory:
         event = text(line, "e")
         if event == "course":
             run, author = text(line, "run"), text(line, "author")
-            end_of_line = "\n" if text(line, "family") == "hw2" else ""  # the server adds it
+            end_of_line = "\n" if text(line, "family") in ("hw2", "hw4") else ""  # the server adds it
         elif event == "enter":
             doors.append(text(line, "door"))
             typed.append([])
@@ -335,6 +355,21 @@ def read_course(path: Path) -> CourseHistory:
             ended = not text(line, "problem")
     stays = (Stay(door, tuple(typed[n]), thrown_out.get(n, 0)) for n, door in enumerate(doors))
     return CourseHistory(path.stem, author, tuple(stays), ended)
+
+
+def read_stopped_reader(path: Path) -> StoppedReaderHistory:
+    lines = list(lines_of(path))
+    events = defaultdict[str, Line](dict, {text(line, "e"): line for line in lines})
+    return StoppedReaderHistory(
+        name=path.stem,
+        author=text(events["enter"], "author"),
+        door=text(events["enter"], "door"),
+        opened_ns=number(events["enter"], "t"),
+        last=number(events["until"], "n"),
+        received=tuple(number(line, "n") for line in lines if text(line, "e") == "got"),
+        cut_off_ns=number(events["thrown out"], "t"),
+        ended=events["end"].get("problem") == "",
+    )
 
 
 def read_all(folder: Path) -> tuple[tuple[WriterHistory, ...], tuple[ReaderHistory, ...]]:
@@ -350,4 +385,5 @@ def read_histories(folder: Path) -> Histories:
     mixers = tuple(read_mixer(path) for path in sorted(folder.glob("history/mixer-*.jsonl")))
     courses = tuple(read_course(path) for path in sorted(folder.glob("history/course-*.jsonl")))
     visitors = tuple(read_visitor(path) for path in sorted(folder.glob("history/visitor-*.jsonl")))
-    return Histories(writers, readers, mixers, courses, visitors)
+    stopped = tuple(read_stopped_reader(path) for path in sorted(folder.glob("history/stopped-*.jsonl")))
+    return Histories(writers, readers, mixers, courses, visitors, stopped)

@@ -90,6 +90,9 @@ class RunRecord:
     revision: str = ""
     release: str = ""
     command: str = ""
+    load: str = ""  # the options that repeat it
+    cores: int = 0  # of the runner's machine; 0: not recorded
+    idle_cores: float = 0.0  # on average during the windows
     floors_ms: tuple[float, ...] = ()  # waits of the baseline's client after kills of its server
     faults: tuple[FaultRecord, ...] = ()
     windows: tuple[Window, ...] = ()
@@ -139,6 +142,7 @@ def read_record(folder: Path) -> RunRecord:
     for line in lines_of(folder / FILE):
         events[text(line, "e")].append(line)
     started: Line = next(iter(events["started"]), {})
+    over: Line = next(iter(events["traffic over"]), {})
     ends_ns = {number(line, "number"): number(line, "t") for line in events["window over"]}
     begins_ns = {number(line, "number"): number(line, "t") for line in events["window"]}
     faults = {fault.window: fault for fault in map(_fault, events["fault"])}  # the last record of a window counts
@@ -156,6 +160,9 @@ def read_record(folder: Path) -> RunRecord:
         revision=text(started, "revision"),
         release=text(started, "release"),
         command=text(started, "command"),
+        load=text(over, "load"),
+        cores=number(over, "cores"),
+        idle_cores=real(over, "idle_cores"),
         floors_ms=tuple(real(line, "ms") for line in events["floor"]),
         faults=tuple(faults[n] for n in sorted(faults)),
         windows=tuple(Window(n, begin_ns, ends_ns[n]) for n, begin_ns in begins_ns.items() if n in ends_ns),

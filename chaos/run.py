@@ -15,6 +15,7 @@ from pathlib import Path
 
 from chaos import history
 from chaos.bare import Bare
+from chaos.capacity import IdleMeter
 from chaos.claim import Claim
 from chaos.cluster import digests, look, routing_policy
 from chaos.errors import CannotRun
@@ -26,6 +27,7 @@ from chaos.preflight import check_healthy, check_plan
 from chaos.record import RunRecorder
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.reread import reread
+from chaos.traffic.suspension import Suspension
 from chaos.watch import Watch
 from chaos.window import FaultWindow, Timeouts
 from tinysns.client.status import Digest
@@ -73,7 +75,7 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
         for sentence in left_out:
             recorder.write("left out", sentence=sentence)
         (folder / "plan.json").write_text(plan.to_json() + "\n")
-        say(f"clients: {options.load.writers} writers, {options.load.followers} followers; report in {folder}")
+        say(f"clients: {options.load}; report in {folder}")
         traffic.prepare()
         for client in traffic.names:
             recorder.write("client", name=client)
@@ -83,23 +85,28 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
         bare.begin()
         steps = enumerate(plan.steps, 1)
         windows = (FaultWindow(n, step, plan, options.timeouts, remotes, recorder, bare, say) for n, step in steps)
-        if why := _go_through(windows, Watch(folder, plan.budgets_ms)):
+        suspension, meter = Suspension(traffic, inventory.router_addresses, say), IdleMeter()
+        if why := _go_through(windows, Watch(folder, plan.budgets_ms), suspension):
             recorder.write("problem", sentence=f"the run ended early: {why}")
             say(f"the run ends early: {why}")
-        recorder.write("traffic over")
+        recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
+        suspension.finish()
         finish(inventory, traffic, folder, recorder, say)
         for problem in fetch_journals(remotes, began_ns, folder):
             say(problem)
 
 
-def _go_through(windows: Iterable[FaultWindow], watch: Watch) -> str:
+def _go_through(windows: Iterable[FaultWindow], watch: Watch, suspension: Suspension) -> str:
     """Run the windows. Return "", or why the run ended early."""
     try:
         for window in windows:
+            suspension.before_window(window.seconds_left)
             if why := watch.why_stop(window.run()):
                 return why
     except Deadline as e:
         return f"the cluster was not well again {e}"
+    except CannotRun as e:
+        return str(e)
     except KeyboardInterrupt:
         return "it was interrupted"
     return ""

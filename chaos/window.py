@@ -41,6 +41,11 @@ class FaultWindow:
     bare: Bare
     say: Callable[[str], None]
 
+    @property
+    def seconds_left(self) -> float:
+        """The planned time of this window and all later ones."""
+        return (len(self.plan.steps) - self.number + 1) * self.plan.window_seconds
+
     def run(self) -> FaultRecord:
         """Run the window, and return its fault. Raises Deadline if the cluster is not healthy at the beginning."""
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds

@@ -1,7 +1,6 @@
 """Reads from the kernel what processes use: CPU time, memory, context switches and fsyncs."""
 
 import contextlib
-import os
 import shutil
 import subprocess
 import time
@@ -114,13 +113,6 @@ def count_fsyncs(pids: Sequence[int], seconds: float) -> int | None:
     if done.returncode or len(counts) != len(_FSYNCS) or not all(count.isdigit() for count in counts):
         return None
     return sum(map(int, counts))
-
-
-def machine_cpu_ns() -> int:
-    """Return the CPU time that this machine has used on all cores, to about 10 ms; see proc_stat(5)."""
-    user, nice, system, _idle, _iowait, irq, softirq, *_ = Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:]
-    ticks = sum(map(int, (user, nice, system, irq, softirq)))
-    return ticks * 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 
 
 def _fields(path: Path) -> dict[str, int]:

@@ -6,6 +6,7 @@ from chaos.bare import start_server
 from chaos.bare_server import ECHO
 from chaos.bench import accounting
 from chaos.bench.session import Session
+from chaos.capacity import IdleMeter
 from chaos.helpers import ask, end, start_module
 from tinysns.local.ports import free_ports
 from tinysns.wire.csce438 import sns_pb2
@@ -27,14 +28,14 @@ def idle(session: Session) -> None:
     if not (pids := session.cluster.pids()):
         return
     time.sleep(_CALM_SECONDS)  # no event reports the end of that work
-    machine_before = accounting.machine_cpu_ns()
+    meter = IdleMeter()
     span = accounting.watch(pids, session.effort.idle_seconds)
-    machine_ns = accounting.machine_cpu_ns() - machine_before
+    busy_cores = meter.cores - meter.idle_cores()
     cpu = {name: found.cpu_ns / 1e9 / span.seconds * 100 for name, found in span.used.items()}
     switches = {name: found.switches / span.seconds for name, found in span.used.items()}
     session.sink.add("idle_cpu_percent", "% of core", [sum(cpu.values())], parts=cpu)
     session.sink.add("idle_switches_per_second", "1/s", [sum(switches.values())], parts=switches)
-    others = machine_ns / 1e9 / span.seconds * 100 - sum(cpu.values())
+    others = busy_cores * 100 - sum(cpu.values())
     session.sink.add("others_cpu_percent", "% of core", [max(0.0, others)])
     session.say(f"idle: {sum(cpu.values()):.1f} % of a core, {sum(switches.values()):,.0f} context switches a second")
 

@@ -8,7 +8,17 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from chaos.checks.delivery import Finding
-from chaos.history import CourseHistory, ReaderHistory, Result, Stay, Write, WriterHistory
+from chaos.history import (
+    CourseHistory,
+    Histories,
+    ReaderHistory,
+    Result,
+    Stay,
+    StoppedReaderHistory,
+    Write,
+    WriterHistory,
+)
+from chaos.record import RunRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +59,30 @@ def as_writers(clients: Sequence[CourseHistory]) -> Iterator[WriterHistory]:
         for n, stay in enumerate(client.stays, 1):  # a post in flight may be stored after those of the next stay
             writes = (Write(text, number, 0, result=Result.UNKNOWN) for number, text in enumerate(stay.typed, 1))
             yield WriterHistory(f"{client.name}, stay {n}", client.author, tuple(writes), client.ended)
+
+
+def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
+    """Yield a sentence for each stopped reader that did not receive all posts once and in order.
+
+    Its timeline may end early only if a fault has affected its router.
+    """
+    for reader in seen.stopped_readers:
+        writes = (write for writer in seen.writers if writer.author == reader.author for write in writer.acknowledged)
+        due = {write.number for write in writes if write.invoked_ns > reader.opened_ns and write.number <= reader.last}
+        received = [number for number in reader.received if number in due]
+        if received != sorted(due)[: None if reader.caught_up else len(received)]:
+            yield f"{reader.name} did not receive its {len(due)} posts once and in order"
+        elif reader.cut_off_ns and not _router_failed(record, reader):
+            yield f"{reader.name} lost its timeline at {reader.door} after {len(received)} of {len(due)} posts"
+
+
+def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:
+    return any(
+        record.doors.get(reader.door) in (fault.host, *fault.others.split())
+        and not (fault.kind in ("kill", "kill-again", "pause") and fault.target in ("available", "standby"))
+        for fault in record.faults
+        if reader.opened_ns <= fault.asked_ns <= reader.cut_off_ns
+    )
 
 
 def _end(stay: Stay, stored: set[str]) -> int:

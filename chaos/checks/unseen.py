@@ -66,7 +66,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     yield from record.problems
     endings: Sequence[tuple[str, bool]] = [
         (client.name, client.ended)
-        for clients in (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors)
+        for clients in (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors, seen.stopped_readers)
         for client in clients
     ]
     cut = [name for name, ended in endings if not ended]

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
-from chaos.checks.course import CoursePosts, as_writers, judge_course
+from chaos.checks.course import CoursePosts, as_writers, check_stopped_readers, judge_course
 from chaos.checks.delivery import Delivered, Finding, judge_delivery
 from chaos.checks.downtime import (
     acknowledged,
@@ -71,6 +71,7 @@ class Verdict:
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[JudgedFault, ...]
+    stopped_readers: tuple[str, ...]  # a sentence for each one that missed posts
 
 
 def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
@@ -80,9 +81,11 @@ def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     follows = judge_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     faults = tuple(_judge_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
+    stopped = tuple(check_stopped_readers(record, seen))
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),
+        *stopped,
         *leaders,
         *states,
         *_not_recovered(record),
@@ -91,7 +94,7 @@ def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     slow, missing = _over_budget(plan, faults), unseen(plan, record, seen, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
-    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults)
+    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, stopped)
 
 
 def _judge_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> JudgedFault:

@@ -15,6 +15,7 @@ import sys
 import time
 
 _SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (kill.py)
+_FAILOVER_SECONDS = 0.1
 _EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
 
 
@@ -29,7 +30,7 @@ def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds:
         # The descriptor means this process only. If it ends and another one gets its pid, the signal fails.
         descriptor = os.pidfd_open(int(pid))
         words = check(pid, module, user, group)
-        print(f"{time.time():.9f}", flush=True)
+        print(f"{time.time():.9f}")
         signal.pidfd_send_signal(descriptor, signal.Signals[name])
         for age_seconds in ages_seconds:
             if not (pid := successor(pid, words, end)):
@@ -90,3 +91,4 @@ def command_line(pid: str) -> list[str]:
 
 if __name__ == "__main__":
     main(*sys.argv[1:])
+    time.sleep(_FAILOVER_SECONDS)  # ending Python, sudo and the SSH session would take CPU time from the failover

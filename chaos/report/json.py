@@ -61,6 +61,9 @@ def write_json(run: Run, verdict: Verdict) -> None:
         "revision": record.revision,
         "release": record.release,
         "command": record.command,
+        "load": record.load,
+        "cores": record.cores,
+        "idle_cores": round(record.idle_cores, 2),
         "plan": asdict(run.plan),
     }
     (run.folder / "report.json").write_text(json.dumps(report, indent=1) + "\n")

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from chaos.capacity import RESERVE
 from chaos.checks.bootstrap import interval
 from chaos.checks.downtime import visible_ms
 from chaos.checks.summary import Summary, summarise
@@ -39,6 +40,15 @@ class Run:
         """How long posts took to their followers, in ms; None: there were no posts."""
         found_ms = visible_ms(self.readers, self.writers)
         return summarise(found_ms) if found_ms else None
+
+    @property
+    def load_note(self) -> str:
+        """The load and the idle CPU time, with a warning if too little was idle. Empty if they were not recorded."""
+        record = self.record
+        note = f"{record.idle_cores:.1f} of {record.cores} cores stayed idle with {record.load}."
+        if record.idle_cores < RESERVE * record.cores:
+            note += " Clients also waited for CPU time: stop other programs, or lower the load."
+        return note if record.cores else ""
 
     def seconds(self, at_ns: int) -> float:
         """Convert a time to seconds since the start of the traffic."""
@@ -84,7 +94,8 @@ def downtimes(run: Run, verdict: Verdict) -> list[Downtime]:
 class Check:
     """One guarantee. `problem`: empty if it was kept."""
 
-    name: str
+    name: str  # in report.json and junit.xml; programs depend on it
+    title: str  # for people
     looked_at: str  # how much data was checked; empty: none
     problem: str
 
@@ -106,30 +117,46 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
+            "every acknowledged post arrives once and in order",
             _count(delivered.acknowledged, "posts")
             and f"{delivered.acknowledged:,} posts, {len(seen.readers)} readers",
             ", ".join(f"{len(findings)} {what}" for findings, what in wrong if findings),
         ),
         Check(
             "what clients of the course type is stored, though they look at no result",
+            "every post of a course client is stored",
             _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.readers) else "",
             f"{len(course.lost)} lost" if course.lost else "",
         ),
         Check(
             "follows are linearizable, and timelines hold just what they entitle to",
+            "follows are linearizable, and timelines match them",
             _together(_count(changes, "change"), _count(listings, "list")),
             "; ".join(finding.sentence for finding in verdict.follows[:3]),
         ),
-        Check("no term has two leaders", _count(len(terms), "term"), "; ".join(verdict.two_leaders)),
+        Check(
+            "no term has two leaders",
+            "each term has at most one leader",
+            _count(len(terms), "term"),
+            "; ".join(verdict.two_leaders),
+        ),
         Check(
             "all masters hold the same",
+            "all masters hold the same data",
             f"{len(record.digests)} masters at log entry {min(entries)}" if len(entries) == 1 else "",
             "; ".join(verdict.different_states),
         ),
         Check(
             "what is hit comes back, and takes nothing along",
+            "every target recovers, and no other process fails",
             _count(sum(bool(judged.fault.recovered_ns) for judged in verdict.faults), "fault"),
             "; ".join(problems),
+        ),
+        Check(
+            "stopped reader",
+            "a reader that was stopped receives every post afterwards",
+            _count(sum(len(reader.received) for reader in seen.stopped_readers if reader.caught_up), "post"),
+            "; ".join(verdict.stopped_readers),
         ),
     ]
 

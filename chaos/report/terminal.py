@@ -33,10 +33,11 @@ def show(console: Console, run: Run, verdict: Verdict) -> None:
     if floor := run.floor:
         table.add_row("a bare gRPC server", str(floor.runs), f"{floor.p50:.1f}", f"{floor.max:.1f}", "", "")
     console.print(table)
+    console.print(run.load_note, soft_wrap=True)
     for check in checks(run, verdict):
         mark, rest = ("[red]broken[/]", f": {check.problem}") if check.problem else ("held", "")
         if check.looked_at or check.problem:
-            console.print(f"{mark}  {check.name} ({check.looked_at}){rest}", soft_wrap=True)
+            console.print(f"{mark}  {check.title} ({check.looked_at}){rest}", soft_wrap=True)
     console.print(f"[{_STYLE[verdict.word]}]{verdict.word}[/]")
     for reason in verdict.reasons:
         console.print(f"  - {reason}", markup=False)

@@ -1,14 +1,15 @@
-"""Runs one client process: `python -m chaos.traffic writer|follower|mixer|visitor|course ...`."""
+"""Runs one client process: `python -m chaos.traffic writer|follower|mixer|visitor|course|stopped ...`."""
 
+import gc
 import sys
-from collections.abc import Callable
+from collections.abc import Coroutine
 from pathlib import Path
 
 import click
 import uvloop
 
 from chaos.history import Recorder
-from chaos.traffic.course import LOGIN, CourseClient
+from chaos.traffic.course import FAMILIES, CourseClient, read_while_stopped
 from chaos.traffic.follower import follow
 from chaos.traffic.mixer import Mixer
 from chaos.traffic.orders import Abandoned, Orders
@@ -36,7 +37,7 @@ def writer(
     recorder = Recorder(history)
     recorder.write("writer", run=run, author=author)
     pace = Pace(every_ms, window, steady)
-    _finish(lambda: uvloop.run(write(routers, run, author, pace, recorder, Orders())), recorder)
+    _finish(write(routers, run, author, pace, recorder, Orders()), recorder)
 
 
 @main.command()
@@ -50,7 +51,7 @@ def follower(
 ) -> None:
     recorder = Recorder(history)
     recorder.write("follower", user=user)
-    _finish(lambda: uvloop.run(follow(routers, user, authors, recorder, Orders(), only)), recorder)
+    _finish(follow(routers, user, authors, recorder, Orders(), only), recorder)
 
 
 @main.command()
@@ -64,19 +65,19 @@ def mixer(
 ) -> None:
     recorder = Recorder(history)
     recorder.write("mixer", user=user)
-    _finish(lambda: uvloop.run(Mixer(user, authors, recorder).mix(routers, masters, Orders())), recorder)
+    _finish(Mixer(user, authors, recorder).mix(routers, masters, Orders()), recorder)
 
 
 @main.command()
 @click.option("--router", "routers", multiple=True, required=True)
 @click.option("--run", required=True)
 @click.option("--author", required=True)
-@click.option("--family", type=click.Choice(tuple(LOGIN)), required=True)
+@click.option("--family", type=click.Choice(tuple(FAMILIES)), required=True)
 @click.option("--history", type=click.Path(path_type=Path), required=True)
 def course(routers: tuple[str, ...], run: str, author: str, family: str, history: Path) -> None:
     recorder = Recorder(history)
     recorder.write("course", run=run, author=author, family=family)
-    _finish(lambda: uvloop.run(CourseClient(run, author, recorder, family).use(routers, Orders())), recorder)
+    _finish(CourseClient(run, author, recorder, family).use(routers, Orders()), recorder)
 
 
 @main.command()
@@ -86,13 +87,24 @@ def course(routers: tuple[str, ...], run: str, author: str, family: str, history
 def visitor(routers: tuple[str, ...], user: str, history: Path) -> None:
     recorder = Recorder(history)
     recorder.write("visitor", user=user)
-    _finish(lambda: uvloop.run(Visitor(user, recorder).visit(routers, Orders())), recorder)
+    _finish(Visitor(user, recorder).visit(routers, Orders()), recorder)
 
 
-def _finish(work: Callable[[], None], recorder: Recorder) -> None:
+@main.command()
+@click.option("--router", required=True)
+@click.option("--user", required=True)
+@click.option("--author", required=True)
+@click.option("--history", type=click.Path(path_type=Path), required=True)
+def stopped(router: str, user: str, author: str, history: Path) -> None:
+    recorder = Recorder(history)
+    _finish(read_while_stopped(router, user, author, recorder, Orders()), recorder)
+
+
+def _finish(work: Coroutine[None, None, None], recorder: Recorder) -> None:
     """Run a client, and record its end. If it ends early, record the reason."""
+    gc.freeze()  # a full garbage collection of all imported modules would look like a pause of the service
     try:
-        work()
+        uvloop.run(work)
     except (SnsError, Abandoned) as e:
         recorder.write("end", problem=str(e))
         sys.exit(str(e))

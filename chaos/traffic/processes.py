@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaos.errors import CannotRun
-from chaos.traffic.course import LOGIN
+from chaos.helpers import with_death_signal
 from chaos.traffic.writer import Pace
 
 # A busy machine needs many seconds to start all clients. Only a client that hangs takes longer than this.
@@ -28,7 +28,10 @@ class Load:
     pace: Pace = field(default_factory=Pace)
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
-    course_clients: int = 0  # use the interfaces of the course in turn
+    course_families: tuple[str, ...] = ()  # one course client for each
+
+    def __str__(self) -> str:
+        return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}"
 
 
 class Client:
@@ -38,7 +41,8 @@ class Client:
         self.name, self._errors = name, errors
         with errors.open("w") as stderr:
             self._process = subprocess.Popen(
-                (sys.executable, "-m", "chaos.traffic", *arguments),
+                # A stopped client must continue, or it would never notice that the runner has ended.
+                with_death_signal("CONT", sys.executable, "-m", "chaos.traffic", *arguments),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=stderr,
@@ -69,6 +73,9 @@ class Client:
             assert self._process.stdin is not None
             self._process.stdin.write(words + "\n")
             self._process.stdin.flush()
+
+    def send_signal(self, number: int) -> None:
+        self._process.send_signal(number)
 
     def hang_up(self) -> None:
         """Close the client's standard input."""
@@ -116,25 +123,26 @@ class Traffic:
 
         `masters`: the masters that mixers ask.
         """
-        self._folder, self._run, self._load = folder, run, load
+        self.folder, self._run, self._load = folder, run, load
         self._masters = [word for master in masters for word in ("--master", master)]
         self._routers = [word for router in routers for word in ("--router", router)]
         self._only = [["--only", master] for master in followed_on] or [[]]
         self.authors = [f"{run}-w{n}" for n in range(1, load.writers + 1)]
         self.users = [f"{run}-f{n}" for n in range(1, load.followers + 1)]
         self.mixers = [f"{run}-m{n}" for n in range(1, load.mixers + 1)]
-        self.course_authors = [f"{run}-c{n}" for n in range(1, load.course_clients + 1)]
+        self.course_authors = [f"{run}-c{n}" for n in range(1, len(load.course_families) + 1)]
+        self._all: list[Client] = []
         self._writers: list[Client] = []
         self._course: list[Client] = []
         self._mixers: list[Client] = []  # and visitors
         self._followers: list[Client] = []
 
     def __enter__(self) -> "Traffic":
-        (self._folder / "history").mkdir(parents=True, exist_ok=True)
+        (self.folder / "history").mkdir(parents=True, exist_ok=True)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for client in (*self._writers, *self._course, *self._mixers, *self._followers):
+        for client in self._all:
             client.kill()
 
     def prepare(self) -> None:
@@ -145,7 +153,7 @@ class Traffic:
             options += ["--every-ms", str(pace.every_ms), "--window", str(pace.window)]
             options += ["--steady"] if pace.steady else []
             self._writers.append(self._start("writer", n, options))
-        for n, (author, family) in enumerate(zip(self.course_authors, itertools.cycle(LOGIN), strict=False), 1):
+        for n, (author, family) in enumerate(zip(self.course_authors, self._load.course_families, strict=True), 1):
             options = ["--run", self._run, "--author", author, "--family", family]
             self._course.append(self._start("course", n, options))
         self._wait_ready((*self._writers, *self._course))
@@ -167,13 +175,18 @@ class Traffic:
     @property
     def names(self) -> list[str]:
         """The names of the clients' histories: "writer-1", ..."""
-        return [
-            client.name.replace(" ", "-") for client in (*self._writers, *self._course, *self._mixers, *self._followers)
-        ]
+        return [client.name.replace(" ", "-") for client in self._all]
 
     def pids(self) -> dict[str, int]:
         """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
-        return {client.name: client.pid for client in (*self._writers, *self._course, *self._mixers, *self._followers)}
+        return {client.name: client.pid for client in self._all}
+
+    def add_stopped_reader(self, n: int, router: str) -> Client:
+        """Start a course client that follows the first writer. Return once its timeline is open. Raises CannotRun."""
+        options = ("--user", f"{self._run}-s{n}", "--author", self.authors[0])
+        reader = self._start("stopped", n, options, routers=("--router", router))
+        reader.wait_ready(_READY_SECONDS)
+        return reader
 
     def move_followers(self, master: str) -> None:
         """Let the followers continue at another master ("address:port"), after their last post. Raises CannotRun."""
@@ -204,15 +217,15 @@ class Traffic:
 
     def abandon(self) -> list[str]:
         """Close the standard input of all clients, as the runner's death would. Return what went wrong."""
-        clients = (*self._writers, *self._course, *self._mixers, *self._followers)
-        for client in clients:
+        for client in self._all:
             client.hang_up()
-        return _wait_end(clients)
+        return _wait_end(self._all)
 
-    def _start(self, kind: str, n: int, options: Sequence[str]) -> Client:
-        history = self._folder / "history" / f"{kind}-{n}.jsonl"
-        arguments = (kind, *self._routers, *options, "--history", str(history))
-        return Client(f"{kind} {n}", arguments, self._folder / "history" / f"{kind}-{n}.stderr")
+    def _start(self, kind: str, n: int, options: Sequence[str], routers: Sequence[str] = ()) -> Client:
+        history = self.folder / "history" / f"{kind}-{n}.jsonl"
+        arguments = (kind, *(routers or self._routers), *options, "--history", str(history))
+        self._all.append(Client(f"{kind} {n}", arguments, history.with_suffix(".stderr")))
+        return self._all[-1]
 
     def _wait_ready(self, clients: Sequence[Client]) -> None:
         end = time.monotonic() + _READY_SECONDS

@@ -74,7 +74,7 @@ def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(tmp_path: 
     build(tmp_path)
     suite = ElementTree.parse(tmp_path / "junit.xml").getroot().find("testsuite")
     assert suite is not None
-    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("9", "0", "0")
+    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("10", "0", "0")
 
 
 def test_what_a_crashed_runner_left_can_be_reported_but_does_not_pass(tmp_path: Path) -> None:
@@ -128,3 +128,15 @@ def test_problems_in_a_run_directory_of_4a76d1e_are_reported(tmp_path: Path) -> 
     assert [check["problem"] for check in report["checks"] if check["problem"]] == ["the slave is not back"]
     assert "h2 hangs" in report["reasons"]
     assert report["readers"][0]["problem"] == "no answer"
+
+
+@pytest.mark.parametrize(("idle_cores", "warns"), [(0.9, False), (0.2, True)])
+def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores: float, warns: bool) -> None:
+    folder = tmp_path / "run"
+    folder.mkdir()
+    over = {"t": 9, "e": "traffic over", "load": "--writers 1", "cores": 2, "idle_cores": idle_cores}
+    append(folder / "run.jsonl", [over])
+    write_run(folder)
+    printed = CliRunner().invoke(cli, ["report", str(folder)]).output
+    assert f"{idle_cores} of 2 cores stayed idle with --writers 1." in printed
+    assert ("waited for CPU time" in printed) == warns

@@ -1,0 +1,46 @@
+"""Chooses the clients of a run by the idle CPU time of this machine.
+
+On a machine without idle CPU time, a failover waits for the runner's own clients. The run would measure that wait.
+"""
+
+import os
+import time
+from pathlib import Path
+
+from chaos.traffic.processes import Load
+from chaos.traffic.writer import Pace
+
+RESERVE = 1 / 3  # of all cores stays idle
+_SAMPLE_SECONDS = 1.0
+# The cores that a whole run takes with each load, including a cluster on the same machine. Writers get fewer before
+# they get slower, because their pace is the resolution of all measured waits.
+_LOADS = (
+    (2.2, Load(writers=3, followers=3)),
+    (1.6, Load(writers=2, followers=2)),
+    (1.0, Load(writers=1, followers=1)),
+)
+_LIGHTEST = Load(writers=1, followers=1, pace=Pace(every_ms=10))
+
+
+class IdleMeter:
+    """Measures the idle time of the cores that this process may use, from its creation on."""
+
+    def __init__(self) -> None:
+        self._names = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+        self.cores = len(self._names)
+        self._began, self._idle_before = time.monotonic(), self._idle_seconds()
+
+    def idle_cores(self) -> float:
+        """Return how many cores were idle on average. First wait until the sample is long enough."""
+        time.sleep(max(0.0, self._began + _SAMPLE_SECONDS - time.monotonic()))
+        return min(self.cores, (self._idle_seconds() - self._idle_before) / (time.monotonic() - self._began))
+
+    def _idle_seconds(self) -> float:
+        rows = (line.split() for line in Path("/proc/stat").read_text().splitlines())
+        ticks = sum(int(row[4]) + int(row[5]) for row in rows if row[0] in self._names)  # idle, iowait: proc_stat(5)
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def choose_load(cores: int, idle_cores: float) -> Load:
+    """Return the heaviest load that leaves the reserve idle, or else the lightest one."""
+    return next((load for needed, load in _LOADS if needed <= idle_cores - RESERVE * cores), _LIGHTEST)

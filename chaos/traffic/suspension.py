@@ -1,0 +1,49 @@
+"""Stops a reading course client with SIGSTOP, as Ctrl-Z does, and continues it some windows later.
+
+Both happen between windows, because catching up takes CPU time. The reader ends once it has caught up.
+"""
+
+import signal
+import time
+from collections.abc import Callable, Sequence
+
+from chaos.history import read_stopped_reader, read_writer
+from chaos.traffic.processes import Client, Traffic
+
+STOPPED_SECONDS = 45.0  # long enough to fill the reader's TCP buffer, and then to exceed the server's timeouts
+_CATCH_UP_SECONDS = 300.0
+
+
+class Suspension:
+    """The stopped reader of a run. If its timeline ends, another reader tries the next router."""
+
+    def __init__(self, traffic: Traffic, routers: Sequence[str], say: Callable[[str], None]) -> None:
+        self._traffic, self._untried, self._say = traffic, list(routers), say
+        self._reader: Client | None = None
+        self._number, self._stopped_at = 0, 0.0
+
+    def before_window(self, seconds_left: float) -> None:
+        """Continue the reader if that is due. Stop a new one if the run is still long enough. Raises CannotRun."""
+        if time.monotonic() >= self._stopped_at + STOPPED_SECONDS:
+            self.finish()
+        if not self._reader and self._untried and seconds_left >= STOPPED_SECONDS:
+            self._number += 1
+            self._reader = self._traffic.add_stopped_reader(self._number, self._untried.pop())
+            self._reader.send_signal(signal.SIGSTOP)
+            self._stopped_at = time.monotonic()
+
+    def finish(self) -> None:
+        """Continue the reader, if there is one, and wait until it has read all acknowledged posts."""
+        if not self._reader:
+            return
+        seconds, histories = time.monotonic() - self._stopped_at, self._traffic.folder / "history"
+        acknowledged = read_writer(histories / "writer-1.jsonl").acknowledged
+        self._reader.tell(f"until {max((write.number for write in acknowledged), default=0)}")
+        self._reader.send_signal(signal.SIGCONT)
+        self._reader.wait_end(_CATCH_UP_SECONDS)  # its history shows a failure
+        self._reader = None
+        seen = read_stopped_reader(histories / f"stopped-{self._number}.jsonl")
+        if seen.caught_up:
+            self._untried.clear()
+        result = f"read all {len(seen.received):,} posts" if seen.caught_up else "lost its timeline"
+        self._say(f"a reader was stopped for {seconds:.0f} s, and then {result}")

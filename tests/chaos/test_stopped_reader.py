@@ -1,0 +1,59 @@
+"""A course client that is stopped must read every post afterwards, unless a fault has ended its router."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from chaos.checks.course import check_stopped_readers
+from chaos.checks.verdict import Word, judge
+from chaos.history import StoppedReaderHistory, read_histories
+from chaos.hosts import wait_until
+from chaos.record import RunRecord
+from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
+from tests.chaos.making import PLAN, RECORD, SEEN, S
+from tinysns.local.local_cluster import LocalCluster
+
+
+@pytest.mark.parametrize(
+    ("received", "host", "cut_off_ns", "word"),
+    [
+        pytest.param((1, 2, 3), "h1", 0, Word.PASS, id="all posts"),
+        pytest.param((1, 3), "h1", 0, Word.FAIL, id="a gap"),
+        pytest.param((1, 2, 4), "h1", 0, Word.FAIL, id="without the last post"),
+        pytest.param((1, 2, 2, 3), "h1", 0, Word.FAIL, id="a duplicate"),
+        pytest.param((2, 1, 3), "h1", 0, Word.FAIL, id="out of order"),
+        pytest.param((1,), "h2", 2 * S, Word.FAIL, id="cut off without a fault"),
+        pytest.param((1,), "h1", S, Word.FAIL, id="cut off after the kill of a master"),
+        pytest.param((1,), "h1", 2 * S, Word.PASS, id="cut off after the kill of its backup router"),
+    ],
+)
+def test_the_verdict(received: Sequence[int], host: str, cut_off_ns: int, word: Word) -> None:
+    reader = StoppedReaderHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
+    assert judge(PLAN, replace(RECORD, doors={"a:3010": host}), replace(SEEN, stopped_readers=(reader,))).word is word
+
+
+def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+    def posts() -> int:
+        return len(read_histories(tmp_path).writers[0].acknowledged)
+
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3) as service:
+        service.start()
+        asyncio.run(service.ready())
+        with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=0)) as traffic:
+            traffic.prepare()
+            suspension = Suspension(traffic, service.routers, print)
+            suspension.before_window(STOPPED_SECONDS - 1)
+            assert traffic.names == ["writer-1"], "a short run has no stopped reader"
+            suspension.before_window(STOPPED_SECONDS)
+            status = Path(f"/proc/{traffic.pids()['stopped 1']}/status")
+            traffic.start()
+            wait_until(lambda: "" if posts() >= 50 and "(stopped)" in status.read_text() else "not yet", 120)
+            suspension.finish()
+    seen = read_histories(tmp_path)
+    assert seen.stopped_readers[0].caught_up
+    assert len(seen.stopped_readers[0].received) >= 50
+    assert list(check_stopped_readers(RunRecord(), seen)) == []
