@@ -2,15 +2,16 @@
 
 The checks have a model of correct behaviour of their own, so that a bug in the service cannot hide itself.
 
-    plan.py      which fault is injected when, from a seed
-    faults/      how to inject, prove and undo each fault
-    window.py    injects one fault, and waits until the cluster is healthy again
-    traffic/     the clients, one process each
-    history.py   the records of the clients
-    bare*.py     the baseline: a bare gRPC server, called and killed beside the service
-    helpers.py   helper processes that end with the runner
-    watch.py     whether the run continues
-    journal.py   the journals of the hosts
-    checks/      histories in, verdict out; no IO
-    report/      verdict in, files out
+    plan.py        which fault is injected when, from a seed
+    capacity.py    how many clients this machine can run
+    faults/        how to inject, prove and undo each fault
+    window.py      injects one fault, and waits until the cluster is healthy again
+    traffic/       the clients, one process each
+    history.py     the records of the clients
+    bare*.py       the baseline: a bare gRPC server, called and killed beside the service
+    helpers.py     helper processes that end with the runner
+    early_stop.py  whether the run continues
+    journal.py     the journals of the hosts
+    checks/        histories in, verdict out; no IO
+    report/        verdict in, files out
 """

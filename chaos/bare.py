@@ -25,9 +25,9 @@ FAULT_NS = 250_000_000
 _NS_PER_MS = 1e6
 _RESIDENT_MIB = 50  # like a new master; the kernel frees it before it closes the sockets of a killed process
 _CALLS_PER_SECOND = 200  # the client's pace, if the machine has time for all calls
-_LEAST_PACE = 0.1  # the least speed of `Bare.clock`, so that every timeout ends
-_CALM_SECONDS = 0.3
-KILL_SECONDS = _CALM_SECONDS + 2 * FAULT_NS / 1e9  # for `Bare.kill`, without the start of the new server
+_LEAST_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
+_FAULT_FREE_SECONDS = 0.3
+KILL_SECONDS = _FAULT_FREE_SECONDS + 2 * FAULT_NS / 1e9  # for `Baseline.kill`, without the start of the new server
 
 
 def wait_ms(successes: Sequence[int], kill_ns: int, *, until_ns: int = 0, within: Sequence[int] | None = None) -> float:
@@ -44,7 +44,7 @@ def wait_ms(successes: Sequence[int], kill_ns: int, *, until_ns: int = 0, within
     return longest_ns(after, kill_ns, until_ns or kill_ns + FAULT_NS, within=within) / _NS_PER_MS
 
 
-class Bare:
+class Baseline:
     """Two servers and their client. Use as a context manager."""
 
     def __enter__(self) -> Self:
@@ -71,29 +71,29 @@ class Bare:
 
     def clock(self) -> float:
         """Return seconds that pass as fast as this machine works, so that timeouts are fair on a slow one."""
-        self._hear()
+        self._fetch_successes()
         return max(len(self._successes) / _CALLS_PER_SECOND, (time.monotonic() - self._began) * _LEAST_PACE)
 
     def pace(self, begin_ns: int, end_ns: int) -> float:
         """Return the pace of this machine: 1 if it had time for all calls, 0.1 if it had time for every tenth."""
-        self._hear()
+        self._fetch_successes()
         answered = bisect_left(self._successes, end_ns) - bisect_left(self._successes, begin_ns)
         return min(1.0, answered / _CALLS_PER_SECOND / ((end_ns - begin_ns) / 1e9))
 
     def longest_wait_ms(self, begin_ns: int, end_ns: int) -> float:
         """Return the longest time between two successes, computed as for writers in `checks.downtime`."""
-        self._hear()
+        self._fetch_successes()
         return longest_ns(self._successes, begin_ns, end_ns) / _NS_PER_MS
 
     def kill(self) -> float:
         """Kill the server in use, start a new one, and return how long the client waited, in ms."""
-        time.sleep(_CALM_SECONDS)  # calls without a fault
+        time.sleep(_FAULT_FREE_SECONDS)  # calls without a fault
         victim = self.kills % len(self._servers)  # after each kill, the client uses the other server
         self.kills += 1
         killed_ns = time.monotonic_ns()
         os.kill(self._servers[victim].pid, signal.SIGKILL)
         time.sleep(2 * FAULT_NS / 1e9)  # the client's waits in this time count
-        self._hear()
+        self._fetch_successes()
         found = wait_ms(self._successes, killed_ns)
         end([self._servers[victim]])
         self._servers[victim] = start_server(self._ports[victim])
@@ -101,7 +101,7 @@ class Bare:
         ask(self._client, f"renew {victim}")
         return found
 
-    def _hear(self) -> None:
+    def _fetch_successes(self) -> None:
         self._successes += json.loads(ask(self._client, "successes"))  # in order of time
 
 

@@ -27,7 +27,7 @@ _WARM_ECHOES = 20
 _TEXT = b"x" * 100
 
 
-class _Client:
+class _BaselineClient:
     def __init__(self, ports: Sequence[str], tasks: Tasks) -> None:
         self._addresses, self._tasks = [f"127.0.0.1:{port}" for port in ports], tasks
         self._channels = [open_channel(address) for address in self._addresses]
@@ -91,21 +91,21 @@ def _crashed(error: BaseException) -> None:
 
 async def _follow_orders(ports: Sequence[str]) -> None:
     orders, tasks = Orders(), Tasks(_crashed)
-    client = _Client(ports, tasks)
+    client = _BaselineClient(ports, tasks)
     try:
         while True:
             word, rest = await orders.next("and so does its client")
             match word:
                 case "renew":
                     await client.renew(int(rest))
-                    orders.tell("warm")
+                    orders.send("warm")
                 case "try":
                     tasks.start("tries", client.keep_trying())
-                    orders.tell("trying")
+                    orders.send("trying")
                 case "successes":
-                    orders.tell(json.dumps(client.successes()))
+                    orders.send(json.dumps(client.successes()))
                 case "echo":
-                    orders.tell(json.dumps(await client.echo(int(rest))))
+                    orders.send(json.dumps(await client.echo(int(rest))))
     except Abandoned:
         return
     finally:

@@ -13,23 +13,23 @@ from click.core import ParameterSource
 from rich.console import Console
 from rich.table import Table
 
+from chaos.cannot_run import CannotRun
 from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
-from chaos.claim import stop
-from chaos.command import COULD_NOT_RUN, Screen, inventory_option, run_cli
-from chaos.errors import CannotRun
+from chaos.cluster_lock import stop
+from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, run_cli
 from chaos.faults import FAULTS
-from chaos.hosts import Remotes
 from chaos.inventory import Inventory, read_inventory
 from chaos.local_inventory import read_playground
 from chaos.plan import Plan, make_plan, make_rounds, read_plan
-from chaos.preflight import check_plan, read_budgets, read_faults, sort_out
+from chaos.preflight import check_plan, read_budgets, read_faults, split_by_support
 from chaos.record import read_record
+from chaos.remotes import Remotes
 from chaos.report import build, publish
 from chaos.report.compare import compare, read_report, show_comparison
-from chaos.report.terminal import show
+from chaos.report.console import show
 from chaos.run import Options, new_folder, run
-from chaos.traffic.course import FAMILIES, is_served
+from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Load
 from chaos.traffic.writer import Pace
 from chaos.window import Timeouts
@@ -104,7 +104,7 @@ def run_command(
     The runner lowers the load to keep a third of this machine's cores idle. To choose the load yourself, set --writers,
     --followers or --every-ms.
     """
-    console = Screen()
+    console = ReportConsole()
     hosts = read_playground() if local else read_inventory(inventory)
     left_out: tuple[str, ...] = ()
     with Remotes(hosts) as remotes:
@@ -115,7 +115,7 @@ def run_command(
             wanted = read_faults(faults)
             if local and faults == "all":
                 wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
-            possible, left_out = sort_out(remotes, wanted)
+            possible, left_out = split_by_support(remotes, wanted)
             if not possible:
                 raise CannotRun(f"these hosts can have none of these faults: {'; '.join(left_out)}")
             seed = random.randrange(1_000_000) if seed is None else seed
@@ -160,14 +160,14 @@ def faults_command() -> None:
     for kind in dict.fromkeys(kind for kind, _ in FAULTS):
         faults = [fault for fault in FAULTS.values() if fault.kind == kind]
         table.add_row(kind, " ".join(fault.target for fault in faults), type(faults[0]).__doc__)
-    Screen().print(table)
+    ReportConsole().print(table)
 
 
 @cli.command("report")
 @click.argument("folder", type=click.Path(path_type=Path, exists=True, file_okay=False))
 def report_command(folder: Path) -> None:
     """Create the report of a run directory again, for example after the runner has crashed."""
-    sys.exit(_report(Screen(), folder.resolve()))
+    sys.exit(_report(ReportConsole(), folder.resolve()))
 
 
 @cli.command("compare")
@@ -184,7 +184,7 @@ def compare_command(before: Path, after: Path) -> None:
     rows = compare(old, new)
     if not rows:
         raise CannotRun("these runs have no fault in common")
-    show_comparison(Screen(), rows)
+    show_comparison(ReportConsole(), rows)
     sys.exit(EXIT[Word.TOO_SLOW] if any(row.got_worse for row in rows) else 0)
 
 

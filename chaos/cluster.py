@@ -6,7 +6,7 @@ from dataclasses import astuple, dataclass, field
 
 import grpc
 
-from chaos.inventory import Host, Inventory
+from chaos.inventory import Inventory, InventoryHost
 from chaos.loop import complete
 from tinysns.client import calls
 from tinysns.client.status import ClusterStatus, Digest, MasterState, digest, master_state, router_state, slave_state
@@ -20,7 +20,7 @@ _ASK_SECONDS = 3.0  # as for `sns status`
 class MasterView(MasterState):
     """The status of a master, and its host."""
 
-    host: Host = field(kw_only=True)
+    host: InventoryHost = field(kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +75,7 @@ async def observe(inventory: Inventory) -> ClusterView:
     return ClusterView(tuple(routers), tuple(masters), tuple(slaves), tuple(backup_routers))
 
 
-async def _master(host: Host) -> MasterView:
+async def _master(host: InventoryHost) -> MasterView:
     return MasterView(*astuple(await master_state(host.master, name=host.name)), host=host)
 
 

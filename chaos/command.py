@@ -7,8 +7,8 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from chaos.errors import CannotRun
-from chaos.hosts import RemoteError
+from chaos.cannot_run import CannotRun
+from chaos.remotes import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
 
@@ -25,7 +25,7 @@ inventory_option = click.option(
 )
 
 
-class Screen(Console):
+class ReportConsole(Console):
     """A console that ignores a closed pipe, so that a run still writes its report."""
 
     def __init__(self) -> None:

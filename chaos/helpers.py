@@ -6,7 +6,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 
 _END_SECONDS = 15.0
 

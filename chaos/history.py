@@ -105,7 +105,7 @@ class Change:
 
 
 @dataclass(frozen=True, slots=True)
-class Listing:
+class FollowList:
     """The authors that a user follows, as one master listed them."""
 
     master: str
@@ -121,7 +121,7 @@ class MixerHistory:
     name: str
     user: str
     changes: tuple[Change, ...]
-    listings: tuple[Listing, ...]
+    listings: tuple[FollowList, ...]
     ended: bool
     timeline: ReaderHistory
 
@@ -137,10 +137,10 @@ class VisitorHistory:
 
 
 @dataclass(frozen=True, slots=True)
-class Stay:
+class CourseTimeline:
     """One timeline stream of a course client, which receives no answers to its posts."""
 
-    door: str  # the router that it used, "address:port"
+    router: str  # the router that it used, "address:port"
     typed: tuple[str, ...]
     ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
 
@@ -151,13 +151,13 @@ class CourseHistory:
 
     name: str
     author: str
-    stays: tuple[Stay, ...]
+    timelines: tuple[CourseTimeline, ...]
     ended: bool
 
     @property
     def typed(self) -> int:
         """The number of posts."""
-        return sum(len(stay.typed) for stay in self.stays)
+        return sum(len(timeline.typed) for timeline in self.timelines)
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +166,7 @@ class StoppedReaderHistory:
 
     name: str
     author: str
-    door: str  # the router that it used, "address:port"
+    router: str  # the router that it used, "address:port"
     opened_ns: int
     last: int  # the post that it had to reach
     received: tuple[int, ...]
@@ -294,13 +294,13 @@ def read_mixer(path: Path) -> MixerHistory:
     """Read the history of a mixer, and the timeline that was read for it afterwards."""
     user, ended = "", False
     changes: dict[int, Change] = {}
-    listings: dict[int, Listing] = {}
+    listings: dict[int, FollowList] = {}
     for line in lines_of(path):
         event, n, at_ns = text(line, "e"), number(line, "n"), number(line, "t")
         if event == "mixer":
             user = text(line, "user")
         elif event == "invoke" and text(line, "call") == "list":
-            listings[n] = Listing(text(line, "master"), at_ns, 0, frozenset())
+            listings[n] = FollowList(text(line, "master"), at_ns, 0, frozenset())
         elif event == "invoke":
             changes[n] = Change(text(line, "author"), text(line, "call") == "follow", at_ns)
         elif event == Result.OK and n in listings:
@@ -353,8 +353,8 @@ def read_course(path: Path) -> CourseHistory:
             thrown_out[len(doors) - 1] = number(line, "t")
         elif event == "end":
             ended = not text(line, "problem")
-    stays = (Stay(door, tuple(typed[n]), thrown_out.get(n, 0)) for n, door in enumerate(doors))
-    return CourseHistory(path.stem, author, tuple(stays), ended)
+    timelines = (CourseTimeline(door, tuple(typed[n]), thrown_out.get(n, 0)) for n, door in enumerate(doors))
+    return CourseHistory(path.stem, author, tuple(timelines), ended)
 
 
 def read_stopped_reader(path: Path) -> StoppedReaderHistory:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 
 ANY = "any"
 _ANSIBLE_SECONDS = 60
@@ -47,13 +47,13 @@ _FACTS = {
     "data": "{{ tinysns_data | default('/srv/data/tinysns') }}",
     "power_off": "{{ power_off | default('') }}",
     "power_on": "{{ power_on | default('') }}",
-    "may_hurt": "{{ chaos_cluster | default('') }}",
+    "allowed_cluster": "{{ chaos_cluster | default('') }}",
 }
 _RESULT = re.compile(r"^(\S+) \| (\w+!?) => ", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
-class Host:
+class InventoryHost:
     """One host: how to reach it by SSH, and where its processes listen."""
 
     name: str
@@ -72,7 +72,7 @@ class Host:
     data: str = "/srv/data/tinysns"  # the data folder of its master
     power_off: str = ""  # a command on this machine that switches the host off; empty: none
     power_on: str = ""
-    may_hurt: str = ANY  # the id of the cluster in which faults are allowed
+    allowed_cluster: str = ANY  # the id of the cluster in which faults are allowed
     playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host
 
     @property
@@ -96,18 +96,18 @@ class Inventory:
     """All hosts of an inventory, masters first."""
 
     path: Path
-    hosts: tuple[Host, ...]
+    hosts: tuple[InventoryHost, ...]
 
     @property
-    def masters(self) -> tuple[Host, ...]:
+    def masters(self) -> tuple[InventoryHost, ...]:
         return tuple(host for host in self.hosts if "masters" in host.groups)
 
     @property
-    def routers(self) -> tuple[Host, ...]:
+    def routers(self) -> tuple[InventoryHost, ...]:
         return tuple(host for host in self.hosts if "router" in host.groups)
 
     @property
-    def backup_routers(self) -> tuple[Host, ...]:
+    def backup_routers(self) -> tuple[InventoryHost, ...]:
         """The hosts whose slaves are backup routers."""
         return tuple(host for host in self.masters if host not in self.routers)
 
@@ -120,7 +120,7 @@ class Inventory:
     def is_playground(self) -> bool:
         return any(host.playground for host in self.hosts)
 
-    def host(self, name: str) -> Host:
+    def host(self, name: str) -> InventoryHost:
         """Return the host with this name. Raises KeyError."""
         for host in self.hosts:
             if host.name == name:
@@ -157,7 +157,7 @@ def read_inventory(path: Path) -> Inventory:
     return inventory
 
 
-def parse_hosts(output: str) -> Iterator[Host]:
+def parse_hosts(output: str) -> Iterator[InventoryHost]:
     """Yield the hosts in the output of the debug task. Raises CannotRun if the output of a host cannot be used."""
     decoder = json.JSONDecoder()
     for found in _RESULT.finditer(output):
@@ -166,7 +166,7 @@ def parse_hosts(output: str) -> Iterator[Host]:
             raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {facts}")
         groups, arguments = facts.pop("groups"), shlex.split(str(facts.pop("ssh_arguments")))
         texts = {name: str(value) for name, value in facts.items()}  # a user name such as 1000 arrives as a number
-        yield msgspec.convert(texts | {"groups": groups, "ssh_arguments": arguments}, Host, strict=False)
+        yield msgspec.convert(texts | {"groups": groups, "ssh_arguments": arguments}, InventoryHost, strict=False)
 
 
 def beside_python(command: str) -> str:

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from chaos.history import lines_of, number, text
-from chaos.hosts import Remote, RemoteError, Remotes
-from chaos.inventory import Host
+from chaos.inventory import InventoryHost
+from chaos.remotes import Remote, RemoteError, Remotes
 from tinysns.domain import events
 from tinysns.runtime import recent_log
 
@@ -24,7 +24,7 @@ _MOST_CHARACTERS = 1000
 
 
 @dataclass(frozen=True, slots=True)
-class Said:
+class JournalEntry:
     """One line of a host's journal."""
 
     at_ns: int
@@ -37,10 +37,10 @@ class Said:
 class Journal:
     """The lines of all hosts, sorted by time."""
 
-    lines: Sequence[Said] = ()
+    lines: Sequence[JournalEntry] = ()
 
-    def between(self, begin_ns: int, end_ns: int) -> list[Said]:
-        return [said for said in self.lines if begin_ns <= said.at_ns <= end_ns]
+    def between(self, begin_ns: int, end_ns: int) -> list[JournalEntry]:
+        return [entry for entry in self.lines if begin_ns <= entry.at_ns <= end_ns]
 
 
 def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[str]:
@@ -58,7 +58,7 @@ def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[st
         except RemoteError as e:
             yield f"the report has no journal of {host.name}: {e}"
             continue
-        lines = ({"t": at_ns - clock_ns, "e": "said", "x": said} for at_ns, said in found)
+        lines = ({"t": at_ns - clock_ns, "e": "said", "x": entry} for at_ns, entry in found)
         (folder / "events" / f"{host.name}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
@@ -66,8 +66,8 @@ def read_journal(folder: Path) -> Journal:
     """Read the journals of a run. Return an empty one if the runner has fetched none."""
     paths = folder.glob("events/*.jsonl")
     found = ((path.stem, line) for path in paths for line in lines_of(path))
-    lines = (Said(number(line, "t"), host, *events.read(text(line, "x"))) for host, line in found)
-    return Journal(sorted(lines, key=lambda said: said.at_ns))
+    lines = (JournalEntry(number(line, "t"), host, *events.read(text(line, "x"))) for host, line in found)
+    return Journal(sorted(lines, key=lambda entry: entry.at_ns))
 
 
 def _clock_ns(remote: Remote) -> int:
@@ -76,13 +76,13 @@ def _clock_ns(remote: Remote) -> int:
     Both wall clocks count as equal if the host's answer lies within the call.
     """
     asked_ns = time.time_ns()
-    said_ns = int(remote.run("date +%s%N"))
+    host_ns = int(remote.run("date +%s%N"))
     answered_ns, now_ns = time.time_ns(), time.monotonic_ns()
-    ahead_ns = 0 if asked_ns <= said_ns <= answered_ns else said_ns - (asked_ns + answered_ns) // 2
+    ahead_ns = 0 if asked_ns <= host_ns <= answered_ns else host_ns - (asked_ns + answered_ns) // 2
     return answered_ns - now_ns + ahead_ns
 
 
-def _read_recent_log(host: Host, since_ns: int) -> Iterator[tuple[int, str]]:
+def _read_recent_log(host: InventoryHost, since_ns: int) -> Iterator[tuple[int, str]]:
     """Yield (ns of the wall clock, text) for a host of the playground, which has no journal."""
     for entry in recent_log.read(Path(host.playground, host.name, "run")):
         at_ns = round((entry.event.at if entry.event and entry.event.at else entry.at) * 1e9)
@@ -94,7 +94,7 @@ def _parse(output: str) -> Iterator[tuple[int, str]]:
     """Yield (ns of the host's wall clock, text). If an entry has several lines, use only the first one."""
     for line in output.splitlines():
         if found := _LINE.fullmatch(line):
-            said = _OURS.sub(r"\1: \2", found[3])[:_MOST_CHARACTERS]
-            _, event = events.read(said)
+            entry = _OURS.sub(r"\1: \2", found[3])[:_MOST_CHARACTERS]
+            _, event = events.read(entry)
             logged_ns = int(found[1] + found[2]) * 1000
-            yield (round(event.at * 1e9) if event and event.at else logged_ns), said
+            yield (round(event.at * 1e9) if event and event.at else logged_ns), entry

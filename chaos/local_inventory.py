@@ -5,8 +5,8 @@ import tomllib
 from dataclasses import replace
 from pathlib import Path
 
-from chaos.errors import CannotRun
-from chaos.inventory import Host, Inventory
+from chaos.cannot_run import CannotRun
+from chaos.inventory import Inventory, InventoryHost
 from tinysns.play import registration
 
 
@@ -30,16 +30,16 @@ def read_playground() -> Inventory:
     return Inventory(folder, tuple(_host(folder, user, member, router) for member, router in members))
 
 
-def _host(folder: Path, user: str, member: dict[str, str | int], router: str) -> Host:
+def _host(folder: Path, user: str, member: dict[str, str | int], router: str) -> InventoryHost:
     name = str(member["name"])
     host = host_here(name, int(member["node"]), str(member["address"]), str(member["slave"]), router)
     return replace(host, service_user=user, data=str(folder / name / "data"), playground=str(folder))
 
 
-def host_here(name: str, node: int, master: str, slave: str, router: str) -> Host:
+def host_here(name: str, node: int, master: str, slave: str, router: str) -> InventoryHost:
     """Return a host of a cluster on this machine, from the addresses of its processes. The first one has the router."""
     master_port, slave_port, router_port = (int(address.rpartition(":")[2]) for address in (master, slave, router))
-    return Host(
+    return InventoryHost(
         name=name,
         groups=frozenset({"masters", "router"} if node == 1 else {"masters"}),
         rank=node,

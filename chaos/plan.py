@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 
 # Every second one is a kill of the leader, because clients notice that most.
 KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))

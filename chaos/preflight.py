@@ -2,17 +2,17 @@
 
 from collections.abc import Iterable, Sequence
 
+from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
-from chaos.errors import CannotRun
 from chaos.faults import FAULTS
-from chaos.hosts import Deadline, Remotes, wait_until
 from chaos.inventory import ANY, Inventory
 from chaos.plan import KILLS, Plan
+from chaos.remotes import Deadline, Remotes, wait_until
 
 Name = tuple[str, str]  # kind and target, as in the registry
 
 _LOOK_EVERY_SECONDS = 0.25
-_LOOKS_AT_NOBODY = 5  # attempts without any answer until the network counts as unreachable
+_UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
 
 
 def read_faults(text: str) -> Sequence[Name]:
@@ -44,7 +44,7 @@ def read_budgets(words: Iterable[str]) -> dict[str, float]:
     return found
 
 
-def sort_out(remotes: Remotes, wanted: Iterable[Name]) -> tuple[tuple[Name, ...], tuple[str, ...]]:
+def split_by_support(remotes: Remotes, wanted: Iterable[Name]) -> tuple[tuple[Name, ...], tuple[str, ...]]:
     """Return the faults that the hosts support, and a sentence for each of the others.
 
     Raises CannotRun for faults that are impossible in the playground.
@@ -69,7 +69,7 @@ def check_plan(remotes: Remotes, plan: Plan) -> None:
     unknown = [f"{kind} of {target}" for kind, target in names if (kind, target) not in FAULTS]
     if unknown:
         raise CannotRun(f"the plan holds faults that are not known: {', '.join(unknown)}; see `sns-chaos faults`")
-    _, impossible = sort_out(remotes, names)
+    _, impossible = split_by_support(remotes, names)
     if impossible:
         raise CannotRun(f"these hosts cannot have what the plan holds: {'; '.join(impossible)}")
 
@@ -86,8 +86,8 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     def missing() -> str:
         nonlocal silent, cluster
         cluster = look(inventory)
-        silent = 0 if _anybody(cluster) else silent + 1
-        if silent == _LOOKS_AT_NOBODY:
+        silent = 0 if _any_process_answers(cluster) else silent + 1
+        if silent == _UNANSWERED_ATTEMPTS:
             where = (
                 ", and run this where the service's network can be reached, for the lab with `lab/hosts exec` in front"
                 " of the command"
@@ -100,7 +100,7 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     except Deadline as e:
         raise CannotRun(f"the cluster is not healthy {e}; {remedy}") from e
     for master in cluster.masters:
-        if master.host.may_hurt not in (ANY, master.cluster_id):
+        if master.host.allowed_cluster not in (ANY, master.cluster_id):
             raise CannotRun(
                 f"{inventory.path} is not the lab: if the cluster {master.cluster_id} may be hurt, set chaos_cluster to"
                 " that in the inventory's vars"
@@ -108,7 +108,7 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     return cluster
 
 
-def _anybody(cluster: ClusterView) -> bool:
+def _any_process_answers(cluster: ClusterView) -> bool:
     return any(
         any(process.pid for process in processes)
         for processes in (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from chaos.cluster import ClusterView
-from chaos.faults import Process
+from chaos.faults import ProcessIdentity
 from chaos.history import Field, Line, Recorder, lines_of, number, real, text
 from chaos.journal import Journal, read_journal
 
@@ -30,19 +30,19 @@ class FaultRecord:
     done_ns: int = 0
     recovered_ns: int = 0
     host_clock: str = ""
-    before: Process = field(default_factory=Process)
-    after: Process = field(default_factory=Process)
+    before: ProcessIdentity = field(default_factory=ProcessIdentity)
+    after: ProcessIdentity = field(default_factory=ProcessIdentity)
     problem: str = ""  # why it was not injected, did not end, or harmed more than its target
     healed_ns: int = 0  # when it was undone; 0: nothing to undo
     evidence: str = ""  # output of the host that proves the fault
     waited_for: str = ""  # what recovered last
     others: str = ""  # other hosts with the same fault, separated by blanks
     bare_ms: float = 0.0  # the longest wait of the baseline's client in this time
-    pace: float = 1.0  # of the machine, see Bare.pace
+    pace: float = 1.0  # of the machine, see Baseline.pace
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
+class WindowRecord:
     """A part of the run with one fault."""
 
     number: int
@@ -93,9 +93,9 @@ class RunRecord:
     load: str = ""  # the options that repeat it
     cores: int = 0  # of the runner's machine; 0: not recorded
     idle_cores: float = 0.0  # on average during the windows
-    floors_ms: tuple[float, ...] = ()  # waits of the baseline's client after kills of its server
+    baseline_kills_ms: tuple[float, ...] = ()  # waits of the baseline's client after kills of its server
     faults: tuple[FaultRecord, ...] = ()
-    windows: tuple[Window, ...] = ()
+    windows: tuple[WindowRecord, ...] = ()
     left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
     leaders: tuple[Leader, ...] = ()  # at most one in each term, or consensus is broken
     digests: tuple[StateDigest, ...] = ()
@@ -163,9 +163,9 @@ def read_record(folder: Path) -> RunRecord:
         load=text(over, "load"),
         cores=number(over, "cores"),
         idle_cores=real(over, "idle_cores"),
-        floors_ms=tuple(real(line, "ms") for line in events["floor"]),
+        baseline_kills_ms=tuple(real(line, "ms") for line in events["floor"]),
         faults=tuple(faults[n] for n in sorted(faults)),
-        windows=tuple(Window(n, begin_ns, ends_ns[n]) for n, begin_ns in begins_ns.items() if n in ends_ns),
+        windows=tuple(WindowRecord(n, begin_ns, ends_ns[n]) for n, begin_ns in begins_ns.items() if n in ends_ns),
         left_out=tuple(text(line, "sentence") for line in events["left out"]),
         leaders=tuple(
             Leader(number(line, "term"), number(line, "node"), number(line, "t"), text(line, "host"))

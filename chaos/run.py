@@ -14,27 +14,27 @@ from datetime import datetime
 from pathlib import Path
 
 from chaos import history
-from chaos.bare import Bare
+from chaos.bare import Baseline
+from chaos.cannot_run import CannotRun
 from chaos.capacity import IdleMeter
-from chaos.claim import Claim
 from chaos.cluster import digests, look, routing_policy
-from chaos.errors import CannotRun
-from chaos.hosts import Deadline, Remotes, wait_until
-from chaos.inventory import Host, Inventory
+from chaos.cluster_lock import ClusterLock
+from chaos.early_stop import EarlyStop
+from chaos.inventory import Inventory, InventoryHost
 from chaos.journal import fetch_journals
 from chaos.plan import Plan
 from chaos.preflight import check_healthy, check_plan
 from chaos.record import RunRecorder
+from chaos.remotes import Deadline, Remotes, wait_until
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.reread import reread
 from chaos.traffic.suspension import Suspension
-from chaos.watch import Watch
 from chaos.window import FaultWindow, Timeouts
 from tinysns.client.status import Digest
 
 _COMPARE_SECONDS = 60.0
 
-Say = Callable[[str], None]
+OnProgress = Callable[[str], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +54,9 @@ def new_folder(parent: Path) -> Path:
     return folder
 
 
-def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out: Sequence[str] = ()) -> None:
+def run(
+    inventory: Inventory, options: Options, folder: Path, on_progress: OnProgress, left_out: Sequence[str] = ()
+) -> None:
     """Run a plan, and write all records to `folder`. An interrupt ends the run in order. Raises CannotRun.
 
     `left_out`: a sentence for each fault that the hosts do not support.
@@ -63,11 +65,11 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
     with contextlib.ExitStack() as stack:
         remotes = stack.enter_context(Remotes(inventory))
         check_plan(remotes, plan)
-        stack.enter_context(Claim(remotes))
+        stack.enter_context(ClusterLock(remotes))
         check_healthy(inventory, options.timeouts.healthy_seconds)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
-        bare = stack.enter_context(Bare())
+        bare = stack.enter_context(Baseline())
         traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, options.load, masters=masters))
         recorder = RunRecorder(folder)
         stack.callback(recorder.close)
@@ -75,7 +77,7 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
         for sentence in left_out:
             recorder.write("left out", sentence=sentence)
         (folder / "plan.json").write_text(plan.to_json() + "\n")
-        say(f"clients: {options.load}; report in {folder}")
+        on_progress(f"clients: {options.load}; report in {folder}")
         traffic.prepare()
         for client in traffic.names:
             recorder.write("client", name=client)
@@ -84,19 +86,21 @@ def run(inventory: Inventory, options: Options, folder: Path, say: Say, left_out
         began_ns = time.monotonic_ns()
         bare.begin()
         steps = enumerate(plan.steps, 1)
-        windows = (FaultWindow(n, step, plan, options.timeouts, remotes, recorder, bare, say) for n, step in steps)
-        suspension, meter = Suspension(traffic, inventory.router_addresses, say), IdleMeter()
-        if why := _go_through(windows, Watch(folder, plan.budgets_ms), suspension):
+        windows = (
+            FaultWindow(n, step, plan, options.timeouts, remotes, recorder, bare, on_progress) for n, step in steps
+        )
+        suspension, meter = Suspension(traffic, inventory.router_addresses, on_progress), IdleMeter()
+        if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
             recorder.write("problem", sentence=f"the run ended early: {why}")
-            say(f"the run ends early: {why}")
+            on_progress(f"the run ends early: {why}")
         recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
         suspension.finish()
-        finish(inventory, traffic, folder, recorder, say)
+        finish(inventory, traffic, folder, recorder, on_progress)
         for problem in fetch_journals(remotes, began_ns, folder):
-            say(problem)
+            on_progress(problem)
 
 
-def _go_through(windows: Iterable[FaultWindow], watch: Watch, suspension: Suspension) -> str:
+def _run_windows(windows: Iterable[FaultWindow], watch: EarlyStop, suspension: Suspension) -> str:
     """Run the windows. Return "", or why the run ended early."""
     try:
         for window in windows:
@@ -138,15 +142,17 @@ def _revision() -> str:
     return done.stdout.strip()
 
 
-def finish(inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRecorder, say: Say) -> None:
+def finish(
+    inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRecorder, on_progress: OnProgress
+) -> None:
     """Stop the clients, then read the whole timeline from each master and compare their states."""
-    say("clients stop; the last answers and deliveries come in")
+    on_progress("clients stop; the last answers and deliveries come in")
     problems = traffic.stop_writers()
     writers, _ = history.read_all(folder)
     last = max((write.position for writer in writers for write in writer.acknowledged), default=0)
     problems += traffic.stop_followers(last)
     for host in inventory.masters:
-        say(f"fresh read of the whole timeline on {host.name}")
+        on_progress(f"fresh read of the whole timeline on {host.name}")
         if problem := _reread(inventory, traffic.users[0], host, folder, f"reread-{host.name}"):
             problems.append(problem)
         else:
@@ -160,7 +166,7 @@ def finish(inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRe
     recorder.write("finished")
 
 
-def _reread(inventory: Inventory, user: str, host: Host, folder: Path, name: str) -> str:
+def _reread(inventory: Inventory, user: str, host: InventoryHost, folder: Path, name: str) -> str:
     """Read the whole timeline of a user from one master. Return "", or why that failed."""
     reader = history.Recorder(folder / "history" / f"{name}.jsonl")
     problem = reread(inventory.router_addresses, user, host.master, reader)

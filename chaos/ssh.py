@@ -15,8 +15,8 @@ from pathlib import Path
 
 import paramiko
 
-from chaos.errors import CannotRun
-from chaos.inventory import Host
+from chaos.cannot_run import CannotRun
+from chaos.inventory import InventoryHost
 
 _CONNECT_SECONDS = 5.0
 _ASK_SECONDS = 10.0
@@ -26,7 +26,7 @@ Socket = socket.socket | paramiko.ProxyCommand
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
+class SshSettings:
     """The settings that `ssh -G` prints for a host."""
 
     hostname: str
@@ -41,7 +41,7 @@ class Way:
     proxy_passes_socket: bool  # the command passes a connected socket, and ends
 
 
-def ssh_command(host: Host, *options: str) -> tuple[str, ...]:
+def ssh_command(host: InventoryHost, *options: str) -> tuple[str, ...]:
     """Return the command line with which Ansible logs in to a host, with more options."""
     words = ["-p", str(host.port)] if host.port else []
     words += ["-l", host.user] if host.user else []
@@ -49,26 +49,26 @@ def ssh_command(host: Host, *options: str) -> tuple[str, ...]:
     return ("ssh", *words, *host.ssh_arguments, *options, host.address)
 
 
-def log_in(host: Host) -> paramiko.SSHClient:
+def log_in(host: InventoryHost) -> paramiko.SSHClient:
     """Log in with paramiko. Raises CannotRun."""
-    way = find_way(host)
-    if way.has_revoked_keys:
+    settings = find_settings(host)
+    if settings.has_revoked_keys:
         raise CannotRun(f"cannot log in to {host.name} with paramiko: it does not support RevokedHostKeys")
     client = paramiko.SSHClient()
     try:
-        for file in way.known_hosts:
+        for file in settings.known_hosts:
             client.load_system_host_keys(file)
         client.connect(
-            way.key_alias or way.hostname,
-            port=22 if way.key_alias else way.port,  # only selects the host key: the socket is connected
-            username=way.user or None,
-            key_filename=list(way.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
-            allow_agent=not way.only_these_keys,
+            settings.key_alias or settings.hostname,
+            port=22 if settings.key_alias else settings.port,  # only selects the host key: the socket is connected
+            username=settings.user or None,
+            key_filename=list(settings.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
+            allow_agent=not settings.only_these_keys,
             look_for_keys=False,  # `ssh -G` has listed them
             timeout=_CONNECT_SECONDS,
             banner_timeout=_CONNECT_SECONDS,
             auth_timeout=_CONNECT_SECONDS,
-            sock=connect(way),
+            sock=connect(settings),
         )
     except Exception as e:  # paramiko's errors for unsupported keys and files have no common class
         client.close()
@@ -78,7 +78,7 @@ def log_in(host: Host) -> paramiko.SSHClient:
     return client
 
 
-def find_way(host: Host) -> Way:
+def find_settings(host: InventoryHost) -> SshSettings:
     """Return the SSH settings of a host. Raises CannotRun if `ssh -G` fails."""
     command = ssh_command(host, "-G")
     try:
@@ -87,10 +87,10 @@ def find_way(host: Host) -> Way:
         raise CannotRun(f"`{shlex.join(command)}` failed: {e}") from e
     if done.returncode:
         raise CannotRun(f"`{shlex.join(command)}` failed: {done.stderr.strip()}")
-    return read_way(done.stdout, host.ssh_arguments)
+    return parse_settings(done.stdout, host.ssh_arguments)
 
 
-def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
+def parse_settings(output: str, arguments: Sequence[str] = ()) -> SshSettings:
     """Parse the output of `ssh -G`. `arguments`: more options for ssh, of which a jump host needs some."""
     found: dict[str, list[str]] = {}
     for line in output.splitlines():
@@ -106,7 +106,7 @@ def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
     for token, value in (("%h", hostname), ("%p", str(port)), ("%r", user), ("%n", one("host")), ("%%", "%")):
         proxy = proxy.replace(token, value)
     known = [path for key in ("userknownhostsfile", "globalknownhostsfile") for path in one(key).split()]
-    return Way(
+    return SshSettings(
         hostname=hostname,
         port=port,
         user=user,
@@ -120,14 +120,14 @@ def read_way(output: str, arguments: Sequence[str] = ()) -> Way:
     )
 
 
-def connect(way: Way) -> Socket:
+def connect(settings: SshSettings) -> Socket:
     """Connect to the sshd of a host. Raises OSError, with the message of the proxy command if there is one."""
-    if not way.proxy:
-        sock = socket.create_connection((way.hostname, way.port), _CONNECT_SECONDS)
-    elif way.proxy_passes_socket:
-        sock = _passed_socket(way.proxy)
+    if not settings.proxy:
+        sock = socket.create_connection((settings.hostname, settings.port), _CONNECT_SECONDS)
+    elif settings.proxy_passes_socket:
+        sock = _passed_socket(settings.proxy)
     else:
-        return paramiko.ProxyCommand(shlex.join(("sh", "-c", f"exec {way.proxy}")))
+        return paramiko.ProxyCommand(shlex.join(("sh", "-c", f"exec {settings.proxy}")))
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # else each command waits 40 ms for a delayed ACK
     return sock
 

@@ -5,24 +5,24 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from chaos.bare import KILL_SECONDS, Bare
+from chaos.bare import KILL_SECONDS, Baseline
 from chaos.cluster import CatchingUp, ClusterView, look
-from chaos.faults import FAULTS, Fault, NotNow, Victim
-from chaos.hosts import Deadline, RemoteError, Remotes, wait_until
+from chaos.faults import FAULTS, BaseFault, CannotInject, Victim
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
+from chaos.remotes import Deadline, RemoteError, Remotes, wait_until
 
 # Before the first health check, because it would compete with the clients for CPU time.
 _QUIET_SECONDS = 1.0
 _LOOK_EVERY_SECONDS = 0.25
-_HEAL_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
+_UNDO_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
 _LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
-_FLOORS = 5  # kills of the baseline server in a run
+_BASELINE_KILLS = 5  # kills of the baseline server in a run
 
 
 @dataclass(frozen=True, slots=True)
 class Timeouts:
-    """How long the runner waits for the cluster, in seconds of `Bare.clock`."""
+    """How long the runner waits for the cluster, in seconds of `Baseline.clock`."""
 
     recover_seconds: float = 120.0  # after a fault; later counts as never
     healthy_seconds: float = 120.0  # before a fault
@@ -38,8 +38,8 @@ class FaultWindow:
     timeouts: Timeouts
     remotes: Remotes
     recorder: RunRecorder
-    bare: Bare
-    say: Callable[[str], None]
+    bare: Baseline
+    on_progress: Callable[[str], None]
 
     @property
     def seconds_left(self) -> float:
@@ -53,7 +53,7 @@ class FaultWindow:
         self._wait_until(lambda: "; ".join(self._look().problems()), self.timeouts.healthy_seconds)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
-        except (NotNow, RemoteError, Deadline) as e:
+        except (CannotInject, RemoteError, Deadline) as e:
             fault = FaultRecord(self.number, self.step.kind, self.step.target, problem=str(e))
         now_ns = time.monotonic_ns()
         fault = dataclasses.replace(
@@ -62,8 +62,10 @@ class FaultWindow:
             pace=self.bare.pace(begin_ns, now_ns),
         )
         self.recorder.fault(fault)
-        self.say(self._line(fault))
-        if self.bare.kills < _FLOORS and (not self.bare.kills or time.monotonic() + KILL_SECONDS < begin + seconds):
+        self.on_progress(self._line(fault))
+        if self.bare.kills < _BASELINE_KILLS and (
+            not self.bare.kills or time.monotonic() + KILL_SECONDS < begin + seconds
+        ):
             self.recorder.write("floor", ms=self.bare.kill())
         _pause_until(begin + seconds)
         self.recorder.write("window over", number=self.number)
@@ -73,7 +75,7 @@ class FaultWindow:
         fault = FAULTS[self.step.kind, self.step.target]
         _pause_until(at)
         victim = self._choose(fault)
-        record = self._strike(fault, victim)
+        record = self._inject_and_undo(fault, victim)
         _pause_until(time.monotonic() + _QUIET_SECONDS)
         catching_up, waited_for = CatchingUp(), ""
         cluster: ClusterView  # the newest status; on a busy machine, another request could fail
@@ -97,7 +99,7 @@ class FaultWindow:
             problem=fault.harm(cluster, victim),
         )
 
-    def _choose(self, fault: Fault) -> Victim:
+    def _choose(self, fault: BaseFault) -> Victim:
         """Choose the target. Raises Deadline.
 
         This tries more than once, because a healthy master may answer too late on a busy machine.
@@ -107,18 +109,18 @@ class FaultWindow:
         def missing() -> str:
             try:
                 found.append(fault.choose(self._look(), self.step.choice))
-            except NotNow as e:
+            except CannotInject as e:
                 return str(e)
             return ""
 
         self._wait_until(missing, self.timeouts.healthy_seconds)
         return found[0]
 
-    def _strike(self, fault: Fault, victim: Victim) -> FaultRecord:
+    def _inject_and_undo(self, fault: BaseFault, victim: Victim) -> FaultRecord:
         """Inject the fault, let it last, and undo it even if something fails in between."""
         seconds = self.plan.window_seconds * self.step.lasts if fault.lasts else 0.0
         try:
-            injection = fault.inject(self.remotes, victim, seconds + _HEAL_SECONDS)
+            injection = fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS)
             record = FaultRecord(
                 window=self.number,
                 kind=fault.kind,
@@ -134,25 +136,25 @@ class FaultWindow:
             self.recorder.fault(record)
             _pause_until(time.monotonic() + seconds)
         finally:
-            evidence = self._heal(fault, victim) if fault.lasts else ""
+            evidence = self._revert(fault, victim) if fault.lasts else ""
         if not fault.lasts:
             return record
         return dataclasses.replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
 
-    def _heal(self, fault: Fault, victim: Victim) -> str:
+    def _revert(self, fault: BaseFault, victim: Victim) -> str:
         """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""
         evidence = ""
 
         def failure() -> str:
             nonlocal evidence
             try:
-                evidence = fault.heal(self.remotes, victim)
+                evidence = fault.revert(self.remotes, victim)
             except RemoteError as e:
                 return str(e)
             return ""
 
         try:
-            wait_until(failure, _HEAL_SECONDS)
+            wait_until(failure, _UNDO_SECONDS)
         except Deadline as e:
             sentence = f"window {self.number}: the {fault.kind} could not be healed from here {e}"
             self.recorder.write("problem", sentence=sentence)

@@ -6,28 +6,28 @@ from pathlib import Path
 
 import click
 
-from chaos.bench.batches import posts_per_second
+from chaos.bench.bench_context import Bench, BenchContext, Effort, Lost
 from chaos.bench.deploys import deploy_fresh, deploy_second
 from chaos.bench.idle import idle
 from chaos.bench.kills import kill_available
 from chaos.bench.measure import Sink
 from chaos.bench.measured import Deployed
 from chaos.bench.newcomers import new_client
-from chaos.bench.posts import lone_100
-from chaos.bench.session import Bench, Effort, Lost, Session
+from chaos.bench.posts import posts_100
 from chaos.bench.spread import balanced_spread
 from chaos.bench.summary import write_summary
-from chaos.claim import Claim
+from chaos.bench.throughput import posts_per_second
+from chaos.cannot_run import CannotRun
+from chaos.cluster_lock import ClusterLock
 from chaos.command import inventory_option, run_cli
-from chaos.errors import CannotRun
-from chaos.hosts import Remotes
 from chaos.inventory import read_inventory
 from chaos.preflight import check_healthy
+from chaos.remotes import Remotes
 
 # Memory comes first, before the other benchmarks load the masters.
 BENCHES: dict[str, Bench] = {
     "idle_master_mib": idle,
-    "post_to_follower": lone_100,
+    "post_to_follower": posts_100,
     "posts_per_second": posts_per_second,
     "new_client_without_router": new_client,
     "available_kill_write_gap": kill_available,
@@ -38,7 +38,7 @@ BENCHES: dict[str, Bench] = {
 # balanced_spread needs another routing policy, and deploy_fresh needs hosts without a deployment.
 _ONLY_WHEN_ASKED = {"balanced_spread", "deploy_fresh"}
 _NAMES = {"post_to_follower_ms": "post_to_follower"}  # names in the files of this command
-_EFFORT = Effort(rounds=1, kills=20, lone_seconds=20.0, batches=1600)
+_EFFORT = Effort(rounds=1, kills=20, posting_seconds=20.0, batches=1600)
 _HEALTHY_SECONDS = 10.0
 
 
@@ -55,8 +55,8 @@ def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
         if only != ("deploy_fresh",):
             # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
             check_healthy(cluster.inventory, _HEALTHY_SECONDS)
-            stack.enter_context(Claim(remotes))
-        session = Session(cluster, _EFFORT, output / "runs", click.echo)
+            stack.enter_context(ClusterLock(remotes))
+        session = BenchContext(cluster, _EFFORT, output / "runs", click.echo)
         for name in only or (name for name in BENCHES if name not in _ONLY_WHEN_ASKED):
             session.sink = Sink()
             try:

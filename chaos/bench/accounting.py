@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 
 _CPU_CLOCK = 2  # CPUCLOCK_SCHED of the whole process; see clock_getcpuclockid(3)
 _VOLUNTARY = "voluntary_ctxt_switches:"

@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from chaos.bare import Bare, start_client, start_server
+from chaos.bare import Baseline, start_client, start_server
+from chaos.bench.bench_context import Effort
 from chaos.bench.measure import Sink
-from chaos.bench.session import Effort
 from chaos.helpers import ask, end
 from tinysns.local.ports import free_ports
 
@@ -21,7 +21,7 @@ def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
 
     The client calls every 5 ms. Its waits are computed like those of the service's clients.
     """
-    with Bare() as bare:
+    with Baseline() as bare:
         bare.begin()
         values = [bare.kill() for _ in range(effort.bare_kills)]
     sink.add("floor_kill", "ms", values)

@@ -8,8 +8,8 @@ import time
 from contextlib import ExitStack
 
 from chaos import helpers as processes
-from chaos.bench.session import Session
-from chaos.bench.traffic import lone_posts
+from chaos.bench.bench_context import BenchContext
+from chaos.bench.posting import single_author
 from tinysns.domain import events
 
 _HOGS = 2
@@ -18,17 +18,17 @@ _HOG = "while True: pass"
 _HEALTHY_SECONDS = 120.0
 
 
-def busy(session: Session) -> None:
+def busy(session: BenchContext) -> None:
     """Run the scenario, and add one value for each measure. Raises Lost if a post was lost."""
     cluster, seconds = session.cluster, session.effort.busy_minutes * 60
-    session.say(f"busy: {_HOGS} hogs beside 500 posts/s for {seconds:g} s")
+    session.on_progress(f"busy: {_HOGS} hogs beside 500 posts/s for {seconds:g} s")
     before = cluster.wait_healthy()
     sizes = {name: path.stat().st_size for name, path in cluster.logs().items()}
     with ExitStack() as stack:
-        run = stack.enter_context(lone_posts(session, "busy", _EVERY_MS, cluster.standby().host.master))
+        run = stack.enter_context(single_author(session, "busy", _EVERY_MS, cluster.standby().host.master))
         session.log_in(run.name)  # follows nobody, so its streams are silent
         masters = [host.master for host in cluster.inventory.masters]
-        watcher = processes.start_module("chaos.bench.streams", run.name, *masters)
+        watcher = processes.start_module("chaos.bench.ended_streams", run.name, *masters)
         stack.callback(processes.end, [watcher])
         processes.ask(watcher)
         hogs = [processes.start((sys.executable, "-c", _HOG)) for _ in range(_HOGS)]
@@ -55,7 +55,7 @@ def busy(session: Session) -> None:
         session.sink.add(name, "", [value])
     waits = [(w.answered_ns - w.invoked_ns) / 1e6 for w in run.writers[0].acknowledged]
     session.sink.add("busy_write_ms", "ms", waits)
-    session.say(
+    session.on_progress(
         f"busy: {after.term - before.term} new terms, {ended} streams ended, the disk blamed {blamed} times,"
         f" {restarts} masters restarted, {posts / seconds:.0f} posts/s"
     )

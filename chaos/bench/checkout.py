@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from tinysns.local.local_settings import Table
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -71,7 +71,7 @@ def ours() -> Checkout:
     return Checkout("ours", ROOT, _git("rev-parse", "HEAD") + dirty)
 
 
-def against(commit: str, say: Callable[[str], None]) -> Checkout:
+def against(commit: str, on_progress: Callable[[str], None]) -> Checkout:
     """Build a commit in a worktree below build/against, and return it. Raises CannotRun.
 
     Later runs use the worktree again. `make clean` removes it.
@@ -82,7 +82,7 @@ def against(commit: str, say: Callable[[str], None]) -> Checkout:
         _git("worktree", "prune")  # a worktree that was deleted by hand is still registered
         root.parent.mkdir(parents=True, exist_ok=True)
         _git("worktree", "add", "--detach", "--force", str(root), full)
-    say(f"building {full[:12]} in {root}")
+    on_progress(f"building {full[:12]} in {root}")
     # Its setup must use the machine's Python, not the environment of this checkout.
     path = os.pathsep.join(p for p in os.environ.get("PATH", "").split(os.pathsep) if not p.startswith(str(ROOT)))
     for variable in ("VIRTUAL_ENV", "PYTHONPATH", "PYTHONHOME"):  # its processes must not inherit them either

@@ -4,14 +4,14 @@ import re
 import subprocess
 import time
 
-from chaos.bench.session import Session
-from chaos.errors import CannotRun
+from chaos.bench.bench_context import BenchContext
+from chaos.cannot_run import CannotRun
 from chaos.inventory import beside_python
 
 _RUNS = 3
 
 
-def deploy_fresh(session: Session) -> None:
+def deploy_fresh(session: BenchContext) -> None:
     """Deploy to new hosts. Raises CannotRun if they were deployed already."""
     seconds, changed = _deploy(session)
     if changed < len(session.cluster.inventory.hosts):
@@ -21,7 +21,7 @@ def deploy_fresh(session: Session) -> None:
     session.sink.add("deploy_fresh", "s", [seconds])
 
 
-def deploy_second(session: Session) -> None:
+def deploy_second(session: BenchContext) -> None:
     """Deploy to deployed hosts several times. Raises CannotRun if a deploy changes something."""
     for _ in range(_RUNS):
         seconds, changed = _deploy(session)
@@ -30,7 +30,7 @@ def deploy_second(session: Session) -> None:
         session.sink.add("deploy_second", "s", [seconds])
 
 
-def _deploy(session: Session) -> tuple[float, int]:
+def _deploy(session: BenchContext) -> tuple[float, int]:
     """Run the playbook, and return (seconds, number of changed tasks). Raises CannotRun if it fails."""
     command = (beside_python("ansible-playbook"), "-i", str(session.cluster.inventory.path), "deploy.yml")
     begin = time.monotonic()
@@ -39,5 +39,5 @@ def _deploy(session: Session) -> tuple[float, int]:
     if done.returncode != 0:
         raise CannotRun(f"the deploy failed: {done.stdout.strip()[-500:]} {done.stderr.strip()[-500:]}")
     changed = sum(int(found) for found in re.findall(r"\bchanged=(\d+)", done.stdout))
-    session.say(f"deploy: {seconds:.1f} s, changed={changed}")
+    session.on_progress(f"deploy: {seconds:.1f} s, changed={changed}")
     return seconds, changed

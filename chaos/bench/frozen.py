@@ -5,31 +5,31 @@ import signal
 import time
 
 from chaos.bare import wait_ms
+from chaos.bench.bench_context import BenchContext
 from chaos.bench.freezable_master import FREEZE_SECONDS
-from chaos.bench.session import Session
-from chaos.bench.traffic import lone_posts
+from chaos.bench.posting import single_author
 from chaos.helpers import ask, end, start_module
 
 _EVERY_MS = 5.0
-_CALM_SECONDS = 1.0
+_FAULT_FREE_SECONDS = 1.0
 
 
-def frozen_python(session: Session) -> None:
+def frozen_python(session: BenchContext) -> None:
     """Add the number of new terms, and the longest wait of a writer on a standby. Raises Lost, CannotRun."""
     cluster = session.cluster
     leader, standby = cluster.leader(), cluster.standby().host.master
     signpost = start_module("chaos.bench.signpost", standby)
     try:
-        with lone_posts(session, "frozen", _EVERY_MS, standby, routers=(ask(signpost),)) as run:
-            time.sleep(_CALM_SECONDS)  # posts without a fault
+        with single_author(session, "frozen", _EVERY_MS, standby, routers=(ask(signpost),)) as run:
+            time.sleep(_FAULT_FREE_SECONDS)  # posts without a fault
             asked_ns = time.monotonic_ns()
             os.kill(leader.pid, signal.SIGUSR2)  # freezable_master.py
-            time.sleep(FREEZE_SECONDS + _CALM_SECONDS)  # the writer's waits in this time count
+            time.sleep(FREEZE_SECONDS + _FAULT_FREE_SECONDS)  # the writer's waits in this time count
     finally:
         end([signpost])
     answers = sorted(write.answered_ns for write in run.acknowledged)
-    waited = wait_ms(answers, asked_ns, until_ns=asked_ns + int((FREEZE_SECONDS + _CALM_SECONDS / 2) * 1e9))
+    waited = wait_ms(answers, asked_ns, until_ns=asked_ns + int((FREEZE_SECONDS + _FAULT_FREE_SECONDS / 2) * 1e9))
     terms = cluster.leader().term - leader.term
     session.sink.add("frozen_python_new_terms", "", [terms])
     session.sink.add("frozen_python_write_gap", "ms", [waited])
-    session.say(f"frozen_python: {terms} new terms, a writer on a standby waited {waited:.0f} ms")
+    session.on_progress(f"frozen_python: {terms} new terms, a writer on a standby waited {waited:.0f} ms")

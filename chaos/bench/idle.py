@@ -5,18 +5,18 @@ import time
 from chaos.bare import start_server
 from chaos.bare_server import ECHO
 from chaos.bench import accounting
-from chaos.bench.session import Session
+from chaos.bench.bench_context import BenchContext
 from chaos.capacity import IdleMeter
 from chaos.helpers import ask, end, start_module
 from tinysns.local.ports import free_ports
 from tinysns.wire.csce438 import sns_pb2
 
-_CALM_SECONDS = 3.0  # for work that the start or earlier measures have left
+_FAULT_FREE_SECONDS = 3.0  # for work that the start or earlier measures have left
 _STREAMS = 1000
 _SETTLE_SECONDS = 3.0  # until memory that only the opening needed is freed
 
 
-def idle(session: Session) -> None:
+def idle(session: BenchContext) -> None:
     """Add the memory of each master, and the CPU time of all processes in per cent of one core.
 
     `others_cpu_percent` is the CPU time of everything else on this machine. If it is high, trust only ratios to another
@@ -24,10 +24,10 @@ def idle(session: Session) -> None:
     """
     resident = [master.resident_bytes / 2**20 for master in session.cluster.wait_healthy().masters]
     session.sink.add("idle_master_mib", "MiB", resident)
-    session.say(f"idle: masters hold {', '.join(f'{mib:.0f}' for mib in resident)} MiB")
+    session.on_progress(f"idle: masters hold {', '.join(f'{mib:.0f}' for mib in resident)} MiB")
     if not (pids := session.cluster.pids()):
         return
-    time.sleep(_CALM_SECONDS)  # no event reports the end of that work
+    time.sleep(_FAULT_FREE_SECONDS)  # no event reports the end of that work
     meter = IdleMeter()
     span = accounting.watch(pids, session.effort.idle_seconds)
     busy_cores = meter.cores - meter.idle_cores()
@@ -37,10 +37,12 @@ def idle(session: Session) -> None:
     session.sink.add("idle_switches_per_second", "1/s", [sum(switches.values())], parts=switches)
     others = busy_cores * 100 - sum(cpu.values())
     session.sink.add("others_cpu_percent", "% of core", [max(0.0, others)])
-    session.say(f"idle: {sum(cpu.values()):.1f} % of a core, {sum(switches.values()):,.0f} context switches a second")
+    session.on_progress(
+        f"idle: {sum(cpu.values()):.1f} % of a core, {sum(switches.values()):,.0f} context switches a second"
+    )
 
 
-def idle_streams(session: Session) -> None:
+def idle_streams(session: BenchContext) -> None:
     """Add the memory that a silent timeline of a course client takes in the router, and in a bare server.
 
     Only the second thousand of timelines counts, because the first one also fills memory pools.
@@ -58,7 +60,7 @@ def idle_streams(session: Session) -> None:
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
     session.sink.add("floor_stream", "KiB", [floor])
     session.sink.add("idle_stream_kib", "KiB", [found], of="floor_stream")
-    session.say(f"idle_stream_kib: {found:.1f}, of a bare server {floor:.1f}")
+    session.on_progress(f"idle_stream_kib: {found:.1f}, of a bare server {floor:.1f}")
 
 
 def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:

@@ -6,30 +6,30 @@ import signal
 import time
 
 from chaos.bare import FAULT_NS, wait_ms
-from chaos.bench.batches import fill
-from chaos.bench.session import Session
-from chaos.bench.traffic import lone_posts
+from chaos.bench.bench_context import BenchContext
+from chaos.bench.posting import single_author
+from chaos.bench.throughput import fill
 
 _EVERY_MS = 5.0
-_CALM_SECONDS = 1.0  # with a healthy cluster, before the kill
+_FAULT_FREE_SECONDS = 1.0  # with a healthy cluster, before the kill
 _JITTER_SECONDS = 0.2  # so that kills do not synchronise with timers of the service
-_FLOOR = "floor_kill"
+_BASELINE = "floor_kill"
 
 
-def kill_available(session: Session) -> None:
+def kill_available(session: BenchContext) -> None:
     """Kill the leader several times, and add the waits of a writer and of a follower for each kill.
 
     The follower reads from a standby, which may become the next leader.
     """
     cluster = session.cluster
     kills: list[tuple[int, int, int]] = []  # times: before the kill, after it, and when the new master served
-    with lone_posts(session, "kills", _EVERY_MS, cluster.standby().host.master) as run:
+    with single_author(session, "kills", _EVERY_MS, cluster.standby().host.master) as run:
         for n in range(session.effort.kills):
             run.traffic.move_followers(cluster.standby(n).host.master)
             victim = cluster.leader()
-            time.sleep(_CALM_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
+            time.sleep(_FAULT_FREE_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
             kills.append((*cluster.kill_leader(victim), cluster.wait_serving(victim)))
-        time.sleep(_CALM_SECONDS)  # until the wait after the last kill has ended
+        time.sleep(_FAULT_FREE_SECONDS)  # until the wait after the last kill has ended
     acknowledged = sorted(write.answered_ns for write in run.acknowledged)
     delivered = sorted(delivery.at_ns for delivery in run.follower.deliveries)
     writes = [wait_ms(acknowledged, asked, until_ns=killed + FAULT_NS) for asked, killed, _ in kills]
@@ -37,23 +37,23 @@ def kill_available(session: Session) -> None:
         wait_ms(delivered, asked, until_ns=killed + FAULT_NS, within=acknowledged) for asked, killed, _ in kills
     ]
     back = [wait_ms(acknowledged, asked, until_ns=served) for asked, _, served in kills]
-    session.sink.add("available_kill_write_gap", "ms", writes, of=_FLOOR)
-    session.sink.add("available_kill_timeline_gap", "ms", timeline, of=_FLOOR)
-    session.sink.add("available_kill_write_gap_until_back", "ms", back, of=_FLOOR)
-    session.say(f"kills: a writer waited {', '.join(f'{value:.0f}' for value in writes)} ms")
+    session.sink.add("available_kill_write_gap", "ms", writes, of=_BASELINE)
+    session.sink.add("available_kill_timeline_gap", "ms", timeline, of=_BASELINE)
+    session.sink.add("available_kill_write_gap_until_back", "ms", back, of=_BASELINE)
+    session.on_progress(f"kills: a writer waited {', '.join(f'{value:.0f}' for value in writes)} ms")
 
 
-def restart_to_serving(session: Session) -> None:
+def restart_to_serving(session: BenchContext) -> None:
     """Kill standbys, and add how long each one needs to serve again, with at least `state_posts` posts in its state."""
     if (missing := session.effort.state_posts - session.posts) > 0:
-        session.say(f"restart: {missing:,} posts first, so that there are {session.effort.state_posts:,}")
+        session.on_progress(f"restart: {missing:,} posts first, so that there are {session.effort.state_posts:,}")
         fill(session, missing)
     values = []
     for n in range(session.effort.restarts):
         victim = session.cluster.standby(n)
-        time.sleep(_CALM_SECONDS)  # a pause between two restarts
+        time.sleep(_FAULT_FREE_SECONDS)  # a pause between two restarts
         killed_ns = time.monotonic_ns()
         os.kill(victim.pid, signal.SIGKILL)
         values.append((session.cluster.wait_serving(victim) - killed_ns) / 1e6)
     session.sink.add("restart_to_serving_ms", "ms", values, parts={"posts in the state": session.posts})
-    session.say(f"restarts: {', '.join(f'{value:.0f}' for value in values)} ms")
+    session.on_progress(f"restarts: {', '.join(f'{value:.0f}' for value in values)} ms")

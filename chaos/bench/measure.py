@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from chaos.checks.summary import summarise
+from chaos.checks.percentiles import summarise
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,13 +14,13 @@ import grpc
 
 from chaos.bench import freezable_master
 from chaos.bench.checkout import Checkout
+from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, MasterView, look
-from chaos.errors import CannotRun
 from chaos.faults import FAULTS
-from chaos.hosts import Remotes
-from chaos.inventory import Host, Inventory
+from chaos.inventory import Inventory, InventoryHost
 from chaos.local_inventory import host_here
 from chaos.loop import complete
+from chaos.remotes import Remotes
 from tinysns.client import calls
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.channels import open_channel
@@ -43,7 +43,7 @@ def _cannot_run() -> Iterator[None]:
         raise CannotRun(str(e)) from e
 
 
-class Measured(ABC):
+class BenchCluster(ABC):
     """A cluster that can be measured."""
 
     def __init__(self, inventory: Inventory) -> None:
@@ -90,7 +90,7 @@ class Measured(ABC):
         return complete(_serving(killed.host, killed.pid, time.monotonic() + _SERVING_SECONDS))
 
 
-class Deployed(Measured):
+class Deployed(BenchCluster):
     """A cluster that Ansible has deployed."""
 
     def __init__(self, remotes: Remotes) -> None:
@@ -103,7 +103,7 @@ class Deployed(Measured):
         return injection.asked_ns, injection.done_ns
 
 
-class Local(Measured):
+class Local(BenchCluster):
     """A cluster on this machine. It keeps its data and addresses when it is stopped."""
 
     @_cannot_run()
@@ -148,11 +148,11 @@ class Local(Measured):
 
 
 def is_master(name: str) -> bool:
-    """Check whether a name from `Measured.pids` means a master."""
+    """Check whether a name from `BenchCluster.pids` means a master."""
     return name.startswith(("leader", "standby"))
 
 
-async def _serving(host: Host, pid_before: int, deadline: float) -> int:
+async def _serving(host: InventoryHost, pid_before: int, deadline: float) -> int:
     """Poll the master of a host until a new process serves.
 
     First, try a plain socket: a refused connection takes almost no CPU time from the starting master.

@@ -5,27 +5,27 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from chaos.bench.bench_context import BenchContext
 from chaos.bench.measured import Deployed
-from chaos.bench.session import Session
-from chaos.hosts import Remotes
 from chaos.inventory import Inventory
 from chaos.loop import complete
+from chaos.remotes import Remotes
 from tinysns.client import Client
 
 _UNIT = "tinysns-router"
 _RUNS = 30
 _DEAD_SECONDS = 60.0
-_CALM_SECONDS = 15.0
+_FAULT_FREE_SECONDS = 15.0
 _UNDONE_SECONDS = 120  # then the host starts the router itself, if the runner has died
 
 
-def new_client(session: Session) -> None:
+def new_client(session: BenchContext) -> None:
     """Add the wait of each new client, first with the router, then without it. Raises SnsError if a client fails."""
     assert isinstance(session.cluster, Deployed), "systemd stops and starts the router"
     inventory = session.cluster.inventory
-    session.say(f"{_RUNS} clients come within {_CALM_SECONDS:g} s")
-    session.sink.add("new_client", "ms", complete(_come(inventory, _CALM_SECONDS)))
-    session.say(f"and {_RUNS} more within the {_DEAD_SECONDS:g} s in which the router is stopped")
+    session.on_progress(f"{_RUNS} clients come within {_FAULT_FREE_SECONDS:g} s")
+    session.sink.add("new_client", "ms", complete(_come(inventory, _FAULT_FREE_SECONDS)))
+    session.on_progress(f"and {_RUNS} more within the {_DEAD_SECONDS:g} s in which the router is stopped")
     with _router_stopped(session.cluster.remotes):
         session.sink.add("new_client_without_router", "ms", complete(_come(inventory, _DEAD_SECONDS)))
 

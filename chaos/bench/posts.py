@@ -3,9 +3,9 @@
 import time
 
 from chaos.bench import accounting
+from chaos.bench.bench_context import BenchContext
 from chaos.bench.measured import is_master
-from chaos.bench.session import Session
-from chaos.bench.traffic import lone_posts, posting
+from chaos.bench.posting import posting, single_author
 from chaos.traffic.processes import Load
 from chaos.traffic.writer import Pace
 
@@ -17,24 +17,24 @@ _BUSY_PER_SECOND = 1000 / _BUSY.pace.every_ms * _BUSY.writers
 _CARRIED_PART = 0.95  # of the pace; below it a queue grows
 
 
-def lone_100(session: Session) -> None:
+def posts_100(session: BenchContext) -> None:
     """Post 100 times a second. Add the latency of each post to a follower on another master, and the cost per post."""
-    _lone(session, 100)
+    _single_posts(session, 100)
 
 
-def lone_500(session: Session) -> None:
-    """Post 500 times a second, and add the same measures as `lone_100`."""
-    _lone(session, 500)
+def posts_500(session: BenchContext) -> None:
+    """Post 500 times a second, and add the same measures as `posts_100`."""
+    _single_posts(session, 500)
 
 
-def _lone(session: Session, per_second: int) -> None:
+def _single_posts(session: BenchContext, per_second: int) -> None:
     cluster, sink = session.cluster, session.sink
     servers = cluster.pids()
     masters = [name for name in servers if is_master(name)]
     fsyncs, fsync_begin_ns, fsync_end_ns = None, 0, 0
-    with lone_posts(session, f"lone-{per_second}", 1000 / per_second, cluster.standby().host.master) as run:
+    with single_author(session, f"lone-{per_second}", 1000 / per_second, cluster.standby().host.master) as run:
         time.sleep(_WARM_SECONDS)
-        span = accounting.watch(servers | run.pids, session.effort.lone_seconds)
+        span = accounting.watch(servers | run.pids, session.effort.posting_seconds)
         if masters:  # afterwards, because counting takes CPU time
             fsync_begin_ns = time.monotonic_ns()
             fsyncs = accounting.count_fsyncs([servers[name] for name in masters], _FSYNC_SECONDS)
@@ -46,7 +46,9 @@ def _lone(session: Session, per_second: int) -> None:
         wakeups = {name: span.used[name].wakeups / posts for name in masters}
         sink.add(f"cpu_ms_per_post_{per_second}", "ms", [sum(cpu[name] for name in masters)], parts=cpu)
         sink.add(f"wakeups_per_post_{per_second}", "", [sum(wakeups.values())], parts=wakeups)
-        session.say(f"{per_second} posts/s: masters {sum(cpu[name] for name in masters):.2f} ms of CPU per post")
+        session.on_progress(
+            f"{per_second} posts/s: masters {sum(cpu[name] for name in masters):.2f} ms of CPU per post"
+        )
     if fsyncs is not None:
         counted = sum(fsync_begin_ns <= write.answered_ns < fsync_end_ns for write in acknowledged)
         sink.add(f"fsyncs_per_post_{per_second}", "", [fsyncs / max(1, counted)])
@@ -58,10 +60,10 @@ def _lone(session: Session, per_second: int) -> None:
     suffix = "" if per_second == 100 else f"_{per_second}"
     sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
     median_ms = sorted(waits)[len(waits) // 2]
-    session.say(f"{per_second} posts/s: reached {posts / span.seconds:.0f}, to the follower {median_ms:.1f} ms")
+    session.on_progress(f"{per_second} posts/s: reached {posts / span.seconds:.0f}, to the follower {median_ms:.1f} ms")
 
 
-def busy_posts(session: Session) -> None:
+def busy_posts(session: BenchContext) -> None:
     """Post 600 times a second from three authors, with a follower on each standby.
 
     Add the latency of each post, and the CPU time of all masters per post.
@@ -70,7 +72,7 @@ def busy_posts(session: Session) -> None:
     standbys = [master.host.master for master in cluster.wait_healthy().masters if not master.leads]
     with posting(session, "busy-posts", _BUSY, standbys) as run:
         time.sleep(_WARM_SECONDS)
-        span = accounting.watch(cluster.pids() | run.pids, session.effort.lone_seconds)
+        span = accounting.watch(cluster.pids() | run.pids, session.effort.posting_seconds)
     acknowledged = run.acknowledged
     answered = sum(write.answered_ns in span for write in acknowledged)
     cpu = span.cpu_ms_per(answered)
@@ -86,7 +88,7 @@ def busy_posts(session: Session) -> None:
     sink.add("busy_posts_reached_per_second", "posts/s", [reached])
     if reached < _CARRIED_PART * _BUSY_PER_SECOND:
         sink.note(f"busy_posts: this machine did not carry {_BUSY_PER_SECOND:g} posts/s, so that a queue grew")
-    session.say(
+    session.on_progress(
         f"{_BUSY_PER_SECOND:g} posts/s of three authors: reached {reached:.0f},"
         f" masters {masters_ms:.2f} ms of CPU per post, acknowledged after {sorted(answers)[len(answers) // 2]:.1f} ms,"
         f" at followers after {sorted(deliveries)[len(deliveries) // 2]:.1f} ms"

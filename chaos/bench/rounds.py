@@ -8,21 +8,21 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from chaos.bench.baselines import BASELINES
-from chaos.bench.batches import overload, posts_per_second
+from chaos.bench.bench_context import Bench, BenchContext, Effort
 from chaos.bench.busy import busy
 from chaos.bench.frozen import frozen_python
 from chaos.bench.idle import idle, idle_streams
 from chaos.bench.kills import kill_available, restart_to_serving
 from chaos.bench.measure import Sink
-from chaos.bench.posts import busy_posts, lone_100, lone_500
-from chaos.bench.session import Bench, Effort, Session
+from chaos.bench.posts import busy_posts, posts_100, posts_500
+from chaos.bench.throughput import overload, posts_per_second
 
 # In the order of each round: first measures that need an idle machine, last those that add many posts.
 BENCHES: dict[str, Bench] = {
     "idle_cpu_percent": idle,
-    "post_to_follower_ms": lone_100,
-    "cpu_ms_per_post_100": lone_100,
-    "cpu_ms_per_post_500": lone_500,
+    "post_to_follower_ms": posts_100,
+    "cpu_ms_per_post_100": posts_100,
+    "cpu_ms_per_post_500": posts_500,
     "busy_posts": busy_posts,
     "available_kill_write_gap": kill_available,
     "available_kill_timeline_gap": kill_available,
@@ -53,12 +53,12 @@ def chosen(only: Sequence[str]) -> tuple[list[str], list[str]]:
 
 
 def run(
-    sessions: Sequence[Session],
+    sessions: Sequence[BenchContext],
     only: Sequence[str],
     effort: Effort,
     folder: Path,
     baselines: Sink,
-    say: Callable[[str], None],
+    on_progress: Callable[[str], None],
 ) -> None:
     """Run all rounds. Raises Lost, CannotRun.
 
@@ -68,7 +68,7 @@ def run(
     benches = list(dict.fromkeys(BENCHES[name] for name in measures if name not in SCENARIOS))
     scenarios = [BENCHES[name] for name in measures if name in SCENARIOS]
     for n in range(effort.rounds if benches or wanted else 0):
-        say(f"round {n + 1} of {effort.rounds}")
+        on_progress(f"round {n + 1} of {effort.rounds}")
         for name in wanted:
             BASELINES[name](effort, baselines, folder)
         for session in sessions if n % 2 == 0 else reversed(sessions):
@@ -77,7 +77,7 @@ def run(
         _measure(session, scenarios)
 
 
-def _measure(session: Session, benches: Sequence[Bench]) -> None:
+def _measure(session: BenchContext, benches: Sequence[Bench]) -> None:
     if benches:
         with session.cluster.running():
             for bench in benches:

@@ -26,12 +26,12 @@ async def _hold(address: str, method: str, first: bytes) -> None:
         calls.append(call)
 
     async with open_channel(address) as channel:
-        orders.tell("ready")
+        orders.send("ready")
         try:
             while True:
                 for _ in range(int(await orders.wait_for("open")) // _AT_ONCE):
                     await asyncio.gather(*(open_one() for _ in range(_AT_ONCE)))
-                orders.tell("opened")
+                orders.send("opened")
         except Abandoned:
             return
 

@@ -12,9 +12,9 @@ from contextlib import AsyncExitStack
 
 import grpc
 
-from chaos.bench.session import Session
+from chaos.bench.bench_context import BenchContext
+from chaos.cannot_run import CannotRun
 from chaos.cluster import observe
-from chaos.errors import CannotRun
 from chaos.inventory import Inventory
 from chaos.loop import complete
 from tinysns.client import Client, calls
@@ -27,10 +27,10 @@ _ANSWER_SECONDS = 10.0
 _BALANCED = "balanced"
 
 
-def balanced_spread(session: Session) -> None:
+def balanced_spread(session: BenchContext) -> None:
     """Add the number of timelines on each master. Raises CannotRun with another policy."""
     counts = complete(_measure(session.cluster.inventory))
-    session.say("timelines: " + ", ".join(f"{host} {count}" for host, count in counts.items()))
+    session.on_progress("timelines: " + ", ".join(f"{host} {count}" for host, count in counts.items()))
     session.sink.add("balanced_spread", "timelines", [*counts.values()])
 
 

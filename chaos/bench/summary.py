@@ -6,7 +6,7 @@ from pathlib import Path
 from statistics import median
 
 from chaos.bench.measure import Measure
-from chaos.checks.summary import summarise
+from chaos.checks.percentiles import summarise
 
 FILE = "summary.json"
 Entry = dict[str, str | int | float | dict[str, float]]

@@ -43,7 +43,7 @@ class Delivered:
         return not (self.lost or self.duplicated or self.disordered or self.invented)
 
 
-def judge_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
+def check_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
     """Compare the answers that writers received with the posts that readers received."""
     written = {write.text: write for writer in writers for write in writer.writes}
     sources = {write.text: writer.name for writer in writers for write in writer.writes}

@@ -15,7 +15,7 @@ LEAST_VALUES = 5  # on each side
 _CONFIDENCE = 0.99  # high, because a table has many comparisons
 
 
-class Change(StrEnum):
+class Trend(StrEnum):
     BETTER = "better"
     WORSE = "worse"
     NOISE = "no more than noise"
@@ -30,7 +30,7 @@ class Difference:
     after: float
     low: float
     high: float
-    change: Change
+    change: Trend
 
 
 def difference(before: Sequence[float], after: Sequence[float], *, more_is_better: bool = False) -> Difference:
@@ -41,9 +41,9 @@ def difference(before: Sequence[float], after: Sequence[float], *, more_is_bette
     old, new = medians(before, random), medians(after, random)
     low, high = map(float, numpy.quantile(new / old, ((1 - _CONFIDENCE) / 2, (1 + _CONFIDENCE) / 2)))
     if min(len(before), len(after)) < LEAST_VALUES:
-        change = Change.TOO_FEW
+        change = Trend.TOO_FEW
     elif low <= 1 <= high:
-        change = Change.NOISE
+        change = Trend.NOISE
     else:
-        change = Change.BETTER if (low > 1) == more_is_better else Change.WORSE
+        change = Trend.BETTER if (low > 1) == more_is_better else Trend.WORSE
     return Difference(float(numpy.median(before)), float(numpy.median(after)), low, high, change)

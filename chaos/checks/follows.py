@@ -14,9 +14,9 @@ from chaos.history import Change, MixerHistory, Result, Write, WriterHistory
 _NEVER_NS = 1 << 62
 
 
-def judge_follows(mixers: Sequence[MixerHistory], writers: Sequence[WriterHistory]) -> tuple[Finding, ...]:
+def check_follows(mixers: Sequence[MixerHistory], writers: Sequence[WriterHistory]) -> tuple[Finding, ...]:
     """Return everything that is wrong with the follows of these users."""
-    return tuple(finding for mixer in mixers for finding in (*_answers(mixer), *_entitlements(mixer, writers)))
+    return tuple(finding for mixer in mixers for finding in (*_answers(mixer), *_wrong_timeline_posts(mixer, writers)))
 
 
 def _answers(mixer: MixerHistory) -> Iterator[Finding]:
@@ -46,7 +46,7 @@ def calls_about(mixer: MixerHistory, author: str) -> list[Call]:
     return calls
 
 
-def _entitlements(mixer: MixerHistory, writers: Sequence[WriterHistory]) -> Iterator[Finding]:
+def _wrong_timeline_posts(mixer: MixerHistory, writers: Sequence[WriterHistory]) -> Iterator[Finding]:
     if not mixer.timeline.ended:
         return  # an incomplete timeline proves nothing; the verdict reports it
     received = {delivery.text for delivery in mixer.timeline.deliveries}

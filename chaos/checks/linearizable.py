@@ -52,7 +52,7 @@ def wrong_answer(calls: Sequence[Call]) -> Call | None:
     lost = [0, 0]  # calls without an answer: unfollows, follows
     for _, answers, call in sorted(_events(calls), key=lambda event: event[:2]):
         if answers:
-            worlds = _thriftiest({_forget(world, call) for world in _until(call, worlds, pending, lost)})
+            worlds = _minimal({_without(world, call) for world in _until(call, worlds, pending, lost)})
             pending.remove(call)
             if not worlds:
                 return call
@@ -90,11 +90,11 @@ def _until(call: Call, worlds: set[_World], pending: set[Call], lost: Sequence[i
                 rest.append(found)
 
 
-def _forget(world: _World, call: Call) -> _World:
+def _without(world: _World, call: Call) -> _World:
     return _World(world.follows, world.done - {call}, world.lost_follows, world.lost_unfollows)
 
 
-def _thriftiest(worlds: set[_World]) -> set[_World]:
+def _minimal(worlds: set[_World]) -> set[_World]:
     """Remove worlds that differ from another one only in higher counts of calls without an answer."""
 
     def surpassed(world: _World) -> bool:

@@ -49,10 +49,10 @@ def _elections(journal: Journal, begin_ns: int, end_ns: int) -> list[_Election]:
     """Return the elections in this time, sorted by term."""
     noticed_ns: dict[int, int] = {}
     elected_ns: dict[int, int] = {}
-    for said in journal.between(begin_ns, end_ns):
-        if isinstance(event := said.event, Elected):
-            lost_ns = said.at_ns - round(event.lost_ms * _NS_PER_MS)
+    for entry in journal.between(begin_ns, end_ns):
+        if isinstance(event := entry.event, Elected):
+            lost_ns = entry.at_ns - round(event.lost_ms * _NS_PER_MS)
             noticed_ns[event.term] = min(lost_ns, noticed_ns.get(event.term, lost_ns))
             if event.here:
-                elected_ns[event.term] = said.at_ns
+                elected_ns[event.term] = entry.at_ns
     return [_Election(noticed_ns[term], elected_ns[term]) for term in sorted(elected_ns)]

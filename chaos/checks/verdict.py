@@ -3,7 +3,7 @@
     fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, masters
                 disagree, a target did not recover, or a fault harmed another process
     too slow    no guarantee was broken, but clients waited longer than the budget for this kind of fault allows
-    no verdict  nothing was wrong, but the run did not test everything (unseen.py)
+    no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
 
 The last posts of a course client may be lost if a fault hits its router.
@@ -14,8 +14,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
-from chaos.checks.course import CoursePosts, as_writers, check_stopped_readers, judge_course
-from chaos.checks.delivery import Delivered, Finding, judge_delivery
+from chaos.checks.course_posts import CoursePosts, as_writers, check_course, check_stopped_readers
+from chaos.checks.coverage import coverage_gaps
+from chaos.checks.delivery import Delivered, Finding, check_delivery
 from chaos.checks.downtime import (
     acknowledged,
     arrivals_downtime_ms,
@@ -24,12 +25,11 @@ from chaos.checks.downtime import (
     timeline_downtime_ms,
     writes_downtime_ms,
 )
-from chaos.checks.follows import judge_follows
+from chaos.checks.follows import check_follows
 from chaos.checks.phases import Phases, phases
-from chaos.checks.unseen import unseen
-from chaos.history import Histories, Stay
+from chaos.history import CourseTimeline, Histories
 from chaos.plan import Plan
-from chaos.record import FaultRecord, RunRecord, Window
+from chaos.record import FaultRecord, RunRecord, WindowRecord
 
 
 class Word(StrEnum):
@@ -40,11 +40,11 @@ class Word(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class JudgedFault:
+class CheckedFault:
     """A fault that was injected, and the longest waits of clients for it."""
 
     fault: FaultRecord
-    window: Window
+    window: WindowRecord
     writes_ms: float
     timeline_ms: float
     reads_ms: float
@@ -70,17 +70,17 @@ class Verdict:
     follows: tuple[Finding, ...]
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
-    faults: tuple[JudgedFault, ...]
+    faults: tuple[CheckedFault, ...]
     stopped_readers: tuple[str, ...]  # a sentence for each one that missed posts
 
 
-def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
+def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     """Check the records of a run, and return the verdict."""
-    delivered = judge_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers)
-    course = judge_course(seen.courses, seen.readers, lambda stay: _router_was_hit(record, stay))
-    follows = judge_follows(seen.mixers, seen.writers)
+    delivered = check_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers)
+    course = check_course(seen.courses, seen.readers, lambda timeline: _router_had_fault(record, timeline))
+    follows = check_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
-    faults = tuple(_judge_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
+    faults = tuple(_check_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
     stopped = tuple(check_stopped_readers(record, seen))
     failures = (
         *_wrong_posts(delivered, course),
@@ -90,20 +90,20 @@ def judge(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         *states,
         *_not_recovered(record),
     )
-    waits_ms = {judged.fault.window: judged.writes_ms for judged in faults}
-    slow, missing = _over_budget(plan, faults), unseen(plan, record, seen, waits_ms)
+    waits_ms = {checked.fault.window: checked.writes_ms for checked in faults}
+    slow, missing = _over_budget(plan, faults), coverage_gaps(plan, record, seen, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
     return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, stopped)
 
 
-def _judge_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> JudgedFault:
+def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> CheckedFault:
     window = next((w for w in record.windows if w.number == fault.window), None)
     if window is None:  # the runner ended during this window
         last = max((w.answered_ns for writer in seen.writers for w in writer.acknowledged), default=fault.done_ns)
-        window = Window(fault.window, fault.asked_ns, max(last, fault.done_ns))
+        window = WindowRecord(fault.window, fault.asked_ns, max(last, fault.done_ns))
     end_ns = fault.recovered_ns or window.end_ns
-    return JudgedFault(
+    return CheckedFault(
         fault=fault,
         window=window,
         writes_ms=writes_downtime_ms(seen.writers, fault.asked_ns, end_ns),
@@ -131,23 +131,23 @@ def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
     ]
 
 
-def _router_was_hit(record: RunRecord, stay: Stay) -> bool:
+def _router_had_fault(record: RunRecord, timeline: CourseTimeline) -> bool:
     """Check whether a fault on the host of its router explains the end of this timeline."""
     return any(
-        fault.asked_ns <= stay.ended_ns <= _last_news_ns(fault, stay)
+        fault.asked_ns <= timeline.ended_ns <= _noticed_by_ns(fault, timeline)
         for fault in record.faults
-        if fault.asked_ns and record.doors.get(stay.door) in (fault.host, *fault.others.split())
+        if fault.asked_ns and record.doors.get(timeline.router) in (fault.host, *fault.others.split())
     )
 
 
-def _last_news_ns(fault: FaultRecord, stay: Stay) -> int:
+def _noticed_by_ns(fault: FaultRecord, timeline: CourseTimeline) -> int:
     """Return the latest time at which a client notices that this fault has broken its connection.
 
     If the host was silent, the client notices at its next retransmission after the fault was undone. TCP increases the
     time between retransmissions, up to the length of the silence.
     """
     if not fault.recovered_ns:
-        return stay.ended_ns
+        return timeline.ended_ns
     return max(fault.recovered_ns, 2 * fault.healed_ns - fault.asked_ns)
 
 
@@ -159,14 +159,14 @@ def _not_recovered(record: RunRecord) -> list[str]:
     ]
 
 
-def _over_budget(plan: Plan, faults: Sequence[JudgedFault]) -> list[str]:
+def _over_budget(plan: Plan, faults: Sequence[CheckedFault]) -> list[str]:
     """Return a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
     return [
-        f"window {judged.fault.window}, {judged.fault.kind} of {judged.fault.target}: clients waited for"
-        f" {judged.longest_ms:.0f} ms, the budget is {budget_ms:.0f} ms"
-        for judged in faults
-        if (budget_ms := plan.budgets_ms.get(judged.fault.kind, 0))
-        and judged.longest_ms - judged.fault.bare_ms > budget_ms
+        f"window {checked.fault.window}, {checked.fault.kind} of {checked.fault.target}: clients waited for"
+        f" {checked.longest_ms:.0f} ms, the budget is {budget_ms:.0f} ms"
+        for checked in faults
+        if (budget_ms := plan.budgets_ms.get(checked.fault.kind, 0))
+        and checked.longest_ms - checked.fault.bare_ms > budget_ms
     ]
 
 

@@ -7,16 +7,16 @@ from pathlib import Path
 import click
 
 from chaos.bench.baselines import BASELINES
+from chaos.bench.bench_context import Effort
 from chaos.bench.measure import Sink
-from chaos.bench.session import Effort
-from chaos.claim import Claim
 from chaos.cluster import look
+from chaos.cluster_lock import ClusterLock
 from chaos.command import inventory_option, run_cli
-from chaos.evaluation.figures import figures, posts_per_second
-from chaos.evaluation.measure import CALM_SECONDS, Evaluation
-from chaos.evaluation.report import write_report
-from chaos.hosts import Remotes
+from chaos.evaluation.evaluation_page import write_report
+from chaos.evaluation.experiment import FAULT_FREE_SECONDS, Evaluation
+from chaos.evaluation.latencies import figures, posts_per_second
 from chaos.inventory import read_inventory
+from chaos.remotes import Remotes
 
 _PER_SECOND = 50
 _FULL_SECONDS = 5.0
@@ -36,17 +36,17 @@ def evaluate(inventory: Path, kills: int, output: Path) -> None:
         for name, floor in BASELINES.items():
             click.echo(f"baseline: {name}")
             floor(Effort(), sink, Path(folder))
-    with Remotes(hosts) as remotes, Claim(remotes):
+    with Remotes(hosts) as remotes, ClusterLock(remotes):
         evaluation = Evaluation(remotes, click.echo)
-        ways = [*evaluation.ways, evaluation.bare]
+        setups = [*evaluation.setups, evaluation.bare]
         rates = []
-        for way in ways:
-            (seen,), _ = evaluation.talk([way], _FULL_SECONDS, 0)
+        for setup in setups:
+            (seen,), _ = evaluation.talk([setup], _FULL_SECONDS, 0)
             rates.append(posts_per_second(seen, _FULL_SECONDS))
-            click.echo(f"{way.name}: {rates[-1]:,.0f} posts/s")
-        seconds = CALM_SECONDS + 3 * kills * _KILL_SECONDS
+            click.echo(f"{setup.name}: {rates[-1]:,.0f} posts/s")
+        seconds = FAULT_FREE_SECONDS + 3 * kills * _KILL_SECONDS
         click.echo(f"all side by side for {seconds:.0f} s, {_PER_SECOND} posts/s each")
-        together, killed = evaluation.talk(ways, seconds, 1000 / _PER_SECOND, kills)
+        together, killed = evaluation.talk(setups, seconds, 1000 / _PER_SECOND, kills)
         available = look(hosts).available
     page = write_report(
         output,

@@ -38,10 +38,10 @@ _AGAIN_SECONDS = 0.1
 Times = list[tuple[float, float | None]]
 
 
-class Pace:
+class PostSchedule:
     """Yields the number of each post when it is due."""
 
-    async def hear(self) -> None:
+    async def receive(self) -> None:
         """Print "ready", and read when to begin, for how long, and how fast to post."""
         print("ready", flush=True)
         words = (await asyncio.to_thread(sys.stdin.readline)).split()
@@ -66,15 +66,15 @@ class Pace:
         return number
 
 
-class CourseClient:
+class ProtoOnlyClient:
     """A client written from the proto file alone. If its stream ends, it opens another one at the next address."""
 
     def __init__(self, interface: str, user: str, addresses: Sequence[str]) -> None:
-        self._path, self._user, self._doors = PATHS[interface], user, itertools.cycle(addresses)
+        self._path, self._user, self._addresses = PATHS[interface], user, itertools.cycle(addresses)
 
-    async def write(self, pace: Pace) -> Times:
+    async def write(self, pace: PostSchedule) -> Times:
         typed: Times = []
-        await pace.hear()
+        await pace.receive()
         while time.time() < pace.end:
             async with self._timeline() as stream:
                 async for number in pace:
@@ -94,7 +94,7 @@ class CourseClient:
     @contextlib.asynccontextmanager
     async def _timeline(self) -> AsyncIterator["grpc.aio.StreamStreamCall[ProtoMessage, Message]"]:
         try:
-            async with grpc.aio.insecure_channel(next(self._doors)) as channel:
+            async with grpc.aio.insecure_channel(next(self._addresses)) as channel:
                 stream = channel.stream_stream(self._path, Message.SerializeToString, Message.FromString)()
                 await stream.write(Message(username=self._user, msg="Set Stream"))
                 yield stream
@@ -102,19 +102,19 @@ class CourseClient:
             await asyncio.sleep(_AGAIN_SECONDS)
 
 
-class OurClient:
+class LibraryClient:
     """A client that uses the client library."""
 
     def __init__(self, user: str, routers: Sequence[str]) -> None:
         self._user, self._routers = user, routers
 
-    async def write(self, pace: Pace) -> Times:
+    async def write(self, pace: PostSchedule) -> Times:
         typed: list[float] = []
         acknowledged: dict[int, float] = {}
         async with Client(self._routers) as client:
             session = client.session(_IN_FLIGHT)
             await session.login(self._user)
-            await pace.hear()
+            await pace.receive()
             async for number in pace:
                 typed.append(time.time())
                 await session.room()
@@ -135,7 +135,7 @@ class OurClient:
                 yield post.text
 
 
-async def follow(client: CourseClient | OurClient, pace: Pace) -> Times:
+async def follow(client: ProtoOnlyClient | LibraryClient, pace: PostSchedule) -> Times:
     """Return the posts that arrive until LATE_SECONDS after the end. Posts that a new stream repeats count once."""
     received: dict[int, float] = {}
     entered = asyncio.Event()
@@ -147,7 +147,7 @@ async def follow(client: CourseClient | OurClient, pace: Pace) -> Times:
 
     listening = asyncio.ensure_future(listen())
     await entered.wait()
-    await pace.hear()
+    await pace.receive()
     await asyncio.sleep(pace.end + LATE_SECONDS - time.time())
     listening.cancel()
     return [(number, pace.ms(at)) for number, at in sorted(received.items())]
@@ -194,8 +194,8 @@ async def main(role: str, *words: str) -> None:
         await serve(*words)
         return
     interface, user, *addresses = words
-    client = OurClient(user, addresses) if interface == OURS else CourseClient(interface, user, addresses)
-    seen = await (client.write(Pace()) if role == "author" else follow(client, Pace()))
+    client = LibraryClient(user, addresses) if interface == OURS else ProtoOnlyClient(interface, user, addresses)
+    seen = await (client.write(PostSchedule()) if role == "author" else follow(client, PostSchedule()))
     print(json.dumps(seen, separators=(",", ":")), flush=True)
 
 

@@ -2,30 +2,30 @@
 
 from collections.abc import Callable
 
-from chaos.faults.base import Fault, Injection
+from chaos.faults.base import BaseFault, Injection
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
-from chaos.faults.disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
-from chaos.faults.kill import Kill, KillAgain
+from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
+from chaos.faults.kill import KillAgain, KillOnce
 from chaos.faults.memory import Memory
-from chaos.faults.network import Clients, Deaf, Delay, Link, Loss, Mute, Narrow, Partial, Partition, Split
+from chaos.faults.network import Clients, Deaf, Delay, LinkDown, Loss, Mute, Narrow, Partial, Partition, Split
 from chaos.faults.pause import Pause
 from chaos.faults.power import Blackout, Power
 from chaos.faults.restart import Restart, Rolling
-from chaos.faults.targets import NotNow, Process, Target, Victim
+from chaos.faults.targets import CannotInject, ProcessIdentity, Target, Victim
 
-__all__ = ["FAULTS", "Fault", "Injection", "NotNow", "Process", "Victim"]
+__all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Victim"]
 
-_OF_HOSTS: tuple[Callable[[Target], Fault], ...] = (
-    *(Link, Partition, Split, Deaf, Mute, Partial, Clients, Loss, Delay, Narrow),
+_OF_HOSTS: tuple[Callable[[Target], BaseFault], ...] = (
+    *(LinkDown, Partition, Split, Deaf, Mute, Partial, Clients, Loss, Delay, Narrow),
     *(DiskFull, Inodes, DiskStall, DiskSlow),
     *(Memory, Power, Clock, ClockBehind, ClockDrift),
 )
-_ALL: tuple[Fault, ...] = (
-    *(Kill(target) for target in Target),
+_ALL: tuple[BaseFault, ...] = (
+    *(KillOnce(target) for target in Target),
     *(KillAgain(target) for target in Target),
     *(Pause(target) for target in Target),
     *(Restart(target) for target in (Target.AVAILABLE, Target.STANDBY, Target.ROUTER)),
     *(fault(target) for fault in _OF_HOSTS for target in (Target.AVAILABLE, Target.STANDBY)),
     *(fault(Target.AVAILABLE) for fault in (DisksSlow, Blackout, Rolling)),  # these affect all hosts
 )
-FAULTS: dict[tuple[str, str], Fault] = {(fault.kind, fault.target): fault for fault in _ALL}
+FAULTS: dict[tuple[str, str], BaseFault] = {(fault.kind, fault.target): fault for fault in _ALL}

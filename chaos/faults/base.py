@@ -6,8 +6,8 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.targets import Process, Target, Victim
-from chaos.hosts import Remotes
+from chaos.faults.targets import ProcessIdentity, Target, Victim
+from chaos.remotes import Remotes
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +21,7 @@ class Injection:
 
 
 @dataclass(frozen=True)
-class Fault(ABC):
+class BaseFault(ABC):
     """A kind of fault with a target, for example a kill of the router. `lasts`: it lasts until it is undone.
 
     The defaults are for faults that end a process, which the service must replace. See lasting.py for others.
@@ -34,7 +34,7 @@ class Fault(ABC):
 
     def available(self, remotes: Remotes) -> str:
         """Return "", or why the hosts do not support this fault. This changes nothing on them."""
-        return targets.none_to_spare(self.target, remotes.inventory)
+        return targets.why_no_standby(self.target, remotes.inventory)
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         """Choose the target process. `choice` (0 to 1) selects one of several. Raises NotNow."""
@@ -47,7 +47,7 @@ class Fault(ABC):
         `undo_seconds`: after this time, the host undoes a lasting fault itself, whatever happens to the runner.
         """
 
-    def heal(self, remotes: Remotes, victim: Victim) -> str:
+    def revert(self, remotes: Remotes, victim: Victim) -> str:
         """Undo the fault, and return the host's evidence. May be called again.
 
         Raises RemoteError, or NotNow if the fault did not last.
@@ -58,7 +58,7 @@ class Fault(ABC):
         """Return "" once the target has recovered, and the fault is proved. Until then, return what is missing."""
         return targets.successor_missing(self.target, cluster, victim)
 
-    def after(self, cluster: ClusterView, victim: Victim) -> Process:
+    def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""
         return targets.now(self.target, cluster, victim.host)
 

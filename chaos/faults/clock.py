@@ -10,7 +10,7 @@ import shlex
 from typing import ClassVar
 
 from chaos.faults.lasting import FOLDER, Lasting, Place
-from chaos.inventory import Host
+from chaos.inventory import InventoryHost
 
 _MAY_SET_CLOCK = 25  # CAP_SYS_TIME, see capabilities(7)
 _DRIFTS = "sns-chaos-drifts"  # a systemd unit on the host
@@ -45,7 +45,7 @@ class Clock(Lasting):
     ahead_seconds: ClassVar[int] = 3600
     if_ended_early: ClassVar[str] = "another program corrected the clock; stop that time service for the run"
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return f"""{_CLOCK}
 test -n "$file" && exit
 capabilities=$(sed -n 's/^CapEff:[[:space:]]*/0x/p' /proc/self/status)

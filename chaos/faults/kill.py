@@ -5,15 +5,15 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Fault, Injection
+from chaos.faults.base import BaseFault, Injection
 from chaos.faults.signals import signalling
 from chaos.faults.targets import Victim
-from chaos.hosts import Remotes
+from chaos.remotes import Remotes
 
 _SUCCESSORS_SECONDS = 60.0  # until all successors have been killed
 
 
-class Kill(Fault):
+class KillOnce(BaseFault):
     """The process is killed with SIGKILL."""
 
     kind: ClassVar[str] = "kill"
@@ -32,7 +32,7 @@ class Kill(Fault):
         return targets.harm_to_bystander(cluster, victim)
 
 
-class KillAgain(Kill):
+class KillAgain(KillOnce):
     """The process is killed, and then its next three successors, each at a later stage of its start."""
 
     kind: ClassVar[str] = "kill-again"

@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults.base import Fault, Injection
-from chaos.faults.targets import NotNow, Target, Victim
-from chaos.hosts import Remote, RemoteError, Remotes, first_line
-from chaos.inventory import Host
+from chaos.faults.base import BaseFault, Injection
+from chaos.faults.targets import CannotInject, Target, Victim
+from chaos.inventory import InventoryHost
+from chaos.remotes import Remote, RemoteError, Remotes, first_line
 
 FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
 DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk
@@ -49,13 +49,13 @@ sh {folder}/{name}.sh
 {stop_timer}
 exit 3
 """
-_HEAL = """\
+_REVERT = """\
 test -e {folder}/{name}.sh || exit 0
 sh -euc {proof} 2>/dev/null || echo {if_ended_early}
 sh {folder}/{name}.sh
 {stop_timer}
 """
-_HEAL_ALL = """\
+_UNDO_ALL = """\
 for script in {folder}/*.sh; do
   test -e "$script" || continue
   basename "$script" .sh
@@ -71,14 +71,14 @@ class Place:
 
     remote: Remote
     victim: Victim
-    others: tuple[Host, ...]  # the other hosts, or only those that the fault separates it from
+    others: tuple[InventoryHost, ...]  # the other hosts, or only those that the fault separates it from
 
     @property
-    def host(self) -> Host:
+    def host(self) -> InventoryHost:
         return self.remote.host
 
 
-class Lasting(Fault):
+class Lasting(BaseFault):
     """A fault that lasts until it is undone.
 
     To add one, define `kind`, `do`, `proof` and `undo`, and register it in __init__.py.
@@ -88,7 +88,7 @@ class Lasting(Fault):
     do_seconds: ClassVar[float] = 0.0  # how long `do` may take; the timer of the host waits that much longer
     if_ended_early: ClassVar[str] = ""  # the error if `proof` fails at the end of the fault; empty: it may fail then
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         """Return a script that fails on a host without support for this fault, with the reason on standard error."""
         return ""
 
@@ -141,21 +141,21 @@ class Lasting(Fault):
         output = place.remote.as_root(script, seconds=DO_SECONDS)
         return Injection(asked_ns, time.monotonic_ns(), first_line(output), _sentence(output.splitlines()[1:]))
 
-    def heal(self, remotes: Remotes, victim: Victim) -> str:
+    def revert(self, remotes: Remotes, victim: Victim) -> str:
         """Undo the fault on all its hosts, even if one of them fails."""
-        said, failed = [], None
+        outputs, failed = [], None
         for name in (victim.host, *victim.together_with):
             try:
-                said.append(self._heal(remotes, replace(victim, host=name)))
+                outputs.append(self._revert(remotes, replace(victim, host=name)))
             except RemoteError as e:
                 failed = e
         if failed:
             raise failed
-        return "; ".join(dict.fromkeys(filter(None, said)))
+        return "; ".join(dict.fromkeys(filter(None, outputs)))
 
-    def _heal(self, remotes: Remotes, victim: Victim) -> str:
+    def _revert(self, remotes: Remotes, victim: Victim) -> str:
         place = _place(remotes, victim)
-        script = _HEAL.format(
+        script = _REVERT.format(
             if_ended_early=shlex.quote(self.if_ended_early),
             folder=folder_of(place.host),
             name=self._name,
@@ -164,7 +164,7 @@ class Lasting(Fault):
         )
         evidence = _sentence(place.remote.as_root(script, seconds=_UNDO_SECONDS).splitlines())
         if self.if_ended_early and self.if_ended_early in evidence:
-            raise NotNow(f"on {victim.host}, {self.if_ended_early}")
+            raise CannotInject(f"on {victim.host}, {self.if_ended_early}")
         return evidence
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
@@ -175,21 +175,21 @@ class Lasting(Fault):
         return f"sns-chaos-{self.kind}-{self.target}"
 
 
-def folder_of(host: Host) -> str:
+def folder_of(host: InventoryHost) -> str:
     """Return the folder for the runner's files on this host, quoted for a shell."""
     return shlex.quote(f"{host.playground}/{host.name}/chaos" if host.playground else FOLDER)
 
 
-def _stop_timer(host: Host, names: str) -> str:
+def _stop_timer(host: InventoryHost, names: str) -> str:
     """Return the command that stops the timers with these names, which may be a pattern."""
     return f"rm -f {folder_of(host)}/{names}.timer" if host.playground else f"systemctl stop '{names}.timer'"
 
 
-def heal_all(remotes: Remotes) -> list[str]:
+def undo_all(remotes: Remotes) -> list[str]:
     """Undo all faults that a runner has left on the hosts. Return a sentence for each. Raises RemoteError."""
     found = []
     for host in remotes.inventory.hosts:
-        script = _HEAL_ALL.format(folder=folder_of(host), stop_timer=_stop_timer(host, "sns-chaos-*"))
+        script = _UNDO_ALL.format(folder=folder_of(host), stop_timer=_stop_timer(host, "sns-chaos-*"))
         names = remotes[host.name].as_root(script, seconds=_UNDO_SECONDS).split()
         found += [f"{name.removeprefix('sns-chaos-')} on {host.name} was undone" for name in names]
     return found

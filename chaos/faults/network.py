@@ -10,7 +10,7 @@ from chaos.cluster import ClusterView
 from chaos.faults import targets
 from chaos.faults.lasting import Lasting, Place
 from chaos.faults.targets import Victim
-from chaos.inventory import Host
+from chaos.inventory import InventoryHost
 
 _LOST_PERCENT = 10  # of the packets in each direction
 
@@ -42,10 +42,10 @@ class Filtered(Lasting):
     """Some packets of the host are dropped, as `rules` defines."""
 
     @abstractmethod
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         """Return the nft rules for incoming and for outgoing packets."""
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         # Tries the rules in a temporary network namespace, so nothing on the host changes.
         return f"""command -v nft >/dev/null || {{ echo "nft is missing (package nftables)" >&2; exit 1; }}
 unshare --net sh -eu <<'ALONE'
@@ -61,7 +61,7 @@ ALONE"""
     def undo(self, place: Place) -> str:
         return "nft delete table inet sns_chaos 2>/dev/null || true"
 
-    def _filter(self, host: Host, others: Sequence[Host]) -> str:
+    def _filter(self, host: InventoryHost, others: Sequence[InventoryHost]) -> str:
         incoming, outgoing = self.rules(host, others)
         return _FILTER.format(incoming=incoming, outgoing=outgoing)
 
@@ -71,7 +71,7 @@ class Partition(Filtered):
 
     kind: ClassVar[str] = "partition"
 
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), _drop("daddr", others)
 
 
@@ -80,7 +80,7 @@ class Deaf(Filtered):
 
     kind: ClassVar[str] = "deaf"
 
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), ""
 
 
@@ -89,7 +89,7 @@ class Mute(Filtered):
 
     kind: ClassVar[str] = "mute"
 
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return "", _drop("daddr", others)
 
 
@@ -122,7 +122,7 @@ class Clients(Filtered):
 
     kind: ClassVar[str] = "clients"
 
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         family, hosts = _family(host), _addresses((host, *others))
         return (
             f"{family} daddr {host.service_ip} {family} saddr != {hosts} counter drop",
@@ -135,7 +135,7 @@ class Loss(Filtered):
 
     kind: ClassVar[str] = "loss"
 
-    def rules(self, host: Host, others: Sequence[Host]) -> tuple[str, str]:
+    def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         lost = f"numgen random mod 100 < {_LOST_PERCENT} counter drop"
         family = _family(host)
         return (
@@ -149,7 +149,7 @@ class Delay(Lasting):
 
     kind: ClassVar[str] = "delay"
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return _has_discipline(_NETEM)
 
     def do(self, place: Place) -> str:
@@ -169,7 +169,7 @@ class Narrow(Lasting):
 
     kind: ClassVar[str] = "narrow"
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return _has_discipline(_NARROW)
 
     def do(self, place: Place) -> str:
@@ -185,12 +185,12 @@ tc -s qdisc show dev "$card" | tr '\\n' ' ' |
         return _without_discipline(place.host)
 
 
-class Link(Lasting):
+class LinkDown(Lasting):
     """The network card is off. Only SSH reaches the host, through another card."""
 
     kind: ClassVar[str] = "link"
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return f"""{_card(host)}
 test -n "$card" || {{ echo "no network card has the address {host.service_ip}" >&2; exit 1; }}
 ip -o address show dev "$card" | grep -qwF {host.address} || exit 0
@@ -215,7 +215,7 @@ done < /run/sns-chaos/routes
 rm -f /run/sns-chaos/routes"""
 
 
-def _card(host: Host) -> str:
+def _card(host: InventoryHost) -> str:
     return f"card=$(ip -o address show to {host.service_ip} | awk '{{print $2; exit}}')"
 
 
@@ -227,18 +227,18 @@ echo "its kernel has no {discipline.split()[0]}" >&2
 exit 1"""
 
 
-def _without_discipline(host: Host) -> str:
+def _without_discipline(host: InventoryHost) -> str:
     return f"""{_card(host)}
 tc qdisc delete dev "$card" root 2>/dev/null || true"""
 
 
-def _drop(side: str, hosts: Sequence[Host]) -> str:
+def _drop(side: str, hosts: Sequence[InventoryHost]) -> str:
     return f"{_family(hosts[0])} {side} {_addresses(hosts)} counter drop"
 
 
-def _addresses(hosts: Sequence[Host]) -> str:
+def _addresses(hosts: Sequence[InventoryHost]) -> str:
     return f"{{ {', '.join(host.service_ip for host in hosts)} }}"
 
 
-def _family(host: Host) -> str:
+def _family(host: InventoryHost) -> str:
     return "ip6" if ipaddress.ip_address(host.service_ip).version == 6 else "ip"

@@ -11,15 +11,15 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Fault, Injection
-from chaos.faults.targets import NotNow, Victim
-from chaos.hosts import RemoteError, Remotes
-from chaos.inventory import Host
+from chaos.faults.base import BaseFault, Injection
+from chaos.faults.targets import CannotInject, Victim
+from chaos.inventory import InventoryHost
+from chaos.remotes import RemoteError, Remotes
 
 _SWITCH_SECONDS = 120.0  # until a host has booted
 
 
-class Power(Fault):
+class Power(BaseFault):
     """The host loses its power, and all data that is not on its disk."""
 
     kind: ClassVar[str] = "power"
@@ -34,12 +34,12 @@ class Power(Fault):
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         asked_ns, clock = time.monotonic_ns(), time.time()
         try:
-            said = [_switch(host.name, host.power_off) for host in _hosts(remotes, victim)]
+            outputs = [_switch(host.name, host.power_off) for host in _hosts(remotes, victim)]
         except RemoteError as e:
-            raise NotNow(str(e)) from e
-        return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", "; ".join(said))
+            raise CannotInject(str(e)) from e
+        return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", "; ".join(outputs))
 
-    def heal(self, remotes: Remotes, victim: Victim) -> str:
+    def revert(self, remotes: Remotes, victim: Victim) -> str:
         return "; ".join(_switch(host.name, host.power_on) for host in _hosts(remotes, victim))
 
 
@@ -52,7 +52,7 @@ class Blackout(Power):
         return targets.everywhere(super().choose(cluster, choice), cluster.masters)
 
 
-def _hosts(remotes: Remotes, victim: Victim) -> list[Host]:
+def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:
     return [remotes.inventory.host(name) for name in (victim.host, *victim.together_with)]
 
 

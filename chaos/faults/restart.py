@@ -7,17 +7,17 @@ from typing import ClassVar
 
 from chaos.cluster import ClusterView
 from chaos.faults import targets
-from chaos.faults.base import Fault, Injection
+from chaos.faults.base import BaseFault, Injection
 from chaos.faults.signals import signalling
-from chaos.faults.targets import NotNow, Victim
-from chaos.hosts import Remotes, first_line
+from chaos.faults.targets import CannotInject, Victim
 from chaos.inventory import beside_python
+from chaos.remotes import Remotes, first_line
 
 _PLAYBOOK = Path("playbooks/restart.yml")
 _ROLL_SECONDS = 600.0
 
 
-class Restart(Fault):
+class Restart(BaseFault):
     """systemd restarts the unit of the process. A slave's unit includes its master."""
 
     kind: ClassVar[str] = "restart"
@@ -35,7 +35,7 @@ class Restart(Fault):
         return Injection(asked_ns, time.monotonic_ns(), first_line(output), evidence)
 
 
-class Rolling(Fault):
+class Rolling(BaseFault):
     """All processes are restarted, one master at a time, as in a deploy that changes something."""
 
     kind: ClassVar[str] = "rolling"
@@ -52,8 +52,10 @@ class Rolling(Fault):
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=_ROLL_SECONDS)
         except subprocess.TimeoutExpired as e:
-            raise NotNow(str(e)) from e
+            raise CannotInject(str(e)) from e
         if done.returncode:
             lines = done.stdout.splitlines()
-            raise NotNow(f"{_PLAYBOOK} failed: {next((line for line in lines if 'fatal: ' in line), done.stderr)}")
+            raise CannotInject(
+                f"{_PLAYBOOK} failed: {next((line for line in lines if 'fatal: ' in line), done.stderr)}"
+            )
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"{_PLAYBOOK} was played")

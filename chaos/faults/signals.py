@@ -4,13 +4,13 @@ import shlex
 import sys
 from importlib.resources import files
 
-from chaos.faults.targets import NotNow, Target, Victim
-from chaos.hosts import Remote
+from chaos.faults.targets import CannotInject, Target, Victim
+from chaos.remotes import Remote
 from tinysns.local import keeper
 
 
 def signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages_seconds: float) -> str:
-    """Return the shell command that sends the signal, for root. Raises NotNow, RemoteError.
+    """Return the shell command that sends the signal, for root. Raises CannotInject, RemoteError.
 
     `ages_seconds`: the age at which each successor also gets the signal.
 
@@ -23,7 +23,7 @@ def signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages_
         answer = remote.run(f"systemctl show -P MainPID -P ControlGroup {target.unit}").split()
         unit_pid, group = (*answer, "", "")[:2]
         if not target.is_master and unit_pid != str(pid):
-            raise NotNow(f"the {target} of {victim.host} says that its pid is {pid}, systemd says {unit_pid}")
+            raise CannotInject(f"the {target} of {victim.host} says that its pid is {pid}, systemd says {unit_pid}")
         python = "python3"
     program = (files("chaos.faults") / "on_host.py").read_text(encoding="utf-8")
     arguments = (name, str(pid), target.module, remote.host.service_user, group, *map(str, ages_seconds))

@@ -13,12 +13,12 @@ _One = TypeVar("_One")
 State = MasterState | SlaveState | RouterState
 
 
-class NotNow(Exception):
+class CannotInject(Exception):
     """The fault cannot be injected now; str() says why."""
 
 
 @dataclass(frozen=True, slots=True)
-class Process:
+class ProcessIdentity:
     """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
 
     pid: int = 0
@@ -31,8 +31,8 @@ class Victim:
     """The target of a fault."""
 
     host: str
-    before: Process
-    bystander: Process = field(default_factory=Process)  # must not change: the master of a killed slave
+    before: ProcessIdentity
+    bystander: ProcessIdentity = field(default_factory=ProcessIdentity)  # must not change: the master of a killed slave
     apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
     together_with: tuple[str, ...] = ()  # more hosts that get the fault
 
@@ -64,7 +64,7 @@ class Target(StrEnum):
         return "master" if self.is_master else str(self)
 
 
-def none_to_spare(target: Target, inventory: Inventory) -> str:
+def why_no_standby(target: Target, inventory: Inventory) -> str:
     """Return "", or why no standby can be a target."""
     if target is Target.STANDBY and len(inventory.masters) < 3:
         return "with fewer than three masters none can be spared"
@@ -74,11 +74,11 @@ def none_to_spare(target: Target, inventory: Inventory) -> str:
 def choose(target: Target, cluster: ClusterView, choice: float) -> Victim:
     """Choose a process with this role. `choice` (0 to 1) selects one of several.
 
-    Raises NotNow, for example if a process does not answer.
+    Raises CannotInject, for example if a process does not answer.
     """
     leader = cluster.available
     if leader is None:
-        raise NotNow("no master leads")
+        raise CannotInject("no master leads")
     candidates: Sequence[State]
     match target:
         case Target.AVAILABLE:
@@ -91,10 +91,10 @@ def choose(target: Target, cluster: ClusterView, choice: float) -> Victim:
             candidates = cluster.routers
     state = pick(candidates, choice)
     if not state.pid:
-        raise NotNow(f"the {target.noun} of {state.name} does not answer")
-    master = now(Target.STANDBY, cluster, state.name) if target is Target.SLAVE else Process()
+        raise CannotInject(f"the {target.noun} of {state.name} does not answer")
+    master = now(Target.STANDBY, cluster, state.name) if target is Target.SLAVE else ProcessIdentity()
     if target is Target.SLAVE and not master.pid:  # its pid is needed to check that it outlives its slave
-        raise NotNow(f"the master of {state.name} does not answer")
+        raise CannotInject(f"the master of {state.name} does not answer")
     return Victim(state.name, process_of(state), master)
 
 
@@ -105,16 +105,16 @@ def everywhere(victim: Victim, processes: Iterable[State]) -> Victim:
 
 
 def pick(several: Sequence[_One], choice: float) -> _One:
-    """Return one of several, as `choice` (0 to 1) selects. Raises NotNow if there is none."""
+    """Return one of several, as `choice` (0 to 1) selects. Raises CannotInject if there is none."""
     if not several:
-        raise NotNow("there is nobody to choose from")
+        raise CannotInject("there is nobody to choose from")
     return several[int(choice * len(several)) % len(several)]
 
 
-def now(target: Target, cluster: ClusterView, host: str) -> Process:
+def now(target: Target, cluster: ClusterView, host: str) -> ProcessIdentity:
     """Return the process that has this role on that host at present; all zero if there is none."""
     others: dict[Target, Sequence[State]] = {Target.SLAVE: cluster.slaves, Target.ROUTER: cluster.routers}
-    return next((process_of(s) for s in others.get(target, cluster.masters) if s.name == host), Process())
+    return next((process_of(s) for s in others.get(target, cluster.masters) if s.name == host), ProcessIdentity())
 
 
 def successor_missing(target: Target, cluster: ClusterView, victim: Victim) -> str:
@@ -143,6 +143,10 @@ def harm_to_bystander(cluster: ClusterView, victim: Victim) -> str:
     )
 
 
-def process_of(state: State) -> Process:
+def process_of(state: State) -> ProcessIdentity:
     """Return the process that has reported this state."""
-    return Process(state.pid, state.incarnation, state.term) if isinstance(state, MasterState) else Process(state.pid)
+    return (
+        ProcessIdentity(state.pid, state.incarnation, state.term)
+        if isinstance(state, MasterState)
+        else ProcessIdentity(state.pid)
+    )

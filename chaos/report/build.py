@@ -4,14 +4,14 @@ import os
 from pathlib import Path
 
 from chaos import history
-from chaos.checks.verdict import Verdict, judge
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
+from chaos.checks.verdict import Verdict, check_run
 from chaos.plan import read_plan
 from chaos.record import read_record
+from chaos.report.contents import Run
 from chaos.report.html import write_html
 from chaos.report.json import write_json
 from chaos.report.junit import write_junit
-from chaos.report.run import Run
 
 
 def build(folder: Path) -> tuple[Run, Verdict]:
@@ -22,7 +22,7 @@ def build(folder: Path) -> tuple[Run, Verdict]:
         run = Run(folder, read_plan(folder / "plan.json"), read_record(folder), history.read_histories(folder))
     except ValueError as e:
         raise CannotRun(f"the histories in {folder} are damaged: {e}") from e
-    verdict = judge(run.plan, run.record, run.seen)
+    verdict = check_run(run.plan, run.record, run.seen)
     write_json(run, verdict)
     write_junit(run, verdict)
     write_html(run, verdict)

@@ -9,17 +9,17 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
-from chaos.checks.difference import Change, Difference, difference
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
+from chaos.checks.difference import Difference, Trend, difference
 from chaos.report.json import VERSION
 
-_STYLE = {Change.BETTER: "green", Change.WORSE: "red", Change.NOISE: "", Change.TOO_FEW: "dim"}
+_STYLE = {Trend.BETTER: "green", Trend.WORSE: "red", Trend.NOISE: "", Trend.TOO_FEW: "dim"}
 
 Report = dict[str, Any]  # see json.py for its fields
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class ComparedFigure:
     """A figure that both runs have. `of_service`: False if it describes only the machine."""
 
     name: str
@@ -29,7 +29,7 @@ class Row:
     @property
     def got_worse(self) -> bool:
         """Whether the service got worse."""
-        return self.of_service and self.difference.change is Change.WORSE
+        return self.of_service and self.difference.change is Trend.WORSE
 
 
 def read_report(path: Path) -> Report:
@@ -44,9 +44,9 @@ def read_report(path: Path) -> Report:
     return found
 
 
-def compare(before: Report, after: Report) -> list[Row]:
+def compare(before: Report, after: Report) -> list[ComparedFigure]:
     """Compare all figures: first by kind of fault, in the order of the first run, then those of all windows."""
-    rows: list[Row] = []
+    rows: list[ComparedFigure] = []
     for kind, target in dict.fromkeys((fault["kind"], fault["target"]) for fault in before["faults"]):
         for what in ("writes", "timeline", "reads", "arrivals"):
             rows += _row(before, after, f"{kind} {target}, {what} ms", _downtime(kind, target, what))
@@ -56,7 +56,7 @@ def compare(before: Report, after: Report) -> list[Row]:
     return rows
 
 
-def show_comparison(console: Console, rows: list[Row]) -> None:
+def show_comparison(console: Console, rows: list[ComparedFigure]) -> None:
     """Print the table, and a warning if the speed of the machine differs between the runs."""
     table = Table(box=None)
     table.add_column("p50 of", no_wrap=True)
@@ -70,7 +70,7 @@ def show_comparison(console: Console, rows: list[Row]) -> None:
             row.name, *figures, f"{found.low:.2f} - {found.high:.2f}", found.change, style=_STYLE[found.change]
         )
     console.print(table)
-    if any(not row.of_service and row.difference.change in (Change.BETTER, Change.WORSE) for row in rows):
+    if any(not row.of_service and row.difference.change in (Trend.BETTER, Trend.WORSE) for row in rows):
         console.print("The bare server knows nothing of the service: the machine itself was not the same in both runs.")
 
 
@@ -82,11 +82,11 @@ def _row(
     *,
     more_is_better: bool = False,
     of_service: bool = True,
-) -> Iterator[Row]:
+) -> Iterator[ComparedFigure]:
     """Yield a row if both runs have measured this figure."""
     old, new = values(before), values(after)
     if old and new:
-        yield Row(name, difference(old, new, more_is_better=more_is_better), of_service)
+        yield ComparedFigure(name, difference(old, new, more_is_better=more_is_better), of_service)
 
 
 def _downtime(kind: str, target: str, what: str) -> Callable[[Report], list[float]]:

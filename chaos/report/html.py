@@ -8,13 +8,13 @@ from importlib.resources import files
 import jinja2
 from markupsafe import Markup
 
-from chaos.checks.summary import summarise
+from chaos.checks.percentiles import summarise
 from chaos.checks.verdict import Verdict, Word
 from chaos.faults import FAULTS
-from chaos.journal import Said
+from chaos.journal import JournalEntry
 from chaos.record import FaultRecord
+from chaos.report.contents import Run, checks, downtimes
 from chaos.report.plots import COLOURS, Picture, timeline
-from chaos.report.run import Run, checks, downtimes
 
 _MOST_MS = 10_000  # longer waits are shown in seconds
 _MOST_LINES = 60  # of the journals, for each fault
@@ -37,7 +37,7 @@ def write_html(run: Run, verdict: Verdict) -> None:
         sentence=_sentence(verdict),
         downtimes=downtimes(run, verdict),
         checks=checks(run, verdict),
-        calm=summarise([judged.calm_ms for judged in verdict.faults]) if verdict.faults else None,
+        calm=summarise([checked.calm_ms for checked in verdict.faults]) if verdict.faults else None,
         waited=_waited(verdict),
         visible=run.visible,
         meaning=_meaning,
@@ -73,7 +73,7 @@ def _sentence(verdict: Verdict) -> str:
 
 def _waited(verdict: Verdict) -> str:
     """Return the longest wait of any client, as text."""
-    longest_ms = max((judged.longest_ms for judged in verdict.faults), default=0)
+    longest_ms = max((checked.longest_ms for checked in verdict.faults), default=0)
     return f"{longest_ms:,.0f} ms" if longest_ms < _MOST_MS else f"{longest_ms / 1000:,.1f} s"
 
 
@@ -82,6 +82,6 @@ def _meaning(kind: str, target: str) -> str:
     return type(FAULTS[kind, target]).__doc__ or "" if (kind, target) in FAULTS else ""
 
 
-def _around(run: Run, fault: FaultRecord) -> list[Said]:
+def _around(run: Run, fault: FaultRecord) -> list[JournalEntry]:
     """Return the lines of the journals from the fault until the cluster was healthy."""
     return run.record.journal.between(fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS)[:_MOST_LINES]

@@ -4,9 +4,9 @@ import json
 from dataclasses import asdict
 
 from chaos.checks.delivery import Finding
-from chaos.checks.summary import summarise
-from chaos.checks.verdict import JudgedFault, Verdict
-from chaos.report.run import Run, checks, downtimes
+from chaos.checks.percentiles import summarise
+from chaos.checks.verdict import CheckedFault, Verdict
+from chaos.report.contents import Run, checks, downtimes
 
 VERSION = 2
 _MOST_FINDINGS = 100
@@ -25,14 +25,14 @@ def write_json(run: Run, verdict: Verdict) -> None:
         "duplicated": len(delivered.duplicated),
         "out_of_order": len(delivered.disordered),
         "invented": len(delivered.invented),
-        "faults": [_fault(run, judged) for judged in verdict.faults],
+        "faults": [_fault(run, checked) for checked in verdict.faults],
         "downtime_ms": {
             name: asdict(downtime.writes) | {"p50_between": downtime.writes_p50_between}
             for name, downtime in found.items()
         },
         "timeline_downtime_ms": {name: asdict(downtime.timeline) for name, downtime in found.items()},
-        "calm_ms": asdict(summarise([judged.calm_ms for judged in verdict.faults])) if verdict.faults else None,
-        "floor_ms": asdict(run.floor) if run.floor else None,
+        "calm_ms": asdict(summarise([checked.calm_ms for checked in verdict.faults])) if verdict.faults else None,
+        "floor_ms": asdict(run.baseline) if run.baseline else None,
         "visible_ms": asdict(visible) if (visible := run.visible) else None,
         "checks": [asdict(check) for check in checks(run, verdict)],
         "left_out": record.left_out,
@@ -69,29 +69,29 @@ def write_json(run: Run, verdict: Verdict) -> None:
     (run.folder / "report.json").write_text(json.dumps(report, indent=1) + "\n")
 
 
-def _fault(run: Run, judged: JudgedFault) -> dict[str, object]:
-    fault = judged.fault
+def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
+    fault = checked.fault
     return {
         "kind": fault.kind,
         "target": fault.target,
         "host": fault.host,
         "at_seconds": round(run.seconds(fault.asked_ns), 3),
         "downtime_ms": {
-            "writes": round(judged.writes_ms, 3),
-            "timeline": round(judged.timeline_ms, 3),
-            "reads": round(judged.reads_ms, 3),
-            "arrivals": round(judged.arrivals_ms, 3),
+            "writes": round(checked.writes_ms, 3),
+            "timeline": round(checked.timeline_ms, 3),
+            "reads": round(checked.reads_ms, 3),
+            "arrivals": round(checked.arrivals_ms, 3),
         },
-        "calm_ms": round(judged.calm_ms, 3),
-        "phases_ms": asdict(judged.phases) if judged.phases else None,
+        "calm_ms": round(checked.calm_ms, 3),
+        "phases_ms": asdict(checked.phases) if checked.phases else None,
         "bare_ms": fault.bare_ms,
         "pace": fault.pace,
         "window": fault.window,
         "window_seconds": {
-            "begin": round(run.seconds(judged.window.begin_ns), 3),
-            "end": round(run.seconds(judged.window.end_ns), 3),
+            "begin": round(run.seconds(checked.window.begin_ns), 3),
+            "end": round(run.seconds(checked.window.end_ns), 3),
         },
-        "posts_per_second": round(judged.posts_per_second, 1),
+        "posts_per_second": round(checked.posts_per_second, 1),
         "healed_after_seconds": round((fault.healed_ns - fault.asked_ns) / 1e9, 3) if fault.healed_ns else None,
         "seen_back_after_seconds": round((fault.recovered_ns - fault.asked_ns) / 1e9, 3)
         if fault.recovered_ns

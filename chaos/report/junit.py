@@ -3,16 +3,16 @@
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
 from chaos.checks.verdict import Verdict, Word
-from chaos.report.run import Run, checks
+from chaos.report.contents import Run, checks
 
 
 def write_junit(run: Run, verdict: Verdict) -> None:
     """Write junit.xml. A run without a verdict is an error, not a failure."""
     suite = TestSuite("chaos")
-    for judged in verdict.faults:
-        fault = judged.fault
+    for checked in verdict.faults:
+        fault = checked.fault
         case = TestCase(f"window {fault.window}: {fault.kind} of {fault.target} on {fault.host}", "chaos.faults")
-        case.time = judged.writes_ms / 1000
+        case.time = checked.writes_ms / 1000
         if fault.problem:
             case.result = [Failure(fault.problem)]
         suite.add_testcase(case)

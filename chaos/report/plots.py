@@ -14,7 +14,7 @@ from matplotlib import pyplot
 from matplotlib.axes import Axes
 
 from chaos.checks.verdict import Verdict
-from chaos.report.run import Run
+from chaos.report.contents import Run
 from chaos.report.values import Values, leaders, step_seconds, values
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "slave": "#7d3c98", "router": "#2471a3"}
@@ -110,17 +110,17 @@ def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
 
 def _faults(axes: Axes, run: Run, verdict: Verdict) -> None:
     """Draw a line at each fault, and a shade until the cluster had recovered."""
-    for judged in verdict.faults:
-        fault = judged.fault
+    for checked in verdict.faults:
+        fault = checked.fault
         at, colour = run.seconds(fault.asked_ns), COLOURS.get(fault.target, _OTHER)
-        back = run.seconds(fault.recovered_ns or judged.window.end_ns)
+        back = run.seconds(fault.recovered_ns or checked.window.end_ns)
         axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
         axes.axvline(at, color=colour, linewidth=1)
 
 
 def _names(axes: Axes, run: Run, verdict: Verdict) -> None:
-    for judged in verdict.faults:
-        fault = judged.fault
+    for checked in verdict.faults:
+        fault = checked.fault
         axes.annotate(
             f"{fault.kind} {fault.target}\n{fault.host}",
             (run.seconds(fault.asked_ns), 1.02),

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import numpy
 
 from chaos.checks.verdict import Verdict
-from chaos.report.run import Run
+from chaos.report.contents import Run
 
 _MOMENTS = 800  # about the width of the picture in pixels
 _LEAST_SECONDS = 0.1
@@ -53,11 +53,11 @@ def values(
         deliveries_ms=_longest_ms(deliveries, step, moments),
         faults=[
             (
-                round(run.seconds(judged.fault.asked_ns), 2),
-                round(run.seconds(judged.fault.recovered_ns or judged.window.end_ns), 2),
-                f"{judged.fault.kind} {judged.fault.target} on {judged.fault.host}",
+                round(run.seconds(checked.fault.asked_ns), 2),
+                round(run.seconds(checked.fault.recovered_ns or checked.window.end_ns), 2),
+                f"{checked.fault.kind} {checked.fault.target} on {checked.fault.host}",
             )
-            for judged in verdict.faults
+            for checked in verdict.faults
         ],
         leaders=leaders(run),
     )

@@ -9,7 +9,7 @@ import click
 import uvloop
 
 from chaos.history import Recorder
-from chaos.traffic.course import FAMILIES, CourseClient, read_while_stopped
+from chaos.traffic.course_clients import FAMILIES, CourseClient, read_while_stopped
 from chaos.traffic.follower import follow
 from chaos.traffic.mixer import Mixer
 from chaos.traffic.orders import Abandoned, Orders

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from contextlib import aclosing
 
 from chaos.history import Recorder
-from chaos.traffic.orders import PATIENT, Orders
+from chaos.traffic.orders import CLIENT_LIMITS, Orders
 from tinysns.client import Client, SnsError
 
 _SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
@@ -23,21 +23,21 @@ async def follow(
 
     `only`: the masters to read from, until the runner names another one (`on`).
     """
-    async with Client(routers, limits=PATIENT) as client:
+    async with Client(routers, limits=CLIENT_LIMITS) as client:
         session = client.session()
         await session.login(user)
         for author in authors:
             await session.follow(user, author)
         seen = _Seen()
         reading = asyncio.ensure_future(_read(client, user, recorder, seen, only))
-        orders.tell("ready")
+        orders.send("ready")
         try:
             while (order := await orders.next("before it said 'until'"))[0] != "until":
                 if order[0] == "on":
                     reading.cancel()
                     await _ended(reading)
                     reading = asyncio.ensure_future(_read(client, user, recorder, seen, (order[1],)))
-                    orders.tell("moved")
+                    orders.send("moved")
             last = int(order[1])
             await seen.reached(last, reading)
         except TimeoutError:

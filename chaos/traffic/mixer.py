@@ -13,13 +13,13 @@ from collections.abc import Sequence
 import grpc
 
 from chaos.history import Recorder, Result
-from chaos.traffic.orders import PATIENT, Orders
+from chaos.traffic.orders import CLIENT_LIMITS, Orders
 from tinysns.client import Client, Definite, Session, SnsError, calls
 from tinysns.domain.writes import Follow, Outcome, Unfollow
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import sns_pb2
 
-_HANDS = 2
+_SESSIONS = 2
 _EVERY_SECONDS = 0.05  # between the calls of each session, and between lists
 _LIST_SECONDS = 2.0
 
@@ -34,11 +34,11 @@ class Mixer:
 
     async def mix(self, routers: Sequence[str], masters: Sequence[str], orders: Orders) -> None:
         """Change follows from `go` until `stop`, then wait for the last answers. Raises SnsError, Abandoned."""
-        async with Client(routers, limits=PATIENT) as client:
+        async with Client(routers, limits=CLIENT_LIMITS) as client:
             await client.session().login(self._user)
-            orders.tell("ready")
+            orders.send("ready")
             await orders.wait_for("go")
-            hands = [self._change(client.session(), random.Random(hand)) for hand in range(_HANDS)]
+            hands = [self._change(client.session(), random.Random(hand)) for hand in range(_SESSIONS)]
             working = asyncio.gather(*hands, self._look(masters))
             try:
                 await orders.wait_for("stop")

@@ -5,7 +5,7 @@ import sys
 
 from tinysns.client import Limits
 
-PATIENT = Limits(connect_seconds=10.0)
+CLIENT_LIMITS = Limits(connect_seconds=10.0)
 """For all clients of a run. They connect at the same time, which can take long on a busy machine."""
 
 
@@ -37,6 +37,6 @@ class Orders:
         word, _, rest = line.strip().partition(" ")
         return word, rest
 
-    def tell(self, word: str) -> None:
+    def send(self, word: str) -> None:
         """Send a line to the runner."""
         print(word, flush=True)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from chaos.helpers import with_death_signal
 from chaos.traffic.writer import Pace
 
@@ -34,7 +34,7 @@ class Load:
         return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}"
 
 
-class Client:
+class ClientProcess:
     """One client process. It does not receive Ctrl-C from the terminal, because the runner stops it."""
 
     def __init__(self, name: str, arguments: Sequence[str], errors: Path) -> None:
@@ -65,9 +65,9 @@ class Client:
                     f"{self.name} was not ready within {seconds:.0f} s; is the service up? see `sns status`"
                 )
         if output.readline().strip() != word:
-            raise CannotRun(f"{self.name} could not begin: {self.last_words()}")
+            raise CannotRun(f"{self.name} could not begin: {self.last_error()}")
 
-    def tell(self, words: str) -> None:
+    def send(self, words: str) -> None:
         """Send an order. If the client has ended, ignore that: its history shows it."""
         with contextlib.suppress(BrokenPipeError):
             assert self._process.stdin is not None
@@ -91,7 +91,7 @@ class Client:
             self._process.kill()
             self._process.wait()
             return f"{self.name} did not end within {seconds:.0f} s and was killed"
-        return f"{self.name} ended early: {self.last_words()}" if status else ""
+        return f"{self.name} ended early: {self.last_error()}" if status else ""
 
     def kill(self) -> None:
         if self._process.poll() is None:
@@ -101,7 +101,7 @@ class Client:
         if self._process.stdout:
             self._process.stdout.close()
 
-    def last_words(self) -> str:
+    def last_error(self) -> str:
         """Return the last line of its standard error."""
         lines = self._errors.read_text(errors="replace").strip().splitlines()
         return lines[-1] if lines else "it did not say why"
@@ -131,11 +131,11 @@ class Traffic:
         self.users = [f"{run}-f{n}" for n in range(1, load.followers + 1)]
         self.mixers = [f"{run}-m{n}" for n in range(1, load.mixers + 1)]
         self.course_authors = [f"{run}-c{n}" for n in range(1, len(load.course_families) + 1)]
-        self._all: list[Client] = []
-        self._writers: list[Client] = []
-        self._course: list[Client] = []
-        self._mixers: list[Client] = []  # and visitors
-        self._followers: list[Client] = []
+        self._all: list[ClientProcess] = []
+        self._writers: list[ClientProcess] = []
+        self._course: list[ClientProcess] = []
+        self._mixers: list[ClientProcess] = []  # and visitors
+        self._followers: list[ClientProcess] = []
 
     def __enter__(self) -> "Traffic":
         (self.folder / "history").mkdir(parents=True, exist_ok=True)
@@ -170,7 +170,7 @@ class Traffic:
     def start(self) -> None:
         """Let all clients but the followers begin."""
         for client in (*self._writers, *self._course, *self._mixers):
-            client.tell("go")
+            client.send("go")
 
     @property
     def names(self) -> list[str]:
@@ -181,7 +181,7 @@ class Traffic:
         """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
         return {client.name: client.pid for client in self._all}
 
-    def add_stopped_reader(self, n: int, router: str) -> Client:
+    def add_stopped_reader(self, n: int, router: str) -> ClientProcess:
         """Start a course client that follows the first writer. Return once its timeline is open. Raises CannotRun."""
         options = ("--user", f"{self._run}-s{n}", "--author", self.authors[0])
         reader = self._start("stopped", n, options, routers=("--router", router))
@@ -191,7 +191,7 @@ class Traffic:
     def move_followers(self, master: str) -> None:
         """Let the followers continue at another master ("address:port"), after their last post. Raises CannotRun."""
         for follower in self._followers:
-            follower.tell(f"on {master}")
+            follower.send(f"on {master}")
             follower.wait_ready(_READY_SECONDS, "moved")
 
     def stop_writers(self) -> list[str]:
@@ -200,19 +200,19 @@ class Traffic:
         The writers end last, so a follower that has their last post has all posts.
         """
         for client in (*self._course, *self._mixers):
-            client.tell("stop")
+            client.send("stop")
         problems = _wait_end(self._mixers)
         for writer in self._writers:
-            writer.tell("stop")
+            writer.send("stop")
         return problems + _wait_end(self._writers)
 
     def stop_followers(self, last_position: int) -> list[str]:
         """End the followers once they have reached that position, then the course clients. Return what went wrong."""
         for follower in self._followers:
-            follower.tell(f"until {last_position}")
+            follower.send(f"until {last_position}")
         problems = _wait_end(self._followers)
         for client in self._course:
-            client.tell("leave")
+            client.send("leave")
         return problems + _wait_end(self._course)
 
     def abandon(self) -> list[str]:
@@ -221,18 +221,18 @@ class Traffic:
             client.hang_up()
         return _wait_end(self._all)
 
-    def _start(self, kind: str, n: int, options: Sequence[str], routers: Sequence[str] = ()) -> Client:
+    def _start(self, kind: str, n: int, options: Sequence[str], routers: Sequence[str] = ()) -> ClientProcess:
         history = self.folder / "history" / f"{kind}-{n}.jsonl"
         arguments = (kind, *(routers or self._routers), *options, "--history", str(history))
-        self._all.append(Client(f"{kind} {n}", arguments, history.with_suffix(".stderr")))
+        self._all.append(ClientProcess(f"{kind} {n}", arguments, history.with_suffix(".stderr")))
         return self._all[-1]
 
-    def _wait_ready(self, clients: Sequence[Client]) -> None:
+    def _wait_ready(self, clients: Sequence[ClientProcess]) -> None:
         end = time.monotonic() + _READY_SECONDS
         for client in clients:
             client.wait_ready(max(0.1, end - time.monotonic()))
 
 
-def _wait_end(clients: Sequence[Client]) -> list[str]:
+def _wait_end(clients: Sequence[ClientProcess]) -> list[str]:
     end = time.monotonic() + _END_SECONDS
     return [problem for client in clients if (problem := client.wait_end(max(0.1, end - time.monotonic())))]

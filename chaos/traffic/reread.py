@@ -8,7 +8,7 @@ from tinysns.client import Client, Limits, SnsError
 
 # For each part of a timeline. After an hour of follows and unfollows, a busy machine can need more than the default of
 # ten seconds.
-_PATIENCE_SECONDS = 120.0
+_DEADLINE_SECONDS = 120.0
 
 
 def reread(routers: Sequence[str], user: str, master: str, recorder: Recorder) -> str:
@@ -25,6 +25,6 @@ def reread(routers: Sequence[str], user: str, master: str, recorder: Recorder) -
 
 
 async def _reread(routers: Sequence[str], user: str, master: str, recorder: Recorder) -> None:
-    async with Client(routers, limits=Limits(deadline_seconds=_PATIENCE_SECONDS)) as client:
+    async with Client(routers, limits=Limits(deadline_seconds=_DEADLINE_SECONDS)) as client:
         for post in await client.history(user, only=(master,)):
             recorder.write("got", p=post.position, a=post.author, x=post.text)

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from chaos.history import read_stopped_reader, read_writer
-from chaos.traffic.processes import Client, Traffic
+from chaos.traffic.processes import ClientProcess, Traffic
 
 STOPPED_SECONDS = 45.0  # long enough to fill the reader's TCP buffer, and then to exceed the server's timeouts
 _CATCH_UP_SECONDS = 300.0
@@ -17,9 +17,9 @@ _CATCH_UP_SECONDS = 300.0
 class Suspension:
     """The stopped reader of a run. If its timeline ends, another reader tries the next router."""
 
-    def __init__(self, traffic: Traffic, routers: Sequence[str], say: Callable[[str], None]) -> None:
-        self._traffic, self._untried, self._say = traffic, list(routers), say
-        self._reader: Client | None = None
+    def __init__(self, traffic: Traffic, routers: Sequence[str], on_progress: Callable[[str], None]) -> None:
+        self._traffic, self._untried, self._on_progress = traffic, list(routers), on_progress
+        self._reader: ClientProcess | None = None
         self._number, self._stopped_at = 0, 0.0
 
     def before_window(self, seconds_left: float) -> None:
@@ -38,7 +38,7 @@ class Suspension:
             return
         seconds, histories = time.monotonic() - self._stopped_at, self._traffic.folder / "history"
         acknowledged = read_writer(histories / "writer-1.jsonl").acknowledged
-        self._reader.tell(f"until {max((write.number for write in acknowledged), default=0)}")
+        self._reader.send(f"until {max((write.number for write in acknowledged), default=0)}")
         self._reader.send_signal(signal.SIGCONT)
         self._reader.wait_end(_CATCH_UP_SECONDS)  # its history shows a failure
         self._reader = None
@@ -46,4 +46,4 @@ class Suspension:
         if seen.caught_up:
             self._untried.clear()
         result = f"read all {len(seen.received):,} posts" if seen.caught_up else "lost its timeline"
-        self._say(f"a reader was stopped for {seconds:.0f} s, and then {result}")
+        self._on_progress(f"a reader was stopped for {seconds:.0f} s, and then {result}")

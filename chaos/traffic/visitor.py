@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Sequence
 
 from chaos.history import Recorder
-from chaos.traffic.orders import PATIENT, Orders
+from chaos.traffic.orders import CLIENT_LIMITS, Orders
 from tinysns.client import Client, SnsError
 
 _READ_EVERY_SECONDS = 0.02
@@ -21,9 +21,9 @@ class Visitor:
 
     async def visit(self, routers: Sequence[str], orders: Orders) -> None:
         """Read and log in from `go` until `stop`. Raises SnsError, Abandoned."""
-        async with Client(routers, limits=PATIENT) as client:
+        async with Client(routers, limits=CLIENT_LIMITS) as client:
             await client.session().login(self._user)
-            orders.tell("ready")
+            orders.send("ready")
             await orders.wait_for("go")
             visiting = asyncio.gather(self._read(client), self._come(routers))
             try:

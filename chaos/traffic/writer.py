@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from chaos.history import Recorder, Result, text_of
-from chaos.traffic.orders import PATIENT, Abandoned, Orders
+from chaos.traffic.orders import CLIENT_LIMITS, Abandoned, Orders
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Outcome, Post
 
@@ -28,10 +28,10 @@ async def write(routers: Sequence[str], run: str, author: str, pace: Pace, recor
 
     At a steady pace, also send all posts that were due before `stop`.
     """
-    async with Client(routers, limits=PATIENT) as client:
+    async with Client(routers, limits=CLIENT_LIMITS) as client:
         session = client.session(pace.window)
         await session.login(author)
-        orders.tell("ready")
+        orders.send("ready")
         await orders.wait_for("go")
         loop, end = asyncio.get_running_loop(), math.inf
 

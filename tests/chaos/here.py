@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import cast
 
 from chaos.cluster import ClusterView, MasterView
-from chaos.hosts import RemoteError, Remotes
-from chaos.inventory import Host, Inventory
+from chaos.inventory import Inventory, InventoryHost
+from chaos.remotes import RemoteError, Remotes
 from tinysns.client.status import KnownMaster, RouterState, SlaveState
 
 HOSTS = tuple(
-    Host(
+    InventoryHost(
         name=f"h{n}",
         groups=frozenset({"masters", "router"} if n == 1 else {"masters"}),
         rank=n,

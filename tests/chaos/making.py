@@ -4,10 +4,10 @@ import dataclasses
 import json
 from pathlib import Path
 
-from chaos.faults import Process
+from chaos.faults import ProcessIdentity
 from chaos.history import Delivery, Histories, ReaderHistory, Recorder, Result, Write, WriterHistory, text_of
 from chaos.plan import Plan, Step
-from chaos.record import FaultRecord, RunRecord, StateDigest, Window
+from chaos.record import FaultRecord, RunRecord, StateDigest, WindowRecord
 
 RUN = "r"
 MS = 1_000_000
@@ -61,11 +61,22 @@ RECORD = RunRecord(
     masters=("h1",),
     faults=(
         FaultRecord(
-            1, "kill", "available", "h1", 300 * MS, 305 * MS, 900 * MS, "1.0", Process(1, 2, 3), Process(4, 3, 4)
+            1,
+            "kill",
+            "available",
+            "h1",
+            300 * MS,
+            305 * MS,
+            900 * MS,
+            "1.0",
+            ProcessIdentity(1, 2, 3),
+            ProcessIdentity(4, 3, 4),
         ),
-        FaultRecord(2, "kill", "slave", "h1", 1300 * MS, 1305 * MS, 1900 * MS, "2.0", Process(5), Process(6)),
+        FaultRecord(
+            2, "kill", "slave", "h1", 1300 * MS, 1305 * MS, 1900 * MS, "2.0", ProcessIdentity(5), ProcessIdentity(6)
+        ),
     ),
-    windows=(Window(1, 1, S), Window(2, S, 2 * S)),
+    windows=(WindowRecord(1, 1, S), WindowRecord(2, S, 2 * S)),
     digests=(StateDigest("h1", 9, "abc"),),
     reread=("h1",),
     finished=True,

@@ -2,8 +2,8 @@
 
 import dataclasses
 
-from chaos.checks.verdict import Verdict, Word, judge
-from chaos.history import CourseHistory, Delivery, Histories, Result, Stay, text_of
+from chaos.checks.verdict import Verdict, Word, check_run
+from chaos.history import CourseHistory, CourseTimeline, Delivery, Histories, Result, text_of
 from chaos.plan import Plan
 from chaos.record import Leader, RunRecord, StateDigest
 from tests.chaos.making import MS, PLAN, READERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
@@ -18,31 +18,31 @@ def changed(**fields: object) -> RunRecord:
 
 def test_two_leaders_in_one_term_fail() -> None:
     leaders = (Leader(4, 1, 1), Leader(5, 2, 2), Leader(5, 3, 3))
-    verdict = judge(PLAN, changed(leaders=leaders), SEEN)
+    verdict = check_run(PLAN, changed(leaders=leaders), SEEN)
     assert verdict.word is Word.FAIL
     assert verdict.reasons == ("term 5 has 2 leaders: the nodes 2, 3",)
 
 
 def test_different_states_at_one_place_in_the_log_fail() -> None:
     digests = (StateDigest("h1", 9, "abc"), StateDigest("h2", 9, "abd"))
-    verdict = judge(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
+    verdict = check_run(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
     assert verdict.reasons == ("at log entry 9 the masters hold different states: h1 / h2",)
 
 
 def test_states_at_different_places_say_nothing() -> None:
     digests = (StateDigest("h1", 9, "abc"), StateDigest("h2", 10, "abd"))
-    verdict = judge(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
+    verdict = check_run(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
     assert verdict.word is Word.NO_VERDICT
 
 
 def test_clients_that_waited_for_too_long_exceed_the_budget_of_that_kind() -> None:
     plan = Plan(1, 1.0, PLAN.steps, {"kill": 4.0})
-    verdict = judge(plan, RECORD, SEEN)
+    verdict = check_run(plan, RECORD, SEEN)
     assert verdict.word is Word.TOO_SLOW
     assert verdict.reasons[0] == "window 1, kill of available: clients waited for 5 ms, the budget is 4 ms"
     slow = changed(faults=tuple(dataclasses.replace(fault, bare_ms=3) for fault in RECORD.faults))
-    assert judge(plan, slow, SEEN).word is Word.PASS  # the machine made everybody wait
-    assert judge(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS
+    assert check_run(plan, slow, SEEN).word is Word.PASS  # the machine made everybody wait
+    assert check_run(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS
 
 
 def judge_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0) -> Verdict:
@@ -50,8 +50,8 @@ def judge_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int
     faults = (dataclasses.replace(RECORD.faults[0], healed_ns=healed_ns), RECORD.faults[1])
     got = [Delivery(1, (1 << 30) + n, "c", TYPED[n - 1]) for n in stored]
     readers = tuple(with_deliveries(reader, [*reader.deliveries, *got]) for reader in READERS)
-    client = CourseHistory("course-1", "c", (Stay(DOOR, TYPED, thrown_out_ns),), ended=True)
-    return judge(PLAN, changed(doors={DOOR: "h1"}, faults=faults), Histories(WRITERS, readers, courses=(client,)))
+    client = CourseHistory("course-1", "c", (CourseTimeline(DOOR, TYPED, thrown_out_ns),), ended=True)
+    return check_run(PLAN, changed(doors={DOOR: "h1"}, faults=faults), Histories(WRITERS, readers, courses=(client,)))
 
 
 def test_what_is_typed_into_an_open_timeline_is_stored() -> None:
@@ -79,13 +79,13 @@ def test_what_is_typed_is_never_doubled() -> None:
 
 
 def test_a_client_without_a_record_gives_no_verdict() -> None:
-    verdict = judge(PLAN, changed(clients=("writer-0", "mixer-1")), SEEN)
+    verdict = check_run(PLAN, changed(clients=("writer-0", "mixer-1")), SEEN)
     assert verdict.reasons == ("there is no record of mixer-1",)
 
 
 def test_a_client_of_the_course_that_typed_nothing_gives_no_verdict() -> None:
-    silent = CourseHistory("course-1", "c", (Stay(DOOR, ()),), ended=True)
-    verdict = judge(PLAN, RECORD, Histories(WRITERS, READERS, courses=(silent,)))
+    silent = CourseHistory("course-1", "c", (CourseTimeline(DOOR, ()),), ended=True)
+    verdict = check_run(PLAN, RECORD, Histories(WRITERS, READERS, courses=(silent,)))
     assert (verdict.word, verdict.reasons) == (Word.NO_VERDICT, ("course-1 typed nothing",))
 
 
@@ -93,4 +93,4 @@ def test_a_refused_post_of_a_writer_is_no_loss() -> None:
     writes = tuple(dataclasses.replace(w, result=Result.FAIL) if w.number == 3 else w for w in WRITERS[0].writes)
     writers = (dataclasses.replace(WRITERS[0], writes=writes), WRITERS[1])
     readers = tuple(with_deliveries(r, [d for d in r.deliveries if d.text != writes[2].text]) for r in READERS)
-    assert judge(PLAN, RECORD, Histories(writers, readers)).word is Word.PASS
+    assert check_run(PLAN, RECORD, Histories(writers, readers)).word is Word.PASS

@@ -4,28 +4,28 @@ import time
 
 import pytest
 
-from chaos.bare import Bare
+from chaos.bare import Baseline
 
 SECOND_NS = 10**9
 
 
 @pytest.fixture
-def bare(monkeypatch: pytest.MonkeyPatch) -> Bare:
+def bare(monkeypatch: pytest.MonkeyPatch) -> Baseline:
     """It has tried for ten seconds. In the first five it had time for all its calls, then for every fourth."""
-    bare = Bare()
-    monkeypatch.setattr(bare, "_hear", lambda: None)
+    bare = Baseline()
+    monkeypatch.setattr(bare, "_fetch_successes", lambda: None)
     quick, slow = range(0, 5 * SECOND_NS, SECOND_NS // 200), range(5 * SECOND_NS, 10 * SECOND_NS, SECOND_NS // 50)
     monkeypatch.setattr(bare, "_successes", [*quick, *slow], raising=False)
     monkeypatch.setattr(bare, "_began", time.monotonic() - 10, raising=False)
     return bare
 
 
-def test_a_machine_that_has_no_time_has_a_slow_pace(bare: Bare) -> None:
+def test_a_machine_that_has_no_time_has_a_slow_pace(bare: Baseline) -> None:
     assert bare.pace(0, 5 * SECOND_NS) == 1
     assert bare.pace(5 * SECOND_NS, 10 * SECOND_NS) == pytest.approx(0.25)
 
 
-def test_its_seconds_take_longer_but_not_for_ever(bare: Bare, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_its_seconds_take_longer_but_not_for_ever(bare: Baseline, monkeypatch: pytest.MonkeyPatch) -> None:
     assert bare.clock() == pytest.approx(6.25)
     monkeypatch.setattr(bare, "_began", time.monotonic() - 100)
     assert bare.clock() >= 10

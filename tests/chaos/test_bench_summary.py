@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from chaos.bench.bench_context import Lost
 from chaos.bench.measure import Measure, Sink
-from chaos.bench.session import Lost
+from chaos.bench.posting import check
 from chaos.bench.summary import entries, lines, ratios, write_summary
-from chaos.bench.traffic import check
-from chaos.checks.delivery import judge_delivery
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
+from chaos.checks.delivery import check_delivery
 from tests.chaos.making import READERS, WRITERS, with_deliveries
 
 FLOOR = Measure("floor_kill", "ms", [4.0, 5.0, 90.0])
@@ -78,15 +78,15 @@ def test_lines_tell_people_the_multiples_and_the_parts() -> None:
 
 
 def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:
-    check("run", judge_delivery(WRITERS, READERS), Path())
+    check("run", check_delivery(WRITERS, READERS), Path())
     short = with_deliveries(READERS[0], [d for d in READERS[0].deliveries if d.text != "r/w0/7"])
     with pytest.raises(Lost, match=r"run: 1 posts lost, e\.g\. r/w0/7: acknowledged at position"):
-        check("run", judge_delivery(WRITERS, (short, *READERS[1:])), Path())
+        check("run", check_delivery(WRITERS, (short, *READERS[1:])), Path())
     twice = with_deliveries(READERS[0], [*READERS[0].deliveries, READERS[0].deliveries[-1]])
     with pytest.raises(Lost, match="duplicated"):
-        check("run", judge_delivery(WRITERS, (twice, *READERS[1:])), Path())
+        check("run", check_delivery(WRITERS, (twice, *READERS[1:])), Path())
 
 
 def test_a_run_without_a_post_says_nothing() -> None:
     with pytest.raises(CannotRun, match="not one post"):
-        check("run", judge_delivery((), ()), Path())
+        check("run", check_delivery((), ()), Path())

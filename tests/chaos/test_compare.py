@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from chaos.checks.difference import Change, difference
+from chaos.checks.difference import Trend, difference
 from chaos.cli import cli
 from chaos.report.json import VERSION
 
@@ -20,17 +20,17 @@ def waits(seed: int, factor: float = 1.0, count: int = 12) -> list[float]:
 
 def test_equal_sides_hardly_ever_differ() -> None:
     found = [difference(waits(seed), waits(seed + 1000)).change for seed in range(100)]
-    assert found.count(Change.NOISE) >= 95
+    assert found.count(Trend.NOISE) >= 95
 
 
 def test_three_times_as_long_is_worse_and_the_other_way_round_better() -> None:
-    assert difference(waits(1), waits(2, 3)).change is Change.WORSE
-    assert difference(waits(1, 3), waits(2)).change is Change.BETTER
-    assert difference(waits(1), waits(2, 3), more_is_better=True).change is Change.BETTER
+    assert difference(waits(1), waits(2, 3)).change is Trend.WORSE
+    assert difference(waits(1, 3), waits(2)).change is Trend.BETTER
+    assert difference(waits(1), waits(2, 3), more_is_better=True).change is Trend.BETTER
 
 
 def test_four_values_tell_nothing() -> None:
-    assert difference(waits(1, count=4), waits(2, 9)).change is Change.TOO_FEW
+    assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
 
 
 def report(path: Path, factor: float) -> str:

@@ -7,7 +7,7 @@ from pathlib import Path
 import grpc
 
 from chaos.history import Recorder, read_course
-from chaos.traffic.course import CourseClient
+from chaos.traffic.course_clients import CourseClient
 from chaos.traffic.orders import Orders
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 
@@ -43,7 +43,7 @@ class Given(Orders):
         assert await self.orders.get() == word
         return ""
 
-    def tell(self, word: str) -> None:
+    def send(self, word: str) -> None:
         assert word == "ready"
 
 
@@ -66,8 +66,8 @@ async def test_a_client_that_is_thrown_out_goes_on_by_the_next_router(tmp_path: 
     recorder.write("end", problem="")
     history = read_course(tmp_path / "course-1.jsonl")
     assert history.ended
-    assert [stay.door for stay in history.stays] == [first.address, second.address]
-    assert history.stays[0].typed[:2] == ("r/c/1", "r/c/2")
-    assert history.stays[0].ended_ns
-    assert history.stays[1].typed[0] == goes_on
-    assert not history.stays[1].ended_ns
+    assert [stay.router for stay in history.timelines] == [first.address, second.address]
+    assert history.timelines[0].typed[:2] == ("r/c/1", "r/c/2")
+    assert history.timelines[0].ended_ns
+    assert history.timelines[1].typed[0] == goes_on
+    assert not history.timelines[1].ended_ns

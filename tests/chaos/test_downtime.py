@@ -16,7 +16,7 @@ from chaos.checks.downtime import (
     timeline_downtime_ms,
     writes_downtime_ms,
 )
-from chaos.checks.summary import Summary, summarise
+from chaos.checks.percentiles import Summary, summarise
 from chaos.history import ReaderHistory, VisitorHistory, WriterHistory
 from tests.chaos.making import MS, READERS, WRITERS, S, with_deliveries
 

@@ -11,24 +11,24 @@ from pathlib import Path
 import pytest
 
 from chaos.evaluation import talker
-from chaos.evaluation.figures import figures, posts_per_second
-from chaos.evaluation.measure import CALM_SECONDS, Kill, Seen, Way
+from chaos.evaluation.experiment import FAULT_FREE_SECONDS, ClientSetup, KillRecord, PostTimes
+from chaos.evaluation.latencies import figures, posts_per_second
 from tinysns.local.ports import free_ports
 
-WAY = Way("a way", "csce438", ("a:1",), ("b:1",))
+WAY = ClientSetup("a way", "csce438", ("a:1",), ("b:1",))
 EVERY = 0.02
-SECONDS = CALM_SECONDS + 20
+SECONDS = FAULT_FREE_SECONDS + 20
 
 
-def seen(*, lost: range = range(0), late: range = range(0)) -> Seen:
+def seen(*, lost: range = range(0), late: range = range(0)) -> PostTimes:
     """Each post arrives 5 ms after it was typed, but for those that are lost, or wait for the last of `late`."""
     typed = {number: number * EVERY for number in range(round(SECONDS / EVERY))}
     received = {number: (late[-1] * EVERY if number in late else at) + 0.005 for number, at in typed.items()}
-    return Seen(WAY, typed, {}, {number: at for number, at in received.items() if number not in lost})
+    return PostTimes(WAY, typed, {}, {number: at for number, at in received.items() if number not in lost})
 
 
 def test_a_silence_and_losses_belong_to_the_kill_before_them() -> None:
-    kills = [Kill("available", CALM_SECONDS), Kill("router", CALM_SECONDS + 10)]
+    kills = [KillRecord("available", FAULT_FREE_SECONDS), KillRecord("router", FAULT_FREE_SECONDS + 10)]
     first, second = (round(kill.at / EVERY) for kill in kills)
     found = figures(seen(late=range(first, first + 21), lost=range(second, second + 5)), kills, SECONDS, 1234)
     assert (found.delivered.p50, found.delivered.max) == (pytest.approx(5), pytest.approx(5))
@@ -49,7 +49,7 @@ def test_an_author_and_a_follower_of_the_course_meet_on_the_bare_server() -> Non
         running("author", "csce438", "author", address) as author,
     ):
         for client in (follower, author):
-            tell(client, f"{time.time()} 2 40")
+            send(client, f"{time.time()} 2 40")
         received, typed = (json.loads(answer(client)) for client in (follower, author))
     assert 0 < len(received) <= len(typed) <= 51  # fewer on a machine that has no time for them
     assert [number for number, _ in received] == list(range(len(received)))
@@ -69,7 +69,7 @@ def running(*words: str) -> Iterator["subprocess.Popen[str]"]:
         process.communicate()
 
 
-def tell(process: "subprocess.Popen[str]", line: str) -> None:
+def send(process: "subprocess.Popen[str]", line: str) -> None:
     assert process.stdin is not None
     process.stdin.write(line + "\n")
     process.stdin.flush()

@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaos.checks.follows import judge_follows
+from chaos.checks.follows import check_follows
 from chaos.checks.linearizable import Call, wrong_answer
-from chaos.history import Change, Delivery, Listing, MixerHistory, ReaderHistory, Result
+from chaos.history import Change, Delivery, FollowList, MixerHistory, ReaderHistory, Result
 from tests.chaos.making import EVERY_NS, POSTS, WRITERS, position
 
 AUTHOR = WRITERS[0].author
@@ -121,7 +121,7 @@ def mixer(first: int, last: int, changes: Sequence[Change] = CHANGES) -> MixerHi
 
 
 def test_a_timeline_holds_what_was_posted_between_follow_and_unfollow() -> None:
-    assert judge_follows([mixer(100, 299)], WRITERS) == ()
+    assert check_follows([mixer(100, 299)], WRITERS) == ()
 
 
 @pytest.mark.parametrize(
@@ -133,21 +133,21 @@ def test_a_timeline_holds_what_was_posted_between_follow_and_unfollow() -> None:
     ],
 )
 def test_a_post_too_few_or_too_many_is_found(first: int, last: int, post: int, sentence: str) -> None:
-    assert [(f.text, f.sentence) for f in judge_follows([mixer(first, last)], WRITERS)] == [(f"r/w0/{post}", sentence)]
+    assert [(f.text, f.sentence) for f in check_follows([mixer(first, last)], WRITERS)] == [(f"r/w0/{post}", sentence)]
 
 
 def test_behind_a_change_of_unknown_fate_nothing_is_judged() -> None:
     lost = Change(AUTHOR, False, 200 * EVERY_NS, 0)
-    assert judge_follows([mixer(100, 250, (*CHANGES, lost))], WRITERS) == ()
-    assert len(judge_follows([mixer(100, 150, (*CHANGES, lost))], WRITERS)) == 49  # posts 151 to 199
+    assert check_follows([mixer(100, 250, (*CHANGES, lost))], WRITERS) == ()
+    assert len(check_follows([mixer(100, 150, (*CHANGES, lost))], WRITERS)) == 49  # posts 151 to 199
 
 
 def test_a_master_that_lists_what_is_over_is_named() -> None:
-    stale = Listing("h3:3011", 299 * EVERY_NS + 9, 300 * EVERY_NS + 9, frozenset())
+    stale = FollowList("h3:3011", 299 * EVERY_NS + 9, 300 * EVERY_NS + 9, frozenset())
     late = dataclasses.replace(stale, invoked_ns=POSTS * EVERY_NS, answered_ns=POSTS * EVERY_NS + 1)
     wrong = dataclasses.replace(late, follows=frozenset({AUTHOR}))
     well = dataclasses.replace(mixer(100, 299), listings=(stale, late))
-    assert judge_follows([well], WRITERS) == ()
-    found = judge_follows([dataclasses.replace(well, listings=(stale, wrong))], WRITERS)
+    assert check_follows([well], WRITERS) == ()
+    found = check_follows([dataclasses.replace(well, listings=(stale, wrong))], WRITERS)
     assert [finding.text for finding in found] == ["m and w0"]
     assert found[0].sentence == "h3:3011 listed w0 as followed, which fits no order of what came before it"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from chaos.inventory import read_inventory
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -14,9 +14,9 @@ from typing import cast
 import pytest
 
 from chaos.cluster import ClusterView, MasterView
-from chaos.faults import FAULTS, NotNow, Process, on_host
+from chaos.faults import FAULTS, CannotInject, ProcessIdentity, on_host
 from chaos.faults.kill import KillAgain
-from chaos.hosts import RemoteError, Remotes
+from chaos.remotes import RemoteError, Remotes
 from tests.chaos.here import HOSTS, Here, cluster, here
 from tinysns.client.status import RouterState, SlaveState
 
@@ -49,7 +49,7 @@ def test_each_target_is_who_it_says() -> None:
 
 
 def test_without_a_leader_nobody_is_killed() -> None:
-    with pytest.raises(NotNow, match="no master leads"):
+    with pytest.raises(CannotInject, match="no master leads"):
         FAULTS["kill", "available"].choose(cluster(leader=9), 0.0)
 
 
@@ -63,15 +63,15 @@ def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
         "slave": dataclasses.replace(well, slaves=(SlaveState(h1.slave, why, h1.name), *well.slaves[1:])),
         "router": dataclasses.replace(well, routers=(RouterState(h1.router, why, h1.name),)),
     }
-    with pytest.raises(NotNow, match="of h1 does not answer"):
+    with pytest.raises(CannotInject, match="of h1 does not answer"):
         FAULTS["kill", target].choose(silent[target], 0.0)
-    with pytest.raises(NotNow, match="the master of h1 does not answer"):
+    with pytest.raises(CannotInject, match="the master of h1 does not answer"):
         FAULTS["kill", "slave"].choose(silent["standby"], 0.0)
 
 
 def test_the_kill_kills_and_says_when(sleeper: "subprocess.Popen[bytes]") -> None:
     fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
     injection = fault.inject(here(sleeper.pid), victim)
     assert sleeper.wait(60) == -9
     assert injection.asked_ns < injection.done_ns
@@ -80,7 +80,7 @@ def test_the_kill_kills_and_says_when(sleeper: "subprocess.Popen[bytes]") -> Non
 
 def test_successors_that_have_just_started_are_killed_too(tmp_path: Path) -> None:
     fault, processes = FAULTS["kill-again", "router"], [like_a_router(str(tmp_path))]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(processes[0].pid))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(processes[0].pid))
     with ThreadPoolExecutor() as threads:
         injected = threads.submit(fault.inject, here(processes[0].pid), victim)
         for _ in KillAgain.ages_seconds:
@@ -113,7 +113,7 @@ def test_a_process_that_has_no_command_line_yet_is_waited_for(
 
 def test_a_process_of_another_kind_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
     fault = FAULTS["kill", "available"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid, 1, 1))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid, 1, 1))
     with pytest.raises(RemoteError, match=r"is not tinysns\.master"):
         fault.inject(here(), victim)
     assert sleeper.poll() is None
@@ -122,7 +122,7 @@ def test_a_process_of_another_kind_is_not_killed(sleeper: "subprocess.Popen[byte
 def test_a_process_of_another_user_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
     fault, remotes = FAULTS["kill", "router"], Here(sleeper.pid)
     remotes.host = dataclasses.replace(HOSTS[0], service_user="somebody")
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
     with pytest.raises(RemoteError, match="does not belong to somebody"):
         fault.inject(cast(Remotes, remotes), victim)
     assert sleeper.poll() is None
@@ -130,7 +130,7 @@ def test_a_process_of_another_user_is_not_killed(sleeper: "subprocess.Popen[byte
 
 def test_a_process_outside_of_the_units_control_group_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
     fault, remotes = FAULTS["kill", "router"], Here(sleeper.pid, cgroup="/system.slice/tinysns-router.service")
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
     with pytest.raises(RemoteError, match=r"is not in the control group /system\.slice/tinysns-router\.service"):
         fault.inject(cast(Remotes, remotes), victim)
     assert sleeper.poll() is None
@@ -138,7 +138,7 @@ def test_a_process_outside_of_the_units_control_group_is_not_killed(sleeper: "su
 
 def test_a_pid_that_nobody_has_any_more_is_said_to_be_gone(sleeper: "subprocess.Popen[bytes]") -> None:
     fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid))
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
     sleeper.kill()
     sleeper.wait()
     with pytest.raises(RemoteError, match=f"pid {sleeper.pid} is gone"):
@@ -147,8 +147,8 @@ def test_a_pid_that_nobody_has_any_more_is_said_to_be_gone(sleeper: "subprocess.
 
 def test_a_pid_that_systemd_does_not_know_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
     fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=Process(sleeper.pid))
-    with pytest.raises(NotNow, match="systemd says 1"):
+    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
+    with pytest.raises(CannotInject, match="systemd says 1"):
         fault.inject(here(1), victim)
     assert sleeper.poll() is None
 

@@ -8,10 +8,10 @@ from typing import Any, ClassVar, cast
 import pytest
 
 from chaos.faults import FAULTS, lasting
-from chaos.faults.lasting import Lasting, Place, heal_all
+from chaos.faults.lasting import Lasting, Place, undo_all
 from chaos.faults.targets import Target
-from chaos.hosts import RemoteError
-from chaos.inventory import Host
+from chaos.inventory import InventoryHost
+from chaos.remotes import RemoteError
 from tests.chaos.here import cluster, here
 
 NAME = "sns-chaos-mark-standby"
@@ -24,7 +24,7 @@ class Mark(Lasting):
     folder: ClassVar[Path]
     proved: ClassVar[str] = "true"
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return f"test -d {self.folder} || {{ echo 'there is no folder' >&2; exit 1; }}"
 
     def do(self, place: Place) -> str:
@@ -58,16 +58,16 @@ def test_the_host_is_told_to_undo_it_before_it_is_done(fault: Mark) -> None:
     assert "--on-active=21.5" in (fault.folder / "asked").read_text()
     subprocess.run(("sh", fault.folder / f"{NAME}.sh"), check=True)  # as the timer does
     assert not (fault.folder / "mark").exists()
-    assert fault.heal(here(), victim) == ""  # there is nothing left to do
+    assert fault.revert(here(), victim) == ""  # there is nothing left to do
 
 
 def test_healing_says_what_the_fault_was_and_calls_the_timer_off(fault: Mark) -> None:
     victim = fault.choose(cluster(), 0.0)
     fault.inject(here(), victim)
-    assert fault.heal(here(), victim) == f"{fault.folder}/mark"
+    assert fault.revert(here(), victim) == f"{fault.folder}/mark"
     assert not (fault.folder / "mark").exists()
     assert f"systemctl stop {NAME}.timer" in (fault.folder / "asked").read_text()
-    assert fault.heal(here(), victim) == ""
+    assert fault.revert(here(), victim) == ""
 
 
 def test_a_fault_without_proof_is_undone_at_once(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -80,9 +80,9 @@ def test_a_fault_without_proof_is_undone_at_once(fault: Mark, monkeypatch: pytes
 
 def test_what_a_dead_runner_has_left_is_undone_by_the_next_one(fault: Mark) -> None:
     fault.inject(here(), fault.choose(cluster(), 0.0))
-    assert heal_all(here()) == ["mark-standby on h1 was undone"]
+    assert undo_all(here()) == ["mark-standby on h1 was undone"]
     assert not (fault.folder / "mark").exists()
-    assert heal_all(here()) == []
+    assert undo_all(here()) == []
 
 
 def test_a_host_that_cannot_have_it_says_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from chaos.faults import on_host
-from chaos.hosts import Remotes
 from chaos.inventory import Inventory
 from chaos.local_inventory import read_playground
-from chaos.preflight import read_faults, sort_out
+from chaos.preflight import read_faults, split_by_support
+from chaos.remotes import Remotes
 from tests.chaos.here import HOSTS
 from tests.chaos.test_kill import like_a_router
 from tests.play import running
@@ -42,7 +42,7 @@ def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch)
 def test_faults_of_hosts_are_rejected() -> None:
     host = dataclasses.replace(HOSTS[0], playground="/x")
     with pytest.raises(CannotRun, match=r"^partition, power: only possible on real hosts"):
-        sort_out(Remotes(Inventory(Path("/x"), (host,))), read_faults("partition,kill,power"))
+        split_by_support(Remotes(Inventory(Path("/x"), (host,))), read_faults("partition,kill,power"))
 
 
 def test_settings_of_another_cluster_are_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,8 +10,8 @@ from msgspec import structs
 
 from chaos.checks.phases import Phases, phases
 from chaos.history import WriterHistory
-from chaos.hosts import Remotes
-from chaos.journal import Journal, Said, fetch_journals, read_journal
+from chaos.journal import Journal, JournalEntry, fetch_journals, read_journal
+from chaos.remotes import Remotes
 from tests.chaos.here import HOSTS, Here
 from tests.chaos.making import MS, WRITERS
 from tinysns.domain.events import Elected, Ended, Event
@@ -29,7 +29,7 @@ def silent(found: WriterHistory, until_ms: int) -> WriterHistory:
 def test_a_wait_for_a_new_leader_has_four_phases() -> None:
     writers = silent(WRITERS[0], 331), silent(WRITERS[1], 316)
     another = structs.replace(ELECTED, here=False, lost_ms=7.5)
-    journal = Journal([Said(308 * MS, "h3", "", ELECTED), Said(309 * MS, "h4", "", another)])
+    journal = Journal([JournalEntry(308 * MS, "h3", "", ELECTED), JournalEntry(309 * MS, "h4", "", another)])
     assert phases(journal, writers, 300 * MS, 900 * MS) == Phases(5.5, 12.0, 20.0, 35.0)
     later = dataclasses.replace(journal, lines=[dataclasses.replace(said, at_ns=800 * MS) for said in journal.lines])
     assert phases(later, writers, 300 * MS, 900 * MS) is None
@@ -37,7 +37,7 @@ def test_a_wait_for_a_new_leader_has_four_phases() -> None:
 
 @pytest.mark.parametrize("event", [None, Ended(kind="master", pid=7), structs.replace(ELECTED, here=False)])
 def test_without_a_new_leader_there_are_none(event: Event | None) -> None:
-    assert phases(Journal([Said(308 * MS, "h3", "", event)]), WRITERS, 300 * MS, 900 * MS) is None
+    assert phases(Journal([JournalEntry(308 * MS, "h3", "", event)]), WRITERS, 300 * MS, 900 * MS) is None
 
 
 class HourAhead(Here):

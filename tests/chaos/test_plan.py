@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from chaos.plan import make_plan, make_rounds, read_plan
 
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from chaos.checks.verdict import Verdict, Word, judge
+from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.history import Histories, read_histories
-from chaos.hosts import wait_until
 from chaos.inventory import Inventory
 from chaos.plan import Plan
 from chaos.record import RunRecorder, read_record
+from chaos.remotes import wait_until
 from chaos.run import finish
 from chaos.traffic.processes import Load, Traffic
 from tests.chaos.here import HOSTS
@@ -43,7 +43,7 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
         recorder.close()
     finally:
         service.end()
-    return judge(Plan(1, 1.0, ()), read_record(folder), read_histories(folder))
+    return check_run(Plan(1, 1.0, ()), read_record(folder), read_histories(folder))
 
 
 def missing(seen: Histories) -> str:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import cli
-from chaos.errors import CannotRun
 from chaos.record import RunRecorder
 from chaos.report import build, publish
 from chaos.report.values import leaders

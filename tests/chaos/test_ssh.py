@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import CannotRun
-from chaos.inventory import Host
-from chaos.ssh import connect, find_way
+from chaos.cannot_run import CannotRun
+from chaos.inventory import InventoryHost
+from chaos.ssh import connect, find_settings
 from tests.chaos.here import HOSTS
 
 PASS_ON = """\
@@ -19,7 +19,7 @@ socket.send_fds(socket.socket(fileno=1), [b"-"], [connection.fileno()])
 """
 
 
-def host(tmp_path: Path, config: str, **change: object) -> Host:
+def host(tmp_path: Path, config: str, **change: object) -> InventoryHost:
     """One that is reached as this configuration says."""
     (tmp_path / "config").write_text(config)
     arguments = ("-F", str(tmp_path / "config"))
@@ -29,24 +29,24 @@ def host(tmp_path: Path, config: str, **change: object) -> Host:
 def test_included_files_and_matches_count(tmp_path: Path) -> None:
     (tmp_path / "more").write_text("Match originalhost box\n  HostName 192.0.2.7\n  Port 2222\n  User lin\n")
     (tmp_path / "key").touch()
-    way = find_way(host(tmp_path, f"Include {tmp_path}/more\nIdentityFile {tmp_path}/key\nHostKeyAlias old-box\n"))
+    way = find_settings(host(tmp_path, f"Include {tmp_path}/more\nIdentityFile {tmp_path}/key\nHostKeyAlias old-box\n"))
     assert (way.hostname, way.port, way.user, way.key_alias) == ("192.0.2.7", 2222, "lin", "old-box")
     assert way.keys == (str(tmp_path / "key"),)
     assert not way.proxy
 
 
 def test_what_the_inventory_says_wins(tmp_path: Path) -> None:
-    way = find_way(host(tmp_path, "Host box\n  User lin\n  Port 2222\n", user="admin", port=2200))
+    way = find_settings(host(tmp_path, "Host box\n  User lin\n  Port 2222\n", user="admin", port=2200))
     assert (way.user, way.port) == ("admin", 2200)
 
 
 def test_a_jump_host_is_gone_through_by_ssh_itself(tmp_path: Path) -> None:
-    way = find_way(host(tmp_path, "Host box\n  HostName 192.0.2.7\n  ProxyJump lin@first:33,second\n"))
+    way = find_settings(host(tmp_path, "Host box\n  HostName 192.0.2.7\n  ProxyJump lin@first:33,second\n"))
     assert way.proxy == f"ssh -F {tmp_path}/config -J lin@first:33 -W '[192.0.2.7]:22' ssh://second"
 
 
 def test_a_proxy_command_knows_whom_to_connect_to(tmp_path: Path) -> None:
-    way = find_way(host(tmp_path, "ProxyCommand nc %h %p # 100%%\n", port=2200))
+    way = find_settings(host(tmp_path, "ProxyCommand nc %h %p # 100%%\n", port=2200))
     assert way.proxy == "nc box 2200 # 100%"
 
 
@@ -58,7 +58,7 @@ def test_a_proxy_connects(tmp_path: Path, passes: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         config = f"ProxyCommand {sys.executable} {tmp_path}/pass_on.py %p\nProxyUseFdpass {passes}\n"
-        connection = connect(find_way(host(tmp_path, config, port=port)))
+        connection = connect(find_settings(host(tmp_path, config, port=port)))
         if passes == "yes":
             accepted, _ = server.accept()
             with accepted:
@@ -70,9 +70,9 @@ def test_a_proxy_connects(tmp_path: Path, passes: str) -> None:
 def test_a_proxy_that_cannot_connect_is_quoted(tmp_path: Path) -> None:
     config = "ProxyCommand echo 'the lab is not up' >&2\nProxyUseFdpass yes\n"
     with pytest.raises(OSError, match="the lab is not up"):
-        connect(find_way(host(tmp_path, config)))
+        connect(find_settings(host(tmp_path, config)))
 
 
 def test_a_configuration_that_ssh_refuses_is_quoted(tmp_path: Path) -> None:
     with pytest.raises(CannotRun, match="Bad configuration option"):
-        find_way(host(tmp_path, "Nonsense yes\n"))
+        find_settings(host(tmp_path, "Nonsense yes\n"))

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from chaos.checks.course import check_stopped_readers
-from chaos.checks.verdict import Word, judge
+from chaos.checks.course_posts import check_stopped_readers
+from chaos.checks.verdict import Word, check_run
 from chaos.history import StoppedReaderHistory, read_histories
-from chaos.hosts import wait_until
 from chaos.record import RunRecord
+from chaos.remotes import wait_until
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
 from tests.chaos.making import PLAN, RECORD, SEEN, S
@@ -33,7 +33,9 @@ from tinysns.local.local_cluster import LocalCluster
 )
 def test_the_verdict(received: Sequence[int], host: str, cut_off_ns: int, word: Word) -> None:
     reader = StoppedReaderHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
-    assert judge(PLAN, replace(RECORD, doors={"a:3010": host}), replace(SEEN, stopped_readers=(reader,))).word is word
+    assert (
+        check_run(PLAN, replace(RECORD, doors={"a:3010": host}), replace(SEEN, stopped_readers=(reader,))).word is word
+    )
 
 
 def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:

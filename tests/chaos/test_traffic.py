@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from chaos import history
-from chaos.checks.delivery import judge_delivery
-from chaos.checks.follows import judge_follows
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
+from chaos.checks.delivery import check_delivery
+from chaos.checks.follows import check_follows
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.reread import reread
 from chaos.traffic.writer import Pace
@@ -35,13 +35,13 @@ async def test_what_clients_write_down_is_what_happened(tmp_path: Path) -> None:
         ("follower-2", True, True),
         ("reread-h2", False, True),
     ]
-    found = judge_delivery(writers, readers)
+    found = check_delivery(writers, readers)
     assert found.right, found
     (mixer,) = history.read_histories(tmp_path).mixers
     assert mixer.ended
     assert mixer.listings
     assert sum(change.changed for change in mixer.changes) > 1
-    assert judge_follows([mixer], writers) == ()
+    assert check_follows([mixer], writers) == ()
     (visitor,) = history.read_histories(tmp_path).visitors
     assert visitor.ended
     assert visitor.reads_ns

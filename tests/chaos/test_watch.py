@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from chaos.early_stop import EarlyStop
 from chaos.record import FaultRecord
-from chaos.watch import Watch
 from tests.chaos.making import MS, POSTS, RECORD, append, position
 
 FAULT = RECORD.faults[0]
@@ -34,11 +34,11 @@ def posts(folder: Path, number: int, at_ns: int, *, received: bool = True) -> No
 
 
 def test_all_is_well(calm: Path) -> None:
-    assert Watch(calm, {"kill": 100}).why_stop(FAULT) == ""
+    assert EarlyStop(calm, {"kill": 100}).why_stop(FAULT) == ""
 
 
 def test_a_post_that_has_not_come_yet_is_not_missing_before_a_later_one_has_come(calm: Path) -> None:
-    watch = Watch(calm, {})
+    watch = EarlyStop(calm, {})
     posts(calm, POSTS, 2000 * MS, received=False)
     assert watch.why_stop(FAULT) == ""
     posts(calm, POSTS + 1, 2005 * MS)
@@ -47,7 +47,7 @@ def test_a_post_that_has_not_come_yet_is_not_missing_before_a_later_one_has_come
 
 
 def test_a_post_may_be_delivered_before_it_is_acknowledged(calm: Path) -> None:
-    watch, place = Watch(calm, {}), position(0, POSTS)
+    watch, place = EarlyStop(calm, {}), position(0, POSTS)
     append(calm / "history/follower-1.jsonl", [{"t": 2000 * MS, "e": "got", "p": place}])
     assert watch.why_stop(FAULT) == ""
     append(calm / "history/writer-1.jsonl", [{"t": 2001 * MS, "e": "ok", "n": POSTS, "p": place}])
@@ -58,11 +58,11 @@ def test_a_post_may_be_delivered_before_it_is_acknowledged(calm: Path) -> None:
 def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
     for number, at_ms in enumerate((290, 295, 450, 455, 1000), 1):
         posts(folder, number, at_ms * MS)
-    assert Watch(folder, {"kill": 600, "pause": 1}).why_stop(FAULT) == ""
-    said = Watch(folder, {"kill": 100}).why_stop(FAULT)
+    assert EarlyStop(folder, {"kill": 600, "pause": 1}).why_stop(FAULT) == ""
+    said = EarlyStop(folder, {"kill": 100}).why_stop(FAULT)
     assert said == "clients waited for 545 ms, and the budget of kill is 100 ms"
 
 
 def test_a_fault_that_was_not_injected_kept_nobody_waiting(calm: Path) -> None:
     nothing = FaultRecord(1, "kill", "available", problem="no master leads")
-    assert Watch(calm, {"kill": 100}).why_stop(nothing) == ""
+    assert EarlyStop(calm, {"kill": 100}).why_stop(nothing) == ""

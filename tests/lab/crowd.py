@@ -18,11 +18,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaos.cluster import ClusterView, observe
-from chaos.faults import Fault, Process, Victim
-from chaos.faults.kill import Kill
+from chaos.faults import BaseFault, ProcessIdentity, Victim
+from chaos.faults.kill import KillOnce
 from chaos.faults.targets import Target
-from chaos.hosts import Remotes
 from chaos.inventory import Inventory, read_inventory
+from chaos.remotes import Remotes
 from tinysns.client import Client, Limits, TimelinePost
 from tinysns.domain.writes import Outcome, Post
 
@@ -127,7 +127,7 @@ class OurClient:
 class RawClients:
     """The other ten, a process of their own."""
 
-    def __init__(self, process: asyncio.subprocess.Process) -> None:
+    def __init__(self, process: asyncio.subprocess.ProcessIdentity) -> None:
         self._process = process
 
     @classmethod
@@ -206,7 +206,7 @@ async def _post_and_kill(
     inventory: Inventory, remotes: Remotes, ours: Sequence[OurClient], target: Target, result: Result
 ) -> None:
     """A quarter of all posts; in their midst the kill, which is over when all is well again."""
-    fault, acknowledged = Kill(target), asyncio.Queue[None]()
+    fault, acknowledged = KillOnce(target), asyncio.Queue[None]()
     view = await _all_well(inventory)
     victim = _busiest_standby(view) if target is Target.STANDBY else fault.choose(view, 0.99)  # the last slave
     streams = {m.host.name: m.open_streams for m in view.masters}[victim.host]
@@ -223,10 +223,10 @@ def _busiest_standby(view: ClusterView) -> Victim:
     """Where our clients are."""
     standbys = [master for master in view.masters if master is not view.available]
     busiest = max(standbys, key=lambda master: master.open_streams)
-    return Victim(busiest.host.name, Process(busiest.pid, busiest.incarnation, busiest.term))
+    return Victim(busiest.host.name, ProcessIdentity(busiest.pid, busiest.incarnation, busiest.term))
 
 
-async def _recovered(inventory: Inventory, fault: Fault, victim: Victim) -> None:
+async def _recovered(inventory: Inventory, fault: BaseFault, victim: Victim) -> None:
     await _once(inventory, lambda view: not fault.missing(view, victim))
 
 

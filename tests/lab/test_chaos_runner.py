@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from chaos.errors import CannotRun
-from chaos.faults import FAULTS, NotNow, Process, Victim
-from chaos.hosts import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
-from chaos.inventory import Host, Inventory
+from chaos.cannot_run import CannotRun
+from chaos.faults import FAULTS, CannotInject, ProcessIdentity, Victim
+from chaos.inventory import Inventory, InventoryHost
+from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
 from tests.chaos.here import HOSTS
 from tests.lab import second
 
@@ -62,7 +62,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
             agent.terminate()
 
 
-def configured(remotes: Remotes, folder: Path, config: str, known_hosts: str) -> Host:
+def configured(remotes: Remotes, folder: Path, config: str, known_hosts: str) -> InventoryHost:
     ca, host_key = remotes["h1"].run("cd /etc/ssh; cat ca.pub ssh_host_ed25519_key.pub").splitlines()
     (folder / "known").write_text(known_hosts.format(ca=ca, host_key=host_key) + "\n")
     (folder / "host.pub").write_text(host_key)
@@ -114,16 +114,16 @@ def test_commands_run_side_by_side_despite_max_sessions(remotes: Remotes, folder
 
 
 def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", Process())
+    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     during = remotes["h1"].run("systemctl show -P ActiveState chrony")
-    assert "s ahead" in fault.heal(remotes, victim)
+    assert "s ahead" in fault.revert(remotes, victim)
     assert (during, remotes["h1"].run("systemctl show -P ActiveState chrony")) == ("inactive\n", "active\n")
 
 
 def test_a_clock_fault_that_another_program_corrects_does_not_count(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", Process())
+    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     remotes["h1"].as_root("dd if=/dev/zero of=/var/lib/lab-clock bs=8 count=1 conv=notrunc")
-    with pytest.raises(NotNow, match="another program corrected the clock"):
-        fault.heal(remotes, victim)
+    with pytest.raises(CannotInject, match="another program corrected the clock"):
+        fault.revert(remotes, victim)

@@ -11,10 +11,10 @@ import click
 
 from chaos.bench import checkout
 from chaos.bench.baselines import BASELINES
+from chaos.bench.bench_context import QUICK, BenchContext, Effort, Lost
 from chaos.bench.measure import Sink
 from chaos.bench.measured import Local
 from chaos.bench.rounds import BENCHES, run
-from chaos.bench.session import QUICK, Effort, Lost, Session
 from chaos.bench.summary import entries, lines, ratios, write_summary
 from chaos.command import run_cli
 
@@ -71,14 +71,16 @@ def bench(
         shutil.rmtree(folder / found.label)  # the data of the clusters; it stays if a post was lost
 
 
-def _session(found: checkout.Checkout, folder: Path, effort: Effort) -> Session:
-    def say(sentence: str) -> None:
+def _session(found: checkout.Checkout, folder: Path, effort: Effort) -> BenchContext:
+    def on_progress(sentence: str) -> None:
         click.echo(f"  {found.label:6} {sentence}")
 
-    return Session(Local(found, folder / found.label), effort, folder / f"{found.label}-histories", say)
+    return BenchContext(Local(found, folder / found.label), effort, folder / f"{found.label}-histories", on_progress)
 
 
-def _report(checkouts: Sequence[checkout.Checkout], sessions: Sequence[Session], machine: Sink, output: Path) -> None:
+def _report(
+    checkouts: Sequence[checkout.Checkout], sessions: Sequence[BenchContext], machine: Sink, output: Path
+) -> None:
     """Write and print the figures. Each one comes from a part of the run that lost no post."""
     baselines, (ours, *others) = machine.measures(), [session.sink.measures() for session in sessions]
     theirs, commit = (others[0], checkouts[1].commit) if others else ([], "")

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from chaos.checks.delivery import Finding
 from chaos.history import (
     CourseHistory,
+    CourseTimeline,
     Histories,
     ReaderHistory,
     Result,
-    Stay,
     StoppedReaderHistory,
     Write,
     WriterHistory,
@@ -30,23 +30,25 @@ class CoursePosts:
     lost_with_router: int  # last posts of timelines whose router was a target
 
 
-def judge_course(
-    clients: Sequence[CourseHistory], readers: Sequence[ReaderHistory], excused: Callable[[Stay], bool]
+def check_course(
+    clients: Sequence[CourseHistory], readers: Sequence[ReaderHistory], excused: Callable[[CourseTimeline], bool]
 ) -> CoursePosts:
-    """Check the posts of all course clients. `excused`: whether a fault hit the router of that stay when it ended."""
+    """Check the posts of all course clients. `excused`: whether a fault hit the router of that timeline when it ended."""
     whole = [reader for reader in readers if reader.ended and not reader.live]
     stored = {delivery.text for reader in whole for delivery in reader.deliveries}
     typed = lost_with_router = 0
     lost: list[Finding] = []
     for client in clients:
-        for stay in client.stays:
-            typed += len(stay.typed)
-            missing = [text for text in stay.typed if text not in stored] if whole else []
-            end = _end(stay, stored) if excused(stay) else len(stay.typed)
-            tail = set(stay.typed[end:])
+        for timeline in client.timelines:
+            typed += len(timeline.typed)
+            missing = [text for text in timeline.typed if text not in stored] if whole else []
+            end = _end(timeline, stored) if excused(timeline) else len(timeline.typed)
+            tail = set(timeline.typed[end:])
             lost_with_router += len(tail.intersection(missing))
             lost += [
-                Finding(text, f"{client.name} typed it into an open timeline at {stay.door}, and nobody ever saw it")
+                Finding(
+                    text, f"{client.name} typed it into an open timeline at {timeline.router}, and nobody ever saw it"
+                )
                 for text in missing
                 if text not in tail
             ]
@@ -56,9 +58,11 @@ def judge_course(
 def as_writers(clients: Sequence[CourseHistory]) -> Iterator[WriterHistory]:
     """Return the posts as writes with an unknown result: they may be missing, but not duplicated or out of order."""
     for client in clients:
-        for n, stay in enumerate(client.stays, 1):  # a post in flight may be stored after those of the next stay
-            writes = (Write(text, number, 0, result=Result.UNKNOWN) for number, text in enumerate(stay.typed, 1))
-            yield WriterHistory(f"{client.name}, stay {n}", client.author, tuple(writes), client.ended)
+        for n, timeline in enumerate(
+            client.timelines, 1
+        ):  # a post in flight may be stored after those of the next timeline
+            writes = (Write(text, number, 0, result=Result.UNKNOWN) for number, text in enumerate(timeline.typed, 1))
+            yield WriterHistory(f"{client.name}, timeline {n}", client.author, tuple(writes), client.ended)
 
 
 def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
@@ -73,18 +77,18 @@ def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
         if received != sorted(due)[: None if reader.caught_up else len(received)]:
             yield f"{reader.name} did not receive its {len(due)} posts once and in order"
         elif reader.cut_off_ns and not _router_failed(record, reader):
-            yield f"{reader.name} lost its timeline at {reader.door} after {len(received)} of {len(due)} posts"
+            yield f"{reader.name} lost its timeline at {reader.router} after {len(received)} of {len(due)} posts"
 
 
 def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:
     return any(
-        record.doors.get(reader.door) in (fault.host, *fault.others.split())
+        record.doors.get(reader.router) in (fault.host, *fault.others.split())
         and not (fault.kind in ("kill", "kill-again", "pause") and fault.target in ("available", "standby"))
         for fault in record.faults
         if reader.opened_ns <= fault.asked_ns <= reader.cut_off_ns
     )
 
 
-def _end(stay: Stay, stored: set[str]) -> int:
-    """Return the number of the last stored post of this stay, or 0."""
-    return max((number for number, text in enumerate(stay.typed, 1) if text in stored), default=0)
+def _end(timeline: CourseTimeline, stored: set[str]) -> int:
+    """Return the number of the last stored post of this timeline, or 0."""
+    return max((number for number, text in enumerate(timeline.typed, 1) if text in stored), default=0)

@@ -11,12 +11,12 @@ from chaos.history import Result, Tail, number, text
 from chaos.record import FaultRecord
 
 
-class Watch:
+class EarlyStop:
     """Watches the writers and followers of a run directory."""
 
     def __init__(self, folder: Path, budgets_ms: Mapping[str, float]) -> None:
         self._budgets_ms = budgets_ms
-        self._writers = [_Client(path) for path in sorted(folder.glob("history/writer-*.jsonl"))]
+        self._writers = [_GrowingHistory(path) for path in sorted(folder.glob("history/writer-*.jsonl"))]
         self._followers = [_Follower(path) for path in sorted(folder.glob("history/follower-*.jsonl"))]
 
     def why_stop(self, fault: FaultRecord) -> str:
@@ -41,7 +41,7 @@ class Watch:
         return max(waits_ns, default=0) / 1e6
 
 
-class _Client:
+class _GrowingHistory:
     """One history. `times_ns`: the successes that the last `look` found, after the last one before them."""
 
     def __init__(self, path: Path) -> None:
@@ -55,7 +55,7 @@ class _Client:
         return {number(line, "p") for line in lines}
 
 
-class _Follower(_Client):
+class _Follower(_GrowingHistory):
     def __init__(self, path: Path) -> None:
         super().__init__(path)
         self._missing, self._early, self._last = set[int](), set[int](), 0

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from chaos.checks.downtime import longest_ns
-from chaos.checks.summary import Summary, summarise
-from chaos.evaluation.measure import CALM_SECONDS, Kill, Seen
+from chaos.checks.percentiles import Summary, summarise
+from chaos.evaluation.experiment import FAULT_FREE_SECONDS, KillRecord, PostTimes
 
 _BEFORE_SECONDS = 1.0  # a kill may lose posts that were typed this long before it
 
@@ -21,7 +21,7 @@ class Silences:
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """The figures of one way, with times in ms. `acknowledged`: None if the interface acknowledges no posts."""
+    """The figures of one setup, with times in ms. `acknowledged`: None if the interface acknowledges no posts."""
 
     name: str
     posts_per_second: float
@@ -30,17 +30,17 @@ class Figures:
     silences: tuple[Silences, ...]
 
 
-def posts_per_second(seen: Seen, seconds: float) -> float:
+def posts_per_second(seen: PostTimes, seconds: float) -> float:
     """Return how many posts a second arrived in the first `seconds`."""
     return sum(at <= seconds for at in seen.received.values()) / seconds
 
 
-def figures(seen: Seen, kills: Sequence[Kill], seconds: float, rate: float) -> Figures:
-    """Compute the figures of one way. `seconds`: how long authors posted. `rate`: posts/s of a run at full speed."""
-    calm = [number for number, at in seen.typed.items() if at < CALM_SECONDS - _BEFORE_SECONDS]
+def figures(seen: PostTimes, kills: Sequence[KillRecord], seconds: float, rate: float) -> Figures:
+    """Compute the figures of one setup. `seconds`: how long authors posted. `rate`: posts/s of a run at full speed."""
+    calm = [number for number, at in seen.typed.items() if at < FAULT_FREE_SECONDS - _BEFORE_SECONDS]
     acknowledged = [seen.acknowledged[n] - seen.typed[n] for n in calm if n in seen.acknowledged]
     return Figures(
-        name=seen.way.name,
+        name=seen.setup.name,
         posts_per_second=rate,
         acknowledged=_ms(acknowledged) if acknowledged else None,
         delivered=_ms([seen.received[n] - seen.typed[n] for n in calm if n in seen.received]),
@@ -51,7 +51,7 @@ def figures(seen: Seen, kills: Sequence[Kill], seconds: float, rate: float) -> F
     )
 
 
-def _spans(target: str, kills: Sequence[Kill], seconds: float) -> list[tuple[float, float]]:
+def _spans(target: str, kills: Sequence[KillRecord], seconds: float) -> list[tuple[float, float]]:
     """Return a span for each kill of this target, from just before it until just before the next kill."""
     ends = [*(kill.at for kill in kills[1:]), seconds + _BEFORE_SECONDS]
     return [
@@ -61,7 +61,7 @@ def _spans(target: str, kills: Sequence[Kill], seconds: float) -> list[tuple[flo
     ]
 
 
-def _silences(seen: Seen, target: str, spans: Sequence[tuple[float, float]]) -> Silences:
+def _silences(seen: PostTimes, target: str, spans: Sequence[tuple[float, float]]) -> Silences:
     arrivals = sorted(round(at * 1e9) for at in seen.received.values())
     longest = [longest_ns(arrivals, round(begin * 1e9), round(end * 1e9)) / 1e9 for begin, end in spans]
     lost = [

@@ -1,4 +1,4 @@
-"""Counts timelines that end: `python -m chaos.bench.streams USER MASTER...` opens one stream to each master.
+"""Counts timelines that end: `python -m chaos.bench.ended_streams USER MASTER...` opens one stream to each master.
 
 It does not use the client library, which would hide the end of a stream by opening another one. The line `ended` on
 standard input is answered with the number of streams that have ended.
@@ -20,7 +20,7 @@ _HEARTBEAT_MS = 200
 _AGAIN_SECONDS = 0.2
 
 
-class _Stream:
+class _CountedStream:
     """A timeline stream to one master, which is opened again when it ends."""
 
     def __init__(self, user: str, master: str) -> None:
@@ -48,14 +48,14 @@ class _Stream:
 
 async def _watch(user: str, masters: Sequence[str]) -> None:
     orders = Orders()
-    streams = [_Stream(user, master) for master in masters]
+    streams = [_CountedStream(user, master) for master in masters]
     keeping = [asyncio.ensure_future(stream.keep()) for stream in streams]
     await asyncio.gather(*(stream.opened.wait() for stream in streams))
-    orders.tell("ready")
+    orders.send("ready")
     try:
         while True:
             await orders.wait_for("ended")
-            orders.tell(str(sum(stream.ended for stream in streams)))
+            orders.send(str(sum(stream.ended for stream in streams)))
     except Abandoned:
         return
     finally:

@@ -9,25 +9,25 @@ from dataclasses import dataclass
 from importlib.resources import files
 from typing import Any
 
+from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView
-from chaos.errors import CannotRun
 from chaos.evaluation.talker import LATE_SECONDS, OURS
 from chaos.faults import FAULTS
-from chaos.hosts import Remote, Remotes, Running
 from chaos.inventory import Inventory
 from chaos.loop import complete
 from chaos.preflight import check_healthy
+from chaos.remotes import Remote, Remotes, Running
 from tinysns.client import Client
 
 TARGETS = ("available", "slave", "router")
 _BARE_PORT = 3999
 _SOON_SECONDS = 1.0  # until all clients have received the start time
 _HEALTHY_SECONDS = 30.0
-CALM_SECONDS = 20.0  # before the first kill
+FAULT_FREE_SECONDS = 20.0  # before the first kill
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
+class ClientSetup:
     """An interface, and the addresses that its clients use."""
 
     name: str
@@ -37,17 +37,17 @@ class Way:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class PostTimes:
     """The records of one author and one follower: seconds since the start, by the number of the post."""
 
-    way: Way
+    setup: ClientSetup
     typed: dict[int, float]
     acknowledged: dict[int, float]
     received: dict[int, float]
 
 
 @dataclass(frozen=True, slots=True)
-class Kill:
+class KillRecord:
     """The kill of one process. `at`: seconds since the start."""
 
     target: str
@@ -57,31 +57,31 @@ class Kill:
 class Evaluation:
     """Runs clients on the hosts of a cluster."""
 
-    def __init__(self, remotes: Remotes, say: Callable[[str], None]) -> None:
-        self._remotes, self._inventory, self._say = remotes, remotes.inventory, say
+    def __init__(self, remotes: Remotes, on_progress: Callable[[str], None]) -> None:
+        self._remotes, self._inventory, self._on_progress = remotes, remotes.inventory, on_progress
         cluster = check_healthy(self._inventory, _HEALTHY_SECONDS)
-        self.ways, self.bare = _ways(self._inventory, cluster), _bare_way(self._inventory)
+        self.setups, self.bare = _setups(self._inventory, cluster), _bare_setup(self._inventory)
 
     def talk(
-        self, ways: Sequence[Way], seconds: float, every_ms: float, kills: int = 0
-    ) -> tuple[list[Seen], list[Kill]]:
-        """Run one author and one follower for each way, all at the same time. Raises CannotRun, RemoteError.
+        self, setups: Sequence[ClientSetup], seconds: float, every_ms: float, kills: int = 0
+    ) -> tuple[list[PostTimes], list[KillRecord]]:
+        """Run one author and one follower for each setup, all at the same time. Raises CannotRun, RemoteError.
 
-        `kills`: how often to kill each target, at equal distances after `CALM_SECONDS`.
+        `kills`: how often to kill each target, at equal distances after `FAULT_FREE_SECONDS`.
         """
-        users = [(f"eval-{time.time_ns()}-a{n}", f"eval-{time.time_ns()}-f{n}") for n, _ in enumerate(ways)]
+        users = [(f"eval-{time.time_ns()}-a{n}", f"eval-{time.time_ns()}-f{n}") for n, _ in enumerate(setups)]
         complete(_log_in(self._inventory, users))
         with ExitStack() as stack:
             *_, follows_on, writes_on = self._inventory.masters  # the router is on the first host
             bare = _start(self._remotes[self._inventory.masters[0].name], "serve", self.bare.authors_go_to[0])
             stack.callback(bare.close)
             clients = []
-            for way, (author, follower) in zip(ways, users, strict=True):
+            for setup, (author, follower) in zip(setups, users, strict=True):
                 for role, host, user, addresses in (
-                    ("follower", follows_on, follower, way.followers_go_to),
-                    ("author", writes_on, author, way.authors_go_to),
+                    ("follower", follows_on, follower, setup.followers_go_to),
+                    ("author", writes_on, author, setup.authors_go_to),
                 ):
-                    clients.append(_start(self._remotes[host.name], role, way.interface, user, *addresses))
+                    clients.append(_start(self._remotes[host.name], role, setup.interface, user, *addresses))
                     stack.callback(clients[-1].close)
             begin = time.time() + _SOON_SECONDS
             for client in clients:
@@ -90,18 +90,19 @@ class Evaluation:
             time.sleep(max(0.0, begin + seconds + LATE_SECONDS - time.time()))  # until the clients have ended
             answers = [_answer(client) for client in clients]
         return [
-            _seen(way, *pair) for way, pair in zip(ways, zip(answers[::2], answers[1::2], strict=True), strict=True)
+            _seen(setup, *pair)
+            for setup, pair in zip(setups, zip(answers[::2], answers[1::2], strict=True), strict=True)
         ], killed
 
-    def _kill(self, begin: float, seconds: float, times: int) -> Iterator[Kill]:
+    def _kill(self, begin: float, seconds: float, times: int) -> Iterator[KillRecord]:
         """Kill the targets in turn, and yield each kill. Before each one, wait until the cluster is healthy.
 
         If the time is over, leave out the remaining kills.
         """
         targets = TARGETS * times
-        distance = (seconds - CALM_SECONDS) / len(targets)
+        distance = (seconds - FAULT_FREE_SECONDS) / len(targets)
         for n, target in enumerate(targets):
-            time.sleep(max(0.0, begin + CALM_SECONDS + n * distance - time.time()))  # until the next kill is due
+            time.sleep(max(0.0, begin + FAULT_FREE_SECONDS + n * distance - time.time()))  # until the next kill is due
             cluster = check_healthy(self._inventory, _HEALTHY_SECONDS)
             if time.time() > begin + seconds - LATE_SECONDS:
                 return
@@ -109,8 +110,8 @@ class Evaluation:
             victim = fault.choose(cluster, n / len(targets))
             at = time.time()
             fault.inject(self._remotes, victim)
-            self._say(f"{at - begin:.1f} s: killed the {target} on {victim.host}")
-            yield Kill(target, at - begin)
+            self._on_progress(f"{at - begin:.1f} s: killed the {target} on {victim.host}")
+            yield KillRecord(target, at - begin)
 
 
 def _answer(client: Running) -> Any:
@@ -120,22 +121,22 @@ def _answer(client: Running) -> Any:
         raise CannotRun("a client on a host has ended, or said nothing for too long") from e
 
 
-def _ways(inventory: Inventory, cluster: ClusterView) -> list[Way]:
+def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
     leader = cluster.available
     assert leader is not None  # the cluster is healthy
     masters = (leader.host.master, *(host.master for host in inventory.masters if host != leader.host))
     routers, others = inventory.router_addresses, (*masters[1:], masters[0])
     return [
-        Way("csce438, by the router", "csce438", routers, routers),
-        Way("csce438, on a master", "csce438", masters, others),
-        Way("hw2 (2017), by the router", "hw2", routers, routers),
-        Way("our client", OURS, routers, routers),
+        ClientSetup("csce438, by the router", "csce438", routers, routers),
+        ClientSetup("csce438, on a master", "csce438", masters, others),
+        ClientSetup("hw2 (2017), by the router", "hw2", routers, routers),
+        ClientSetup("our client", OURS, routers, routers),
     ]
 
 
-def _bare_way(inventory: Inventory) -> Way:
+def _bare_setup(inventory: Inventory) -> ClientSetup:
     address = f"{inventory.masters[0].service_ip}:{_BARE_PORT}"
-    return Way("a bare server", "csce438", (address,), (address,))
+    return ClientSetup("a bare server", "csce438", (address,), (address,))
 
 
 def _start(remote: Remote, *words: str) -> Running:
@@ -156,9 +157,9 @@ async def _log_in(inventory: Inventory, pairs: Sequence[tuple[str, str]]) -> Non
             await session.follow(follower, author)
 
 
-def _seen(way: Way, received: list[tuple[int, float]], typed: list[tuple[float, float | None]]) -> Seen:
-    return Seen(
-        way=way,
+def _seen(setup: ClientSetup, received: list[tuple[int, float]], typed: list[tuple[float, float | None]]) -> PostTimes:
+    return PostTimes(
+        setup=setup,
         typed={number: at / 1000 for number, (at, _) in enumerate(typed)},
         acknowledged={number: at / 1000 for number, (_, at) in enumerate(typed) if at is not None},
         received={number: at / 1000 for number, at in received},

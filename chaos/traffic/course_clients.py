@@ -66,14 +66,14 @@ class CourseClient:
 
         Closing the timeline earlier could discard posts in flight.
         """
-        doors = itertools.cycle(routers)
-        door = next(doors)
-        while not await self._log_in(door):
+        in_turn = itertools.cycle(routers)
+        router = next(in_turn)
+        while not await self._log_in(router):
             await asyncio.sleep(_AGAIN_SECONDS)
-            door = next(doors)
-        orders.tell("ready")
+            router = next(in_turn)
+        orders.send("ready")
         await orders.wait_for("go")
-        staying = asyncio.ensure_future(self._stay(itertools.chain((door,), doors)))
+        staying = asyncio.ensure_future(self._keep_timeline(itertools.chain((router,), in_turn)))
         try:
             await orders.wait_for("stop")
             self._stopped.set()
@@ -82,8 +82,8 @@ class CourseClient:
             staying.cancel()
             await asyncio.gather(staying, return_exceptions=True)
 
-    async def _log_in(self, door: str) -> bool:
-        async with grpc.aio.insecure_channel(door, _OWN_CONNECTION) as channel:
+    async def _log_in(self, router: str) -> bool:
+        async with grpc.aio.insecure_channel(router, _OWN_CONNECTION) as channel:
             login: grpc.aio.UnaryUnaryMultiCallable[Request, Reply] = channel.unary_unary(
                 f"/{self._family.service}/{self._family.login}", Request.SerializeToString, Reply.FromString
             )
@@ -93,11 +93,11 @@ class CourseClient:
                 return False
             return True
 
-    async def _stay(self, doors: "itertools.chain[str]") -> None:
+    async def _keep_timeline(self, in_turn: "itertools.chain[str]") -> None:
         """Keep a timeline open. When it ends, open another one at the next router."""
-        for door in doors:
-            async with grpc.aio.insecure_channel(door, _OWN_CONNECTION) as channel:
-                self._recorder.write("enter", door=door)
+        for router in in_turn:
+            async with grpc.aio.insecure_channel(router, _OWN_CONNECTION) as channel:
+                self._recorder.write("enter", door=router)
                 timeline: grpc.aio.StreamStreamMultiCallable[Message, Message] = channel.stream_stream(
                     f"/{self._family.service}/{self._family.timeline}", Message.SerializeToString, Message.FromString
                 )
@@ -146,7 +146,7 @@ async def read_while_stopped(router: str, user: str, author: str, recorder: Reco
         await stream.write(Message(username=user, msg="Set Stream"))
         await stream.initial_metadata()
         recorder.write("enter", door=router, author=author)
-        orders.tell("ready")
+        orders.send("ready")
         last = int(await orders.wait_for("until"))
         recorder.write("until", n=last)
         with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):

@@ -3,9 +3,9 @@
 from rich.console import Console
 from rich.table import Table
 
-from chaos.checks.summary import summarise
+from chaos.checks.percentiles import summarise
 from chaos.checks.verdict import Verdict, Word
-from chaos.report.run import Run, checks, downtimes
+from chaos.report.contents import Run, checks, downtimes
 
 _STYLE = {
     Word.PASS: "bold green",
@@ -28,9 +28,9 @@ def show(console: Console, run: Run, verdict: Verdict) -> None:
         name = downtime.target if only_kills else f"{downtime.kind} {downtime.target}"
         table.add_row(name, str(downtime.writes.runs), *(f"{figure:.1f}" for figure in figures))
     if verdict.faults:
-        calm = summarise([judged.calm_ms for judged in verdict.faults])
+        calm = summarise([checked.calm_ms for checked in verdict.faults])
         table.add_row("nobody, just before", str(calm.runs), f"{calm.p50:.1f}", f"{calm.max:.1f}", "", "")
-    if floor := run.floor:
+    if floor := run.baseline:
         table.add_row("a bare gRPC server", str(floor.runs), f"{floor.p50:.1f}", f"{floor.max:.1f}", "", "")
     console.print(table)
     console.print(run.load_note, soft_wrap=True)

@@ -7,14 +7,14 @@ from chaos.checks.agreement import compared
 from chaos.checks.downtime import acknowledged
 from chaos.history import Histories, Result
 from chaos.plan import Plan
-from chaos.record import RunRecord, Window
+from chaos.record import RunRecord, WindowRecord
 
 LEAST_POSTS = 10  # in each second without downtime, at the full pace of the machine
 LEAST_CHANGES = 20  # of follows, by each mixer
 ARRIVAL_SECONDS = 5.0  # windows of this length need a login of a new client; one tries every second
 
 
-def unseen(plan: Plan, record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> list[str]:
+def coverage_gaps(plan: Plan, record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> list[str]:
     """Return a sentence for each missing part, the most important first. `waits_ms`: the wait of writers, by window."""
     windows = _idle_windows(record, seen, waits_ms)
     return [*_faults(plan, record), *windows, *_clients(record, seen), *_masters(record, seen)]
@@ -57,7 +57,7 @@ def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, flo
                 yield f"window {window.number}: {name} could not change any follow"
 
 
-def _any_in(window: Window, times_ns: Sequence[int]) -> bool:
+def _any_in(window: WindowRecord, times_ns: Sequence[int]) -> bool:
     """Check whether one of the times, which are sorted, is in this window."""
     return bisect_left(times_ns, window.begin_ns) < bisect_left(times_ns, window.end_ns)
 

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.bench.session import Lost, Session
-from chaos.checks.delivery import Delivered, judge_delivery
-from chaos.errors import CannotRun
+from chaos.bench.bench_context import BenchContext, Lost
+from chaos.cannot_run import CannotRun
+from chaos.checks.delivery import Delivered, check_delivery
 from chaos.history import ReaderHistory, Recorder, Write, WriterHistory, read_all, read_writer
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.reread import reread
@@ -15,7 +15,7 @@ from chaos.traffic.writer import Pace
 
 
 @dataclass(slots=True)
-class Run:
+class BenchTraffic:
     """The traffic of one benchmark. The histories are set when it has ended."""
 
     name: str
@@ -44,9 +44,9 @@ class Run:
 
 
 @contextlib.contextmanager
-def lone_posts(
-    session: Session, kind: str, every_ms: float, followed_on: str, routers: Sequence[str] = ()
-) -> Iterator[Run]:
+def single_author(
+    session: BenchContext, kind: str, every_ms: float, followed_on: str, routers: Sequence[str] = ()
+) -> Iterator[BenchTraffic]:
     """Run one author, and one follower that reads from the master `followed_on`. Raises Lost, CannotRun.
 
     `routers`: see `posting`.
@@ -57,8 +57,8 @@ def lone_posts(
 
 @contextlib.contextmanager
 def posting(
-    session: Session, kind: str, load: Load, followed_on: Sequence[str], routers: Sequence[str] = ()
-) -> Iterator[Run]:
+    session: BenchContext, kind: str, load: Load, followed_on: Sequence[str], routers: Sequence[str] = ()
+) -> Iterator[BenchTraffic]:
     """Let authors post until the `with` block ends, then read the timeline from every master. Raises Lost, CannotRun.
 
     `followed_on`: the masters that followers read from, in turn. `routers`: the routers that clients ask, by default
@@ -69,7 +69,7 @@ def posting(
     with Traffic(folder, name, routers or inventory.router_addresses, load, followed_on) as traffic:
         traffic.prepare()
         traffic.start()
-        run = Run(name, folder, traffic)
+        run = BenchTraffic(name, folder, traffic)
         yield run
         problems = traffic.stop_writers()
         histories = [read_writer(folder / f"history/writer-{n}.jsonl") for n in range(1, load.writers + 1)]
@@ -82,7 +82,7 @@ def posting(
         if problem := reread(inventory.router_addresses, traffic.users[0], host.master, recorder):
             raise CannotRun(f"{name}: the master of {host.name} could not be read afresh: {problem}")
     run.writers, run.readers = read_all(folder)
-    check(name, judge_delivery(run.writers, run.readers), folder)
+    check(name, check_delivery(run.writers, run.readers), folder)
     session.posts += len(posted)
 
 

@@ -1,6 +1,6 @@
 """Measures throughput: each author keeps 8 batches of 64 posts in flight. Then all masters are read and compared.
 
-This module is also the client process: `python -m chaos.bench.batches AUTHOR BATCHES MASTERS ROUTERS`.
+This module is also the client process: `python -m chaos.bench.throughput AUTHOR BATCHES MASTERS ROUTERS`.
 """
 
 import asyncio
@@ -18,9 +18,9 @@ from typing import NamedTuple
 import uvloop
 
 from chaos.bench import accounting
+from chaos.bench.bench_context import BenchContext, Lost
 from chaos.bench.measured import is_master
-from chaos.bench.session import Lost, Session
-from chaos.errors import CannotRun
+from chaos.cannot_run import CannotRun
 from chaos.helpers import ask, end, start_module
 from tinysns.client import Client, SnsError
 from tinysns.domain.writes import Answer, Outcome, Post
@@ -41,7 +41,7 @@ class Posted(NamedTuple):
     wait_ms: float  # median time until the answer to a batch
 
 
-def posts_per_second(session: Session) -> None:
+def posts_per_second(session: BenchContext) -> None:
     """Add the rate and the CPU time per post of one run.
 
     The number of posts is fixed, so that the data of compared clusters grows equally. The CPU time includes reading all
@@ -51,16 +51,16 @@ def posts_per_second(session: Session) -> None:
     before = accounting.usages(pids)
     ((rate, _),) = post(session, session.effort.batches)
     session.sink.add("posts_per_second", "posts/s", [rate])
-    session.say(f"batches of {BATCH} x {_IN_FLIGHT} in flight: {rate:,.0f} posts/s")
+    session.on_progress(f"batches of {BATCH} x {_IN_FLIGHT} in flight: {rate:,.0f} posts/s")
     if pids:
         used = accounting.between(before, accounting.usages(pids))
         cpu = {name: found.cpu_ns / 1e3 / (session.effort.batches * BATCH) for name, found in used.items()}
         masters = sum(cpu[name] for name in cpu if is_master(name))
         session.sink.add("cpu_us_per_post_in_batches", "µs", [masters], parts=cpu)
-        session.say(f"and masters {masters:.0f} µs of CPU per post")
+        session.on_progress(f"and masters {masters:.0f} µs of CPU per post")
 
 
-def overload(session: Session) -> None:
+def overload(session: BenchContext) -> None:
     """Post for about a minute with four authors, although one already fills the cluster.
 
     Add the rate, the waits, and how the masters coped. Raises Lost if a post was lost.
@@ -80,17 +80,17 @@ def overload(session: Session) -> None:
         session.sink.add(name, unit, [value])
 
 
-def fill(session: Session, posts: int) -> None:
+def fill(session: BenchContext, posts: int) -> None:
     """Add at least `posts` posts to the cluster."""
     post(session, -(-posts // BATCH))
 
 
-def post(session: Session, batches: int, authors: int = 1) -> list[Posted]:
+def post(session: BenchContext, batches: int, authors: int = 1) -> list[Posted]:
     """Post batches from several authors at once, one process each. Raises Lost if a master shows other posts."""
     inventory = session.cluster.inventory
     masters, routers = ",".join(host.master for host in inventory.masters), ",".join(inventory.router_addresses)
     names = [session.new_run("batches")[0] for _ in range(authors)]
-    clients = [start_module("chaos.bench.batches", name, str(batches), masters, routers) for name in names]
+    clients = [start_module("chaos.bench.throughput", name, str(batches), masters, routers) for name in names]
     try:
         answers = [json.loads(ask(client)) for client in clients]
     finally:

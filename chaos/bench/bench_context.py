@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from chaos.bench.measure import Sink
-from chaos.bench.measured import Measured
+from chaos.bench.measured import BenchCluster
 from chaos.loop import complete
 from tinysns.client import Client
 
@@ -26,7 +26,7 @@ class Effort:
     bare_echoes: int = 300
     bare_writes: int = 200
     idle_seconds: float = 10.0
-    lone_seconds: float = 10.0
+    posting_seconds: float = 10.0
     batches: int = 800  # of 64 posts
     restarts: int = 3
     state_posts: int = 100_000
@@ -40,7 +40,7 @@ QUICK = Effort(
     bare_echoes=100,
     bare_writes=50,
     idle_seconds=3.0,
-    lone_seconds=3.0,
+    posting_seconds=3.0,
     batches=160,
     restarts=1,
     state_posts=20_000,
@@ -49,13 +49,13 @@ QUICK = Effort(
 
 
 @dataclass(slots=True)
-class Session:
+class BenchContext:
     """A cluster and its measures."""
 
-    cluster: Measured
+    cluster: BenchCluster
     effort: Effort
     histories: Path
-    say: Callable[[str], None]
+    on_progress: Callable[[str], None]
     sink: Sink = field(default_factory=Sink)
     posts: int = 0  # least number of posts in its state
 
@@ -74,4 +74,4 @@ class Session:
         complete(work())
 
 
-Bench: TypeAlias = Callable[[Session], None]
+Bench: TypeAlias = Callable[[BenchContext], None]

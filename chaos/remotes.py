@@ -17,8 +17,8 @@ from typing import Self
 
 import paramiko
 
-from chaos.errors import CannotRun
-from chaos.inventory import Host, Inventory
+from chaos.cannot_run import CannotRun
+from chaos.inventory import Inventory, InventoryHost
 from chaos.ssh import log_in, ssh_command
 
 _LOGIN_SECONDS = 60.0  # as in ansible.cfg
@@ -83,7 +83,7 @@ class Running:
 class Remote(ABC):
     """One host that runs shell commands."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: InventoryHost) -> None:
         self.host = host
 
     def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
@@ -149,7 +149,7 @@ def _command_line(command: str) -> str:
 class ParamikoRemote(Remote):
     """Runs commands over paramiko's connections."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: InventoryHost) -> None:
         """Log in. Raises CannotRun."""
         super().__init__(host)
         self._clients = [log_in(host)]
@@ -195,7 +195,7 @@ def _session_of(client: paramiko.SSHClient) -> paramiko.Channel:
 class ProgramRemote(Remote):
     """Runs each command through a child process: ssh, or a shell in the playground. Ctrl-C does not reach it."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: InventoryHost) -> None:
         super().__init__(host)
         self._program = ("sh", "-c") if host.playground else ssh_command(host, *_SSH_OPTIONS)
 
@@ -238,7 +238,7 @@ def _exit_status(process: "subprocess.Popen[str]") -> int:
     return -1 if process.wait() == _SSH_FAILED else process.returncode
 
 
-def open_remote(host: Host) -> Remote:
+def open_remote(host: InventoryHost) -> Remote:
     """Log in to a host, with paramiko if possible. Raises CannotRun."""
     if host.playground:
         return ProgramRemote(host)

@@ -6,7 +6,7 @@ from pathlib import Path
 from chaos.capacity import RESERVE
 from chaos.checks.bootstrap import interval
 from chaos.checks.downtime import visible_ms
-from chaos.checks.summary import Summary, summarise
+from chaos.checks.percentiles import Summary, summarise
 from chaos.checks.verdict import Verdict
 from chaos.history import Histories, ReaderHistory, WriterHistory
 from chaos.plan import Plan
@@ -31,9 +31,9 @@ class Run:
         return self.seen.readers
 
     @property
-    def floor(self) -> Summary | None:
+    def baseline(self) -> Summary | None:
         """How long the baseline's client waits when its server is killed, in ms; None: not measured."""
-        return summarise(self.record.floors_ms) if self.record.floors_ms else None
+        return summarise(self.record.baseline_kills_ms) if self.record.baseline_kills_ms else None
 
     @property
     def visible(self) -> Summary | None:
@@ -72,18 +72,18 @@ class Downtime:
 def downtimes(run: Run, verdict: Verdict) -> list[Downtime]:
     """Summarise the waits by kind and target, in the order in which these first occurred."""
     found = []
-    for kind, target in dict.fromkeys((judged.fault.kind, judged.fault.target) for judged in verdict.faults):
-        faults = [judged for judged in verdict.faults if (judged.fault.kind, judged.fault.target) == (kind, target)]
-        bare = [judged.fault.bare_ms for judged in faults if judged.fault.bare_ms]
+    for kind, target in dict.fromkeys((checked.fault.kind, checked.fault.target) for checked in verdict.faults):
+        faults = [checked for checked in verdict.faults if (checked.fault.kind, checked.fault.target) == (kind, target)]
+        bare = [checked.fault.bare_ms for checked in faults if checked.fault.bare_ms]
         found.append(
             Downtime(
                 kind=kind,
                 target=target,
-                writes=summarise([judged.writes_ms for judged in faults]),
-                writes_p50_between=interval([judged.writes_ms for judged in faults]),
-                timeline=summarise([judged.timeline_ms for judged in faults]),
-                reads_ms=max(judged.reads_ms for judged in faults),
-                arrivals_ms=max(judged.arrivals_ms for judged in faults),
+                writes=summarise([checked.writes_ms for checked in faults]),
+                writes_p50_between=interval([checked.writes_ms for checked in faults]),
+                timeline=summarise([checked.timeline_ms for checked in faults]),
+                reads_ms=max(checked.reads_ms for checked in faults),
+                arrivals_ms=max(checked.arrivals_ms for checked in faults),
                 bare=summarise(bare) if bare else None,
             )
         )
@@ -112,7 +112,7 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
-    problems = [judged.fault.problem for judged in verdict.faults if judged.fault.problem]
+    problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
     with_router = f", {course.lost_with_router} gone with their router" if course.lost_with_router else ""
     return [
         Check(
@@ -149,7 +149,7 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
         Check(
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
-            _count(sum(bool(judged.fault.recovered_ns) for judged in verdict.faults), "fault"),
+            _count(sum(bool(checked.fault.recovered_ns) for checked in verdict.faults), "fault"),
             "; ".join(problems),
         ),
         Check(

@@ -15,9 +15,9 @@ from datetime import datetime
 from types import TracebackType
 from typing import Self
 
-from chaos.errors import CannotRun
-from chaos.faults.lasting import folder_of, heal_all
-from chaos.hosts import RemoteError, Remotes, Running
+from chaos.cannot_run import CannotRun
+from chaos.faults.lasting import folder_of, undo_all
+from chaos.remotes import RemoteError, Remotes, Running
 
 _AGAIN_SECONDS = 1.0
 _HOLD = """\
@@ -39,7 +39,7 @@ flock --timeout 5 9
 """
 
 
-class Claim:
+class ClusterLock:
     """The lock of a cluster. Use as a context manager. It first undoes the faults that an earlier runner has left."""
 
     def __init__(self, remotes: Remotes) -> None:
@@ -51,7 +51,7 @@ class Claim:
         """Take the lock. Raises CannotRun, for example if another runner holds it."""
         try:
             self._held = self._hold()
-            heal_all(self._remotes)
+            undo_all(self._remotes)
         except RemoteError as e:
             if e.exit_status == 3:
                 command = "sns-chaos stop --local" if self._remotes.inventory.is_playground else "sns-chaos stop"
@@ -109,6 +109,6 @@ def stop(remotes: Remotes) -> tuple[str, list[str]]:
     try:
         host = remotes.inventory.hosts[0]
         who = remotes[host.name].as_root(_STOP % {"folder": folder_of(host)}).strip()
-        return who, heal_all(remotes)
+        return who, undo_all(remotes)
     except RemoteError as e:
         raise CannotRun(str(e)) from e

@@ -6,13 +6,13 @@ from chaos.cluster import ClusterView
 from chaos.faults import targets
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
 from chaos.faults.targets import Victim
-from chaos.inventory import Host
+from chaos.inventory import InventoryHost
 
 
 class _OfDisk(Lasting):
     """What all faults of the disk share."""
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return f"""{_mount(host)}
 test "$mount" != / || {{ echo "{host.data} is on the system's own disk, which must not suffer" >&2; exit 1; }}
 command -v fsfreeze fallocate >/dev/null || {{ echo "fsfreeze is missing (package util-linux)" >&2; exit 1; }}"""
@@ -99,7 +99,7 @@ class Inodes(_OfDisk):
     kind: ClassVar[str] = "inodes"
     do_seconds: ClassVar[float] = DO_SECONDS
 
-    def possible(self, host: Host) -> str:
+    def possible(self, host: InventoryHost) -> str:
         return f"""{super().possible(host)}
 {_INODES_LEFT}
 test "$left" -lt {_MOST_INODES} || {{ echo "$mount has $left inodes, too many to use up in time" >&2; exit 1; }}"""
@@ -128,5 +128,5 @@ _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
 
 
-def _mount(host: Host) -> str:
+def _mount(host: InventoryHost) -> str:
     return f"mount=$(findmnt --noheadings --output TARGET --target {host.data})"

@@ -12,9 +12,9 @@ import numpy
 from matplotlib import pyplot
 
 from chaos.bench.measure import Measure
-from chaos.checks.summary import summarise
-from chaos.evaluation.figures import Figures
-from chaos.evaluation.measure import Kill, Seen
+from chaos.checks.percentiles import summarise
+from chaos.evaluation.experiment import KillRecord, PostTimes
+from chaos.evaluation.latencies import Figures
 from chaos.report.plots import COLOURS
 
 PAGE, TIMELINE, SILENCES = "evaluation.md", "evaluation-timeline.svg", "evaluation-silences.svg"
@@ -23,8 +23,8 @@ PAGE, TIMELINE, SILENCES = "evaluation.md", "evaluation-timeline.svg", "evaluati
 def write_report(
     folder: Path,
     found: Sequence[Figures],
-    seen: Sequence[Seen],
-    kills: Sequence[Kill],
+    seen: Sequence[PostTimes],
+    kills: Sequence[KillRecord],
     floors: Sequence[Measure],
     **facts: object,
 ) -> Path:
@@ -42,8 +42,8 @@ def write_report(
 def _write(
     folder: Path,
     found: Sequence[Figures],
-    seen: Sequence[Seen],
-    kills: Sequence[Kill],
+    seen: Sequence[PostTimes],
+    kills: Sequence[KillRecord],
     floors: Sequence[Measure],
     facts: Mapping[str, object],
 ) -> None:
@@ -74,8 +74,8 @@ def _machine() -> str:
     return f"{len(models)} cores ({models[0]}), {kib / 2**20:.0f} GiB of memory, Linux {platform.release()}"
 
 
-def _draw_timeline(path: Path, seen: Sequence[Seen], kills: Sequence[Kill]) -> None:
-    """Draw how long each post took, for each way."""
+def _draw_timeline(path: Path, seen: Sequence[PostTimes], kills: Sequence[KillRecord]) -> None:
+    """Draw how long each post took, for each setup."""
     figure, rows = pyplot.subplots(len(seen), 1, sharex=True, sharey=True, figsize=(10, 8), layout="constrained")
     for axes, one in zip(rows, seen, strict=True):
         numbers = sorted(one.received)
@@ -89,7 +89,7 @@ def _draw_timeline(path: Path, seen: Sequence[Seen], kills: Sequence[Kill]) -> N
             axes.axvline(kill.at, color=COLOURS[kill.target], linewidth=1)
         axes.set_yscale("log")
         axes.yaxis.set_major_formatter("{x:g}")
-        axes.set_title(one.way.name, loc="left", fontsize=9)
+        axes.set_title(one.setup.name, loc="left", fontsize=9)
         axes.spines[["top", "right"]].set_visible(False)
     rows[len(rows) // 2].set_ylabel("from typing to the follower, ms")
     rows[-1].set_xlabel("seconds")
@@ -98,7 +98,7 @@ def _draw_timeline(path: Path, seen: Sequence[Seen], kills: Sequence[Kill]) -> N
 
 
 def _draw_silences(path: Path, found: Sequence[Figures]) -> None:
-    """Draw the median of a follower's longest silences, by way and target."""
+    """Draw the median of a follower's longest silences, by setup and target."""
     figure, axes = pyplot.subplots(figsize=(10, 3.2), layout="constrained")
     places, width = numpy.arange(len(found)), 0.25
     for n, target in enumerate(silences.target for silences in found[0].silences):
