@@ -14,7 +14,6 @@ import subprocess
 import time
 from bisect import bisect_left
 from collections.abc import Sequence
-from types import TracebackType
 from typing import Self
 
 from chaos.checks.downtime import longest_ns
@@ -56,9 +55,7 @@ class Baseline:
         self.kills = 0
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         end([self._client, *self._servers])
 
     def begin(self) -> None:

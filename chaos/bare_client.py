@@ -94,7 +94,7 @@ async def _follow_orders(ports: Sequence[str]) -> None:
     client = _BaselineClient(ports, tasks)
     try:
         while True:
-            word, rest = await orders.next("and so does its client")
+            word, rest = await orders.next()
             match word:
                 case "renew":
                     await client.renew(int(rest))

@@ -36,7 +36,7 @@ from chaos.window import Timeouts
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
-_local_option = click.option("--local", is_flag=True, help="use the running playground (`sns play`), not an inventory")
+_local_option = click.option("--local", is_flag=True, help="Use the running playground instead of an inventory.")
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -51,37 +51,57 @@ def cli() -> None:
 @cli.command("run")
 @inventory_option
 @_local_option
-@click.option("--faults", default="kill", show_default=True, help="kinds with commas, or all; see `sns-chaos faults`")
-@click.option("--windows", type=click.IntRange(1), help="how many, one fault in each  [default: 12, or one per fault]")
-@click.option("--each", type=click.IntRange(1), help="instead of --windows: how many for each kind")
-@click.option("--window-seconds", type=click.FloatRange(2), default=30.0, show_default=True)
-@click.option("--seed", type=int, help="decides order, instants and victims; random if not given")
-@click.option("--plan", "plan_file", type=click.Path(path_type=Path), help="of an earlier run: its report.json")
-@click.option("--dry-run", is_flag=True, help="ask the hosts what they can have, print the plan, and do nothing")
-@click.option("--writers", type=click.IntRange(1), default=3, show_default=True)
-@click.option("--followers", type=click.IntRange(1), default=3, show_default=True)
+@click.option(
+    "--faults",
+    default="kill",
+    show_default=True,
+    help="Inject these faults: KIND[:TARGET],... or all. `sns-chaos faults` lists them.",
+)
+@click.option("--windows", type=click.IntRange(1), help="Run this many windows.  [default: one per fault, at least 12]")
+@click.option("--each", type=click.IntRange(1), help="Inject each kind of fault this many times. Overrides --windows.")
+@click.option(
+    "--window-seconds",
+    type=click.FloatRange(2),
+    default=30.0,
+    show_default=True,
+    help="Make each window last at least this many seconds.",
+)
+@click.option("--seed", type=int, help="Choose order, times and targets with this seed.  [default: random]")
+@click.option(
+    "--plan", "plan_file", type=click.Path(path_type=Path), help="Repeat the faults of this plan.json or report.json."
+)
+@click.option("--dry-run", is_flag=True, help="Print the plan for these hosts, and change nothing.")
+@click.option("--writers", type=click.IntRange(1), default=3, show_default=True, help="Start this many writers.")
+@click.option("--followers", type=click.IntRange(1), default=3, show_default=True, help="Start this many followers.")
 @click.option(
     "--every-ms",
     type=click.FloatRange(1, 50),  # a single writer must reach the posts per second that a verdict needs
     default=5.0,
     show_default=True,
-    help="the pace of each writer",
+    help="Let each writer post at this interval, in ms.",
 )
 @click.option(
     "--budget",
     "budgets",
     multiple=True,
     metavar="KIND=MS",
-    help="how long clients may wait for such a fault; more ends the run",
+    help="End the run if clients wait longer than MS during this kind of fault. Repeatable.",
 )
 @click.option(
     "--recover-seconds",
     type=click.FloatRange(1),
     default=120.0,
     show_default=True,
-    help="later is never; a slow machine's seconds take longer",
+    help="Fail if a recovery takes more seconds than this. The limit grows on a slow machine.",
 )
-@click.option("-o", "--output", type=click.Path(path_type=Path), default=Path("build/chaos"), show_default=True)
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path),
+    default=Path("build/chaos"),
+    show_default=True,
+    help="Create the run directory in this folder.",
+)
 def run_command(
     inventory: Path,
     local: bool,
@@ -117,7 +137,7 @@ def run_command(
                 wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
             possible, left_out = split_by_support(remotes, wanted)
             if not possible:
-                raise CannotRun(f"these hosts can have none of these faults: {'; '.join(left_out)}")
+                raise CannotRun(f"the hosts support none of these faults: {'; '.join(left_out)}")
             seed = random.randrange(1_000_000) if seed is None else seed
             if each:
                 plan = make_rounds(seed, each, window_seconds, possible)
@@ -146,16 +166,16 @@ def stop_command(inventory: Path, local: bool) -> None:
     """Stop the runner of this cluster, on whatever machine it runs, and undo all faults. It still writes its report."""
     with Remotes(read_playground() if local else read_inventory(inventory)) as remotes:
         who, undone = stop(remotes)
-    print(f"stopped: {who}" if who else "no runner was at work on this cluster")
+    print(f"stopped: {who}" if who else "no runner is using this cluster")
     for sentence in undone:
         print(sentence)
 
 
 @cli.command("faults")
 def faults_command() -> None:
-    """List all faults and their targets."""
+    """List all faults and their targets. The target `available` is the leader."""
     table = Table(box=None)
-    for heading in ("kind", "targets", ""):
+    for heading in ("kind", "targets", "effect"):
         table.add_column(heading)
     for kind in dict.fromkeys(kind for kind, _ in FAULTS):
         faults = [fault for fault in FAULTS.values() if fault.kind == kind]
@@ -183,7 +203,7 @@ def compare_command(before: Path, after: Path) -> None:
         print(f"warning: the loads differ: {old.get('load') or 'unknown'} before, {new.get('load') or 'unknown'} after")
     rows = compare(old, new)
     if not rows:
-        raise CannotRun("these runs have no fault in common")
+        raise CannotRun("these runs have no fault in common; repeat the first one with `sns-chaos run --plan`")
     show_comparison(ReportConsole(), rows)
     sys.exit(EXIT[Word.TOO_SLOW] if any(row.got_worse for row in rows) else 0)
 
@@ -207,9 +227,9 @@ def _run(console: Console, hosts: Inventory, options: Options, folder: Path, lef
     except CannotRun as e:
         problem = str(e)
     except KeyboardInterrupt:
-        problem = "it was interrupted before it came to its end"
+        problem = "the run was interrupted"
     except Exception as e:  # a bug or a full disk; the histories are still worth a report
-        problem = f"the runner itself failed: {e!r}"
+        problem = f"unexpected error, please report it with {folder}/crash.txt: {e!r}"
         with contextlib.suppress(OSError):
             (folder / "crash.txt").write_text(traceback.format_exc())
     if problem and not read_record(folder).began_ns:

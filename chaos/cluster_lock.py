@@ -12,7 +12,6 @@ import socket
 import threading
 import time
 from datetime import datetime
-from types import TracebackType
 from typing import Self
 
 from chaos.cannot_run import CannotRun
@@ -56,15 +55,13 @@ class ClusterLock:
             if e.exit_status == 3:
                 command = "sns-chaos stop --local" if self._remotes.inventory.is_playground else "sns-chaos stop"
                 raise CannotRun(
-                    f"another runner is at work on this cluster ({e.stderr.strip()}); `{command}` ends it"
+                    f"another runner is using this cluster ({e.stderr.strip()}); stop it with `{command}`"
                 ) from None
             raise CannotRun(str(e)) from e
         threading.Thread(target=self._watch, name="claim", daemon=True).start()
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._leaving = True
         self._held.close()
 

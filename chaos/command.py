@@ -22,6 +22,7 @@ inventory_option = click.option(
     envvar="ANSIBLE_INVENTORY",
     show_default=True,
     show_envvar=True,
+    help="Read the hosts from this Ansible inventory.",
 )
 
 
@@ -63,8 +64,8 @@ def run_cli(name: str, command: click.Command) -> None:
     except (CannotRun, RemoteError, SnsError) as e:
         problem = str(e)
     except OSError as e:
-        problem = f"this machine refuses: {e}"
+        problem = f"system error: {e}"
     except Exception as e:
-        problem = f"it failed, which is a bug of its own: {e!r}"
+        problem = f"unexpected error, please report it: {e!r}"
     print(f"{name}: {problem}", file=sys.stderr)
     sys.exit(COULD_NOT_RUN)

@@ -24,7 +24,7 @@ class EarlyStop:
         acknowledged = set[int]().union(*(writer.look(Result.OK) for writer in self._writers))
         for follower in self._followers:
             if lost := follower.lost(acknowledged):
-                return f"{follower.name} did not receive the acknowledged post at position {min(lost)}, but later ones"
+                return f"{follower.name} skipped the acknowledged post at position {min(lost)}"
         budget_ms = self._budgets_ms.get(fault.kind, 0)
         if budget_ms and fault.asked_ns and (waited_ms := self._longest_ms(fault)) - fault.bare_ms > budget_ms:
             return f"clients waited for {waited_ms:.0f} ms, and the budget of {fault.kind} is {budget_ms:.0f} ms"

@@ -336,7 +336,7 @@ def read_visitor(path: Path) -> VisitorHistory:
 
 def read_course(path: Path) -> CourseHistory:
     run, author, end_of_line, ended = "", "", "", False
-    doors: list[str] = []
+    routers: list[str] = []
     typed: list[list[str]] = []
     thrown_out: dict[int, int] = {}
     for line in lines_of(path):
@@ -345,15 +345,15 @@ def read_course(path: Path) -> CourseHistory:
             run, author = text(line, "run"), text(line, "author")
             end_of_line = "\n" if text(line, "family") in ("hw2", "hw4") else ""  # the server adds it
         elif event == "enter":
-            doors.append(text(line, "door"))
+            routers.append(text(line, "door"))
             typed.append([])
         elif event == "typed":
             typed[-1].append(text_of(run, author, number(line, "n")) + end_of_line)
         elif event == "thrown out":
-            thrown_out[len(doors) - 1] = number(line, "t")
+            thrown_out[len(routers) - 1] = number(line, "t")
         elif event == "end":
             ended = not text(line, "problem")
-    timelines = (CourseTimeline(door, tuple(typed[n]), thrown_out.get(n, 0)) for n, door in enumerate(doors))
+    timelines = (CourseTimeline(router, tuple(typed[n]), thrown_out.get(n, 0)) for n, router in enumerate(routers))
     return CourseHistory(path.stem, author, tuple(timelines), ended)
 
 
@@ -363,7 +363,7 @@ def read_stopped_reader(path: Path) -> StoppedReaderHistory:
     return StoppedReaderHistory(
         name=path.stem,
         author=text(events["enter"], "author"),
-        door=text(events["enter"], "door"),
+        router=text(events["enter"], "door"),
         opened_ns=number(events["enter"], "t"),
         last=number(events["until"], "n"),
         received=tuple(number(line, "n") for line in lines if text(line, "e") == "got"),

@@ -28,7 +28,7 @@ def read_faults(text: str) -> Sequence[Name]:
         names = [name for name in FAULTS if kind in ("all", name[0]) and target in ("", name[1])]
         if not names:
             known = ", ".join(dict.fromkeys(kind for kind, _ in FAULTS))
-            raise CannotRun(f"there is no fault {word.strip()!r}; there are: {known}; `sns-chaos faults` tells more")
+            raise CannotRun(f"there is no fault {word.strip()!r}; choose from: {known}")
         found |= dict.fromkeys(names)
     return tuple(found)
 
@@ -68,10 +68,10 @@ def check_plan(remotes: Remotes, plan: Plan) -> None:
     names = [(step.kind, step.target) for step in plan.steps]
     unknown = [f"{kind} of {target}" for kind, target in names if (kind, target) not in FAULTS]
     if unknown:
-        raise CannotRun(f"the plan holds faults that are not known: {', '.join(unknown)}; see `sns-chaos faults`")
+        raise CannotRun(f"the plan has unknown faults: {', '.join(unknown)}; see `sns-chaos faults`")
     _, impossible = split_by_support(remotes, names)
     if impossible:
-        raise CannotRun(f"these hosts cannot have what the plan holds: {'; '.join(impossible)}")
+        raise CannotRun(f"the hosts do not support all faults of the plan: {'; '.join(impossible)}")
 
 
 def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
@@ -88,10 +88,7 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
         cluster = look(inventory)
         silent = 0 if _any_process_answers(cluster) else silent + 1
         if silent == _UNANSWERED_ATTEMPTS:
-            where = (
-                ", and run this where the service's network can be reached, for the lab with `lab/hosts exec` in front"
-                " of the command"
-            )
+            where = "; for the lab, put `lab/hosts exec` before the command"
             raise CannotRun(f"no process of the service answers; {remedy}{'' if inventory.is_playground else where}")
         return "; ".join(cluster.problems())
 
@@ -102,8 +99,8 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     for master in cluster.masters:
         if master.host.allowed_cluster not in (ANY, master.cluster_id):
             raise CannotRun(
-                f"{inventory.path} is not the lab: if the cluster {master.cluster_id} may be hurt, set chaos_cluster to"
-                " that in the inventory's vars"
+                f"{inventory.path} does not allow faults in this cluster;"
+                f" to allow them, add `chaos_cluster: {master.cluster_id}` to its vars"
             )
     return cluster
 

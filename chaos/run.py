@@ -108,7 +108,7 @@ def _run_windows(windows: Iterable[FaultWindow], watch: EarlyStop, suspension: S
             if why := watch.why_stop(window.run()):
                 return why
     except Deadline as e:
-        return f"the cluster was not well again {e}"
+        return f"the cluster was still unhealthy {e}"
     except CannotRun as e:
         return str(e)
     except KeyboardInterrupt:
@@ -146,13 +146,13 @@ def finish(
     inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRecorder, on_progress: OnProgress
 ) -> None:
     """Stop the clients, then read the whole timeline from each master and compare their states."""
-    on_progress("clients stop; the last answers and deliveries come in")
+    on_progress("stopping the clients")
     problems = traffic.stop_writers()
     writers, _ = history.read_all(folder)
     last = max((write.position for writer in writers for write in writer.acknowledged), default=0)
     problems += traffic.stop_followers(last)
     for host in inventory.masters:
-        on_progress(f"fresh read of the whole timeline on {host.name}")
+        on_progress(f"reading the whole timeline from {host.name}")
         if problem := _reread(inventory, traffic.users[0], host, folder, f"reread-{host.name}"):
             problems.append(problem)
         else:
@@ -179,7 +179,11 @@ def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
 
     def apart() -> str:
         found.update(digests(inventory))
-        return "" if len({one.applied_index for one in found.values()}) == 1 else "they are not at one place"
+        return (
+            ""
+            if len({one.applied_index for one in found.values()}) == 1
+            else "the masters are at different log indexes"
+        )
 
     with contextlib.suppress(Deadline):  # the verdict reports it
         wait_until(apart, _COMPARE_SECONDS)

@@ -156,7 +156,7 @@ class FaultWindow:
         try:
             wait_until(failure, _UNDO_SECONDS)
         except Deadline as e:
-            sentence = f"window {self.number}: the {fault.kind} could not be healed from here {e}"
+            sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
             self.recorder.write("problem", sentence=sentence)
         return evidence
 
@@ -177,8 +177,8 @@ class FaultWindow:
             return f"{where} on {fault.host}, {fault.problem}"
         seconds = (fault.recovered_ns - (fault.healed_ns or fault.done_ns)) / 1e9
         pids = f"pid {fault.before.pid} -> {fault.after.pid}, " if fault.after.pid != fault.before.pid else ""
-        last = f", at last: {fault.waited_for}" if seconds > _LONG_SECONDS else ""
-        return f"{where} on {fault.host}, {pids}all well after {seconds:.1f} s{last}"
+        last = f" (last problem: {fault.waited_for})" if seconds > _LONG_SECONDS else ""
+        return f"{where} on {fault.host}, {pids}healthy after {seconds:.1f} s{last}"
 
 
 def _pause_until(at: float) -> None:

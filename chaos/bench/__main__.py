@@ -44,8 +44,15 @@ _HEALTHY_SECONDS = 10.0
 
 @click.command()
 @inventory_option
-@click.option("--only", type=click.Choice(list(BENCHES)), multiple=True, help="may be given several times")
-@click.option("-o", "--output", type=click.Path(path_type=Path), default=Path("build/bench"), show_default=True)
+@click.option("--only", type=click.Choice(list(BENCHES)), multiple=True, help="Run only this benchmark. Repeatable.")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path),
+    default=Path("build/bench"),
+    show_default=True,
+    help="Write the figures to this folder.",
+)
 def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
     """Measure a deployed cluster, and write the figures to files."""
     measures = []
@@ -62,7 +69,7 @@ def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
             try:
                 BENCHES[name](session)
             except Lost as e:
-                raise CannotRun(f"{e}. The figures of this run are worth nothing") from e
+                raise CannotRun(f"{e}. The figures of this run are invalid") from e
             for found in session.sink.measures():
                 measure = replace(found, name=_NAMES.get(found.name, found.name))
                 click.echo(measure.write(output))

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 from chaos import helpers as processes
 from chaos.bench.bench_context import BenchContext
-from chaos.bench.posting import single_author
+from chaos.bench.checked_traffic import single_author
 from tinysns.domain import events
 
 _HOGS = 2
@@ -21,7 +21,7 @@ _HEALTHY_SECONDS = 120.0
 def busy(session: BenchContext) -> None:
     """Run the scenario, and add one value for each measure. Raises Lost if a post was lost."""
     cluster, seconds = session.cluster, session.effort.busy_minutes * 60
-    session.on_progress(f"busy: {_HOGS} hogs beside 500 posts/s for {seconds:g} s")
+    session.on_progress(f"busy: {_HOGS} CPU-bound processes and 500 posts/s for {seconds:g} s")
     before = cluster.wait_healthy()
     sizes = {name: path.stat().st_size for name, path in cluster.logs().items()}
     with ExitStack() as stack:
@@ -56,6 +56,6 @@ def busy(session: BenchContext) -> None:
     waits = [(w.answered_ns - w.invoked_ns) / 1e6 for w in run.writers[0].acknowledged]
     session.sink.add("busy_write_ms", "ms", waits)
     session.on_progress(
-        f"busy: {after.term - before.term} new terms, {ended} streams ended, the disk blamed {blamed} times,"
+        f"busy: {after.term - before.term} new terms, {ended} streams ended, {blamed} disk stalls reported,"
         f" {restarts} masters restarted, {posts / seconds:.0f} posts/s"
     )

@@ -16,7 +16,7 @@ def deploy_fresh(session: BenchContext) -> None:
     seconds, changed = _deploy(session)
     if changed < len(session.cluster.inventory.hosts):
         raise CannotRun(
-            "this deploy found everything in its place; deploy_fresh needs hosts that are new (lab/hosts purge, up)"
+            "deploy_fresh needs new hosts, but these are deployed; run `lab/hosts down`, then `lab/hosts up`"
         )
     session.sink.add("deploy_fresh", "s", [seconds])
 
@@ -26,7 +26,7 @@ def deploy_second(session: BenchContext) -> None:
     for _ in range(_RUNS):
         seconds, changed = _deploy(session)
         if changed:
-            raise CannotRun(f"a deploy onto a deployed cluster changed {changed} things; deploy, then measure again")
+            raise CannotRun(f"a deploy onto a deployed cluster changed {changed} tasks; deploy, then measure again")
         session.sink.add("deploy_second", "s", [seconds])
 
 

@@ -6,8 +6,8 @@ import time
 
 from chaos.bare import wait_ms
 from chaos.bench.bench_context import BenchContext
+from chaos.bench.checked_traffic import single_author
 from chaos.bench.freezable_master import FREEZE_SECONDS
-from chaos.bench.posting import single_author
 from chaos.helpers import ask, end, start_module
 
 _EVERY_MS = 5.0

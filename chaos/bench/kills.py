@@ -7,7 +7,7 @@ import time
 
 from chaos.bare import FAULT_NS, wait_ms
 from chaos.bench.bench_context import BenchContext
-from chaos.bench.posting import single_author
+from chaos.bench.checked_traffic import single_author
 from chaos.bench.throughput import fill
 
 _EVERY_MS = 5.0

@@ -23,9 +23,9 @@ def new_client(session: BenchContext) -> None:
     """Add the wait of each new client, first with the router, then without it. Raises SnsError if a client fails."""
     assert isinstance(session.cluster, Deployed), "systemd stops and starts the router"
     inventory = session.cluster.inventory
-    session.on_progress(f"{_RUNS} clients come within {_FAULT_FREE_SECONDS:g} s")
+    session.on_progress(f"new clients: {_RUNS} logins in {_FAULT_FREE_SECONDS:g} s")
     session.sink.add("new_client", "ms", complete(_come(inventory, _FAULT_FREE_SECONDS)))
-    session.on_progress(f"and {_RUNS} more within the {_DEAD_SECONDS:g} s in which the router is stopped")
+    session.on_progress(f"new clients: {_RUNS} logins in {_DEAD_SECONDS:g} s, with the router stopped")
     with _router_stopped(session.cluster.remotes):
         session.sink.add("new_client_without_router", "ms", complete(_come(inventory, _DEAD_SECONDS)))
 

@@ -4,8 +4,8 @@ import time
 
 from chaos.bench import accounting
 from chaos.bench.bench_context import BenchContext
+from chaos.bench.checked_traffic import posting, single_author
 from chaos.bench.measured import is_master
-from chaos.bench.posting import posting, single_author
 from chaos.traffic.processes import Load
 from chaos.traffic.writer import Pace
 
@@ -87,7 +87,7 @@ def busy_posts(session: BenchContext) -> None:
     reached = answered / span.seconds
     sink.add("busy_posts_reached_per_second", "posts/s", [reached])
     if reached < _CARRIED_PART * _BUSY_PER_SECOND:
-        sink.note(f"busy_posts: this machine did not carry {_BUSY_PER_SECOND:g} posts/s, so that a queue grew")
+        sink.note(f"busy_posts: this machine is too slow for {_BUSY_PER_SECOND:g} posts/s; the times include queueing")
     session.on_progress(
         f"{_BUSY_PER_SECOND:g} posts/s of three authors: reached {reached:.0f},"
         f" masters {masters_ms:.2f} ms of CPU per post, acknowledged after {sorted(answers)[len(answers) // 2]:.1f} ms,"

@@ -6,7 +6,6 @@ Tests and benchmarks use it to connect clients to a standby. A normal router sen
 import asyncio
 import sys
 from collections.abc import Sequence
-from types import TracebackType
 from typing import Any, Self
 
 import grpc
@@ -32,9 +31,7 @@ class Signpost(router_pb2_grpc.RouterServicer):
         await self._server.start([self.address], ())
         return self
 
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         await self._server.stop(0)
 
     async def GetRoute(self, request: router_pb2.RouteRequest, context: Context) -> router_pb2.Route:

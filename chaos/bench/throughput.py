@@ -57,7 +57,7 @@ def posts_per_second(session: BenchContext) -> None:
         cpu = {name: found.cpu_ns / 1e3 / (session.effort.batches * BATCH) for name, found in used.items()}
         masters = sum(cpu[name] for name in cpu if is_master(name))
         session.sink.add("cpu_us_per_post_in_batches", "µs", [masters], parts=cpu)
-        session.on_progress(f"and masters {masters:.0f} µs of CPU per post")
+        session.on_progress(f"batches: the masters used {masters:.0f} µs of CPU per post")
 
 
 def overload(session: BenchContext) -> None:

@@ -33,7 +33,7 @@ class CoursePosts:
 def check_course(
     clients: Sequence[CourseHistory], readers: Sequence[ReaderHistory], excused: Callable[[CourseTimeline], bool]
 ) -> CoursePosts:
-    """Check the posts of all course clients. `excused`: whether a fault hit the router of that timeline when it ended."""
+    """Check the posts of all course clients. `excused`: whether a fault of the router explains a timeline's end."""
     whole = [reader for reader in readers if reader.ended and not reader.live]
     stored = {delivery.text for reader in whole for delivery in reader.deliveries}
     typed = lost_with_router = 0
@@ -47,7 +47,7 @@ def check_course(
             lost_with_router += len(tail.intersection(missing))
             lost += [
                 Finding(
-                    text, f"{client.name} typed it into an open timeline at {timeline.router}, and nobody ever saw it"
+                    text, f"{client.name} typed it into an open timeline at {timeline.router}, but no master stored it"
                 )
                 for text in missing
                 if text not in tail

@@ -32,7 +32,7 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
         yield "the plan has no faults"
     for fault in record.faults:
         if fault.asked_ns and not fault.recovered_ns and not fault.problem:
-            yield f"window {fault.window}: the run ended before {fault.target} on {fault.host} was seen back"
+            yield f"window {fault.window}: the run ended before {fault.target} on {fault.host} had recovered"
 
 
 def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> Iterator[str]:
@@ -51,7 +51,7 @@ def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, flo
             if not _any_in(window, visitor.reads_ns):
                 yield f"window {window.number}: {visitor.name} had no answer to any read"
             if seconds >= ARRIVAL_SECONDS and not _any_in(window, [came for _, came in visitor.arrivals_ns if came]):
-                yield f"window {window.number}: no new client came in"
+                yield f"window {window.number}: no new client could log in"
         for name, answered_ns in changes_ns.items():
             if not _any_in(window, answered_ns):
                 yield f"window {window.number}: {name} could not change any follow"
@@ -76,7 +76,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     if lost:
         yield f"there is no record of {', '.join(sorted(lost))}"
     if not any(reader.live for reader in seen.readers):
-        yield "no follower was there"
+        yield "the run had no follower"
     for course in seen.courses:
         if not course.typed:
             yield f"{course.name} typed nothing"
@@ -85,7 +85,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
         if changes < LEAST_CHANGES:
             yield f"{mixer.name} changed only {changes} follows, at least {LEAST_CHANGES} are needed"
         if len({listing.master for listing in mixer.listings}) < len(record.masters):
-            yield f"not every master has told {mixer.name} whom it follows"
+            yield f"not every master has listed the follows of {mixer.name}"
         if not mixer.timeline.ended:
             yield f"the timeline of {mixer.name} was not read afterwards"
 
@@ -95,6 +95,6 @@ def _masters(record: RunRecord, seen: Histories) -> Iterator[str]:
     if unread or not record.masters:
         yield f"the timeline was not read again on {', '.join(unread) or 'any master'}"
     if not compared(record.digests, record.masters):
-        yield "the states of all masters were not seen at one place in the log"
+        yield "the states of the masters were not compared at the same log index"
     if not record.finished:
-        yield "the runner did not come to its end"
+        yield "the runner did not finish"

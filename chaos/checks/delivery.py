@@ -39,8 +39,19 @@ class Delivered:
     invented: tuple[Finding, ...]  # received, although refused or never written
 
     @property
+    def wrong(self) -> dict[str, tuple[Finding, ...]]:
+        """The findings, by a description of their kind. Kinds without findings are left out."""
+        kinds = {
+            "lost": self.lost,
+            "duplicated": self.duplicated,
+            "out of order": self.disordered,
+            "received although refused or never written": self.invented,
+        }
+        return {kind: findings for kind, findings in kinds.items() if findings}
+
+    @property
     def right(self) -> bool:
-        return not (self.lost or self.duplicated or self.disordered or self.invented)
+        return not self.wrong
 
 
 def check_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
@@ -81,7 +92,7 @@ def _twice(readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
 
 def _two_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
     """Find writes that took effect twice: readers, or a reader and the writer, know different positions of the post."""
-    known = {write.text: (write.position, "its writer was told") for write in acknowledged}
+    known = {write.text: (write.position, "its writer received") for write in acknowledged}
     for reader in readers:
         for delivery in reader.deliveries:
             position, who = known.setdefault(delivery.text, (delivery.position, f"{reader.name} received"))
@@ -107,7 +118,7 @@ def _not_growing(reader: ReaderHistory) -> Iterator[Finding]:
     for before, after in zip(reader.deliveries, reader.deliveries[1:], strict=False):
         if after.position < before.position:
             yield Finding(
-                after.text, f"{reader.name} received position {after.position} behind position {before.position}"
+                after.text, f"{reader.name} received position {after.position} after position {before.position}"
             )
 
 
@@ -124,7 +135,7 @@ def _not_as_written(
     for text, position in sorted(places.items(), key=lambda place: (sources[place[0]], written[place[0]].number)):
         before, before_text = last.get(sources[text], (0, ""))
         if position <= before:
-            yield Finding(text, f"stands at position {position}, before {before_text}, which its author wrote earlier")
+            yield Finding(text, f"is at position {position}, before {before_text}, which its author wrote earlier")
         else:
             last[sources[text]] = position, text
 
@@ -140,7 +151,7 @@ def _against_time(acknowledged: Sequence[Write]) -> Iterator[Finding]:
         if write.position < highest.position:
             yield Finding(
                 write.text,
-                f"stands at position {write.position}, before {highest.text}, which was acknowledged earlier",
+                f"is at position {write.position}, before {highest.text}, which was acknowledged earlier",
             )
 
 
@@ -154,11 +165,11 @@ def _invented(reader: ReaderHistory, written: dict[str, Write], writers: Sequenc
     for delivery in reader.deliveries:
         write = written.get(delivery.text)
         if write is None:
-            why = "" if delivery.author in cut_short else "nobody wrote it"
+            why = "" if delivery.author in cut_short else "no client wrote it"
         elif delivery.author != authors[delivery.text]:
             why = f"under the name of {delivery.author}, who did not write it"
         else:
-            why = "its writer was told that it was refused" if write.result is Result.FAIL else ""
+            why = "the service had refused it" if write.result is Result.FAIL else ""
         if why:
             yield Finding(delivery.text, f"{reader.name} received it: {why}")
 

@@ -19,7 +19,7 @@ class Trend(StrEnum):
     BETTER = "better"
     WORSE = "worse"
     NOISE = "no more than noise"
-    TOO_FEW = "too few to tell"
+    TOO_FEW = "too few values"
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,7 +23,9 @@ def _answers(mixer: MixerHistory) -> Iterator[Finding]:
     for author in dict.fromkeys(change.author for change in mixer.changes):
         call = wrong_answer(calls_about(mixer, author))
         if call is not None:
-            yield Finding(f"{mixer.user} and {author}", f"{call.name}, which fits no order of what came before it")
+            yield Finding(
+                f"{mixer.user} and {author}", f"{call.name}, which contradicts every order of the earlier calls"
+            )
 
 
 def calls_about(mixer: MixerHistory, author: str) -> list[Call]:
@@ -37,7 +39,7 @@ def calls_about(mixer: MixerHistory, author: str) -> list[Call]:
             calls.append(Call(f"a {word} without an answer", change.invoked_ns, 0, None, change.follows))
         else:
             needs = change.follows != change.changed
-            name = f"a {word} was answered with {'done' if change.changed else 'it is so already'!r}"
+            name = f"a {word} was answered with {'done' if change.changed else 'unchanged'!r}"
             calls.append(Call(name, change.invoked_ns, change.answered_ns, needs, change.follows))
     for listing in mixer.listings:
         follows = author in listing.follows

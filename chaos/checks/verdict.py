@@ -6,7 +6,7 @@
     no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
 
-The last posts of a course client may be lost if a fault hits its router.
+The last posts of a course client may be lost if a fault affects its router.
 """
 
 from collections.abc import Sequence
@@ -117,16 +117,10 @@ def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> Chec
 
 
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
-    found = (
-        (delivered.lost, "lost"),
-        (delivered.duplicated, "doubled"),
-        (delivered.disordered, "out of order"),
-        (delivered.invented, "received that must not exist"),
-        (course.lost, "lost for a client of the course"),
-    )
+    found = delivered.wrong | {"lost for a course client": course.lost}
     return [
         f"{len(findings)} {_posts(len(findings))} {what}, the first is {findings[0].text}: {findings[0].sentence}"
-        for findings, what in found
+        for what, findings in found.items()
         if findings
     ]
 

@@ -25,8 +25,15 @@ _KILL_SECONDS = 8.0  # between two kills
 
 @click.command()
 @inventory_option
-@click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="of each target")
-@click.option("-o", "--output", type=click.Path(path_type=Path, exists=True), default=Path("docs"), show_default=True)
+@click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path, exists=True),
+    default=Path("docs"),
+    show_default=True,
+    help="Write the page to this folder.",
+)
 def evaluate(inventory: Path, kills: int, output: Path) -> None:
     """Evaluate a deployed cluster as the assignment asks, and write evaluation.md."""
     hosts = read_inventory(inventory)

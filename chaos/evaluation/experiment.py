@@ -118,7 +118,7 @@ def _answer(client: Running) -> Any:
     try:
         return json.loads(next(client.output))
     except (StopIteration, TimeoutError) as e:
-        raise CannotRun("a client on a host has ended, or said nothing for too long") from e
+        raise CannotRun("a client on a host has ended, or sent no result in time") from e
 
 
 def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
@@ -127,10 +127,10 @@ def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
     masters = (leader.host.master, *(host.master for host in inventory.masters if host != leader.host))
     routers, others = inventory.router_addresses, (*masters[1:], masters[0])
     return [
-        ClientSetup("csce438, by the router", "csce438", routers, routers),
+        ClientSetup("csce438, through the router", "csce438", routers, routers),
         ClientSetup("csce438, on a master", "csce438", masters, others),
-        ClientSetup("hw2 (2017), by the router", "hw2", routers, routers),
-        ClientSetup("our client", OURS, routers, routers),
+        ClientSetup("hw2 (2017), through the router", "hw2", routers, routers),
+        ClientSetup("Python client", OURS, routers, routers),
     ]
 
 

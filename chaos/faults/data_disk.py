@@ -14,7 +14,7 @@ class _OfDisk(Lasting):
 
     def possible(self, host: InventoryHost) -> str:
         return f"""{_mount(host)}
-test "$mount" != / || {{ echo "{host.data} is on the system's own disk, which must not suffer" >&2; exit 1; }}
+test "$mount" != / || {{ echo "{host.data} is on the root file system; this fault needs a separate disk" >&2; exit 1; }}
 command -v fsfreeze fallocate >/dev/null || {{ echo "fsfreeze is missing (package util-linux)" >&2; exit 1; }}"""
 
 
@@ -74,7 +74,7 @@ systemctl is-active --quiet {_SLOWER}
 begin=$(date +%s%N)
 dd if=/dev/zero of="$mount/.sns-chaos-3" bs=1 count=1 conv=fsync status=none
 took=$((($(date +%s%N) - begin) / 1000000))
-echo "to write a byte to $mount took $took ms"
+echo "writing one byte to $mount took $took ms"
 test "$took" -gt 100"""
 
     def undo(self, place: Place) -> str:

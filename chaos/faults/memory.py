@@ -16,16 +16,16 @@ class Memory(Lasting):
 echo "$(killed) $(cat "$limit") $limit" > {_BEFORE}
 for _ in $(seq 200); do
   test "$(killed)" = "$(cut -d' ' -f1 {_BEFORE})" || exit 0
-  # cgroup v1 refuses what is less than it can get back, so this goes down to what is really needed.
+  # Lower the limit in steps, because cgroup v1 rejects a limit below the memory in use.
   echo $(($(cat "$usage") - 1048576)) > "$limit" || true
-  # Who is idle asks for nothing: this one does, and the kernel kills the largest, which it is not.
+  # An idle service allocates nothing. This command does, and the kernel kills the largest process of the group.
   sh -c 'echo $$ > "$0/cgroup.procs"; head -c 16M /dev/zero | tail -n 1 >/dev/null' "$group" || true
 done 2>/dev/null"""
 
     def proof(self, place: Place) -> str:
         return f"""{self._group}
 killed=$(($(killed) - $(cut -d' ' -f1 {_BEFORE})))
-echo "killed for want of memory: $killed"
+echo "processes killed for lack of memory: $killed"
 test "$killed" -gt 0"""
 
     def undo(self, place: Place) -> str:

@@ -14,9 +14,6 @@ from chaos.inventory import InventoryHost
 
 _LOST_PERCENT = 10  # of the packets in each direction
 
-_NETEM = "netem delay 100ms 20ms"
-_NARROW = "tbf rate 1mbit burst 4kb latency 400ms"
-
 _FILTER = """\
 nft -f - <<'RULES'
 table inet sns_chaos {{
@@ -148,41 +145,37 @@ class Delay(Lasting):
     """All packets from the host are delayed by 80 to 120 ms."""
 
     kind: ClassVar[str] = "delay"
+    discipline: ClassVar[str] = "netem delay 100ms 20ms"
 
     def possible(self, host: InventoryHost) -> str:
-        return _has_discipline(_NETEM)
+        return f"""command -v tc >/dev/null || {{ echo "tc is missing (package iproute2)" >&2; exit 1; }}
+unshare --net tc qdisc add dev lo root {self.discipline} 2>/dev/null && exit
+echo "the kernel has no {self.discipline.split()[0]}" >&2
+exit 1"""
 
     def do(self, place: Place) -> str:
         return f"""{_card(place.host)}
-tc qdisc replace dev "$card" root {_NETEM}"""
+tc qdisc replace dev "$card" root {self.discipline}"""
 
     def proof(self, place: Place) -> str:
         return f"""{_card(place.host)}
 tc qdisc show dev "$card" | grep netem"""
 
     def undo(self, place: Place) -> str:
-        return _without_discipline(place.host)
+        return f"""{_card(place.host)}
+tc qdisc delete dev "$card" root 2>/dev/null || true"""
 
 
-class Narrow(Lasting):
+class Narrow(Delay):
     """The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped."""
 
     kind: ClassVar[str] = "narrow"
-
-    def possible(self, host: InventoryHost) -> str:
-        return _has_discipline(_NARROW)
-
-    def do(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-tc qdisc replace dev "$card" root {_NARROW}"""
+    discipline: ClassVar[str] = "tbf rate 1mbit burst 4kb latency 400ms"
 
     def proof(self, place: Place) -> str:
         return f"""{_card(place.host)}
 tc -s qdisc show dev "$card" | tr '\\n' ' ' |
-  sed -nE 's/.*qdisc tbf.* overlimits ([0-9]+).*/\\1 waits of packets/p' | grep ."""
-
-    def undo(self, place: Place) -> str:
-        return _without_discipline(place.host)
+  sed -nE 's/.*qdisc tbf.* overlimits ([0-9]+).*/\\1 packets delayed/p' | grep ."""
 
 
 class LinkDown(Lasting):
@@ -194,7 +187,7 @@ class LinkDown(Lasting):
         return f"""{_card(host)}
 test -n "$card" || {{ echo "no network card has the address {host.service_ip}" >&2; exit 1; }}
 ip -o address show dev "$card" | grep -qwF {host.address} || exit 0
-echo "SSH comes over the same network card; partition does nearly the same" >&2
+echo "SSH uses the same network card; use the fault partition instead" >&2
 exit 1"""
 
     def do(self, place: Place) -> str:
@@ -217,19 +210,6 @@ rm -f /run/sns-chaos/routes"""
 
 def _card(host: InventoryHost) -> str:
     return f"card=$(ip -o address show to {host.service_ip} | awk '{{print $2; exit}}')"
-
-
-def _has_discipline(discipline: str) -> str:
-    """Return a script that fails unless the kernel has this queueing discipline."""
-    return f"""command -v tc >/dev/null || {{ echo "tc is missing (package iproute2)" >&2; exit 1; }}
-unshare --net tc qdisc add dev lo root {discipline} 2>/dev/null && exit
-echo "its kernel has no {discipline.split()[0]}" >&2
-exit 1"""
-
-
-def _without_discipline(host: InventoryHost) -> str:
-    return f"""{_card(host)}
-tc qdisc delete dev "$card" root 2>/dev/null || true"""
 
 
 def _drop(side: str, hosts: Sequence[InventoryHost]) -> str:

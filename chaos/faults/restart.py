@@ -58,4 +58,4 @@ class Rolling(BaseFault):
             raise CannotInject(
                 f"{_PLAYBOOK} failed: {next((line for line in lines if 'fatal: ' in line), done.stderr)}"
             )
-        return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"{_PLAYBOOK} was played")
+        return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"ran {_PLAYBOOK}")

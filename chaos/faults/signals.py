@@ -23,7 +23,7 @@ def signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages_
         answer = remote.run(f"systemctl show -P MainPID -P ControlGroup {target.unit}").split()
         unit_pid, group = (*answer, "", "")[:2]
         if not target.is_master and unit_pid != str(pid):
-            raise CannotInject(f"the {target} of {victim.host} says that its pid is {pid}, systemd says {unit_pid}")
+            raise CannotInject(f"the {target} of {victim.host} reports pid {pid}, but systemd reports {unit_pid}")
         python = "python3"
     program = (files("chaos.faults") / "on_host.py").read_text(encoding="utf-8")
     arguments = (name, str(pid), target.module, remote.host.service_user, group, *map(str, ages_seconds))

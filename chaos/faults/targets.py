@@ -67,7 +67,7 @@ class Target(StrEnum):
 def why_no_standby(target: Target, inventory: Inventory) -> str:
     """Return "", or why no standby can be a target."""
     if target is Target.STANDBY and len(inventory.masters) < 3:
-        return "with fewer than three masters none can be spared"
+        return "a fault of a standby needs at least three masters"
     return ""
 
 
@@ -107,7 +107,7 @@ def everywhere(victim: Victim, processes: Iterable[State]) -> Victim:
 def pick(several: Sequence[_One], choice: float) -> _One:
     """Return one of several, as `choice` (0 to 1) selects. Raises CannotInject if there is none."""
     if not several:
-        raise CannotInject("there is nobody to choose from")
+        raise CannotInject("no process has this role")
     return several[int(choice * len(several)) % len(several)]
 
 

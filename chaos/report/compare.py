@@ -40,7 +40,7 @@ def read_report(path: Path) -> Report:
     except (OSError, ValueError) as e:
         raise CannotRun(f"{file} cannot be read ({e}); `sns-chaos report {path}` makes it") from e
     if not isinstance(found, dict) or found.get("version") != VERSION:
-        raise CannotRun(f"{file} is no report of this version; `sns-chaos report` makes it anew from its run directory")
+        raise CannotRun(f"{file} has another format; create it again with `sns-chaos report FOLDER`")
     return found
 
 
@@ -52,7 +52,7 @@ def compare(before: Report, after: Report) -> list[ComparedFigure]:
             rows += _row(before, after, f"{kind} {target}, {what} ms", _downtime(kind, target, what))
     rows += _row(before, after, "posts/s", _each("posts_per_second"), more_is_better=True)
     rows += _row(before, after, "without a fault, writes ms", _each("calm_ms"))
-    rows += _row(before, after, "a bare server, ms", _each("bare_ms"), of_service=False)
+    rows += _row(before, after, "baseline, ms", _each("bare_ms"), of_service=False)
     return rows
 
 
@@ -71,7 +71,7 @@ def show_comparison(console: Console, rows: list[ComparedFigure]) -> None:
         )
     console.print(table)
     if any(not row.of_service and row.difference.change in (Trend.BETTER, Trend.WORSE) for row in rows):
-        console.print("The bare server knows nothing of the service: the machine itself was not the same in both runs.")
+        console.print("The baseline has changed, so the machine was not equally fast in both runs.")
 
 
 def _row(

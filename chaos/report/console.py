@@ -25,19 +25,21 @@ def show(console: Console, run: Run, verdict: Verdict) -> None:
         table.add_column(heading, justify="right")
     for downtime in found:
         figures = (downtime.writes.p50, downtime.writes.max, downtime.timeline.p50, downtime.timeline.max)
-        name = downtime.target if only_kills else f"{downtime.kind} {downtime.target}"
+        target = "leader" if downtime.target == "available" else downtime.target
+        name = target if only_kills else f"{downtime.kind} {target}"
         table.add_row(name, str(downtime.writes.runs), *(f"{figure:.1f}" for figure in figures))
     if verdict.faults:
         calm = summarise([checked.calm_ms for checked in verdict.faults])
-        table.add_row("nobody, just before", str(calm.runs), f"{calm.p50:.1f}", f"{calm.max:.1f}", "", "")
-    if floor := run.baseline:
-        table.add_row("a bare gRPC server", str(floor.runs), f"{floor.p50:.1f}", f"{floor.max:.1f}", "", "")
+        table.add_row("no fault", str(calm.runs), f"{calm.p50:.1f}", f"{calm.max:.1f}", "", "")
+    if baseline := run.baseline:
+        table.add_row("baseline server", str(baseline.runs), f"{baseline.p50:.1f}", f"{baseline.max:.1f}", "", "")
     console.print(table)
     console.print(run.load_note, soft_wrap=True)
     for check in checks(run, verdict):
-        mark, rest = ("[red]broken[/]", f": {check.problem}") if check.problem else ("held", "")
-        if check.looked_at or check.problem:
-            console.print(f"{mark}  {check.title} ({check.looked_at}){rest}", soft_wrap=True)
+        if check.problem:
+            console.print(f"broken  {check.title}: {check.problem}", style="red", markup=False, soft_wrap=True)
+        elif check.looked_at:
+            console.print(f"held  {check.title} ({check.looked_at})", soft_wrap=True)
     console.print(f"[{_STYLE[verdict.word]}]{verdict.word}[/]")
     for reason in verdict.reasons:
         console.print(f"  - {reason}", markup=False)

@@ -103,24 +103,18 @@ class Check:
 def checks(run: Run, verdict: Verdict) -> list[Check]:
     """Return all guarantees, kept or broken."""
     seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
-    wrong = (
-        (delivered.lost, "lost"),
-        (delivered.duplicated, "doubled"),
-        (delivered.disordered, "out of order"),
-        (delivered.invented, "received that must not exist"),
-    )
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
-    with_router = f", {course.lost_with_router} gone with their router" if course.lost_with_router else ""
+    with_router = f", {course.lost_with_router} lost with their router" if course.lost_with_router else ""
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
             _count(delivered.acknowledged, "posts")
             and f"{delivered.acknowledged:,} posts, {len(seen.readers)} readers",
-            ", ".join(f"{len(findings)} {what}" for findings, what in wrong if findings),
+            ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
         ),
         Check(
             "what clients of the course type is stored, though they look at no result",

@@ -19,7 +19,7 @@ from chaos.report.plots import COLOURS, Picture, timeline
 _MOST_MS = 10_000  # longer waits are shown in seconds
 _MOST_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_VICTIMS = {"available": "the Available master", "standby": "a standby", "slave": "a slave", "router": "the router"}
+_VICTIMS = {"available": "the leader", "standby": "a standby", "slave": "a slave", "router": "the router"}
 
 
 def write_html(run: Run, verdict: Verdict) -> None:
@@ -64,11 +64,11 @@ def _sentence(verdict: Verdict) -> str:
         case Word.PASS:
             return f"Passed: {faults}, and no acknowledged post was lost."
         case Word.FAIL:
-            return "Failed: the service broke what it promises."
+            return "Failed: the service broke a guarantee."
         case Word.TOO_SLOW:
-            return "Too slow: no acknowledged post was lost, but clients waited for longer than they may."
+            return "Too slow: no acknowledged post was lost, but clients waited longer than the budget allows."
         case Word.NO_VERDICT:
-            return "No verdict: this run saw too little to judge the service."
+            return "No verdict: this run collected too little data."
 
 
 def _waited(verdict: Verdict) -> str:

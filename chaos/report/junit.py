@@ -21,7 +21,7 @@ def write_junit(run: Run, verdict: Verdict) -> None:
         if check.problem:
             case.result = [Failure(check.problem)]
         elif not check.looked_at:
-            case.result = [Skipped("there was nothing to judge")]
+            case.result = [Skipped("no data to check")]
         suite.add_testcase(case)
     whole = TestCase("verdict", "chaos")
     if verdict.word in (Word.FAIL, Word.TOO_SLOW):

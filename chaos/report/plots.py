@@ -80,7 +80,7 @@ def _leaders(axes: Axes, run: Run, end: float) -> None:
         axes.hlines(hosts.index(host), since, until, color="#1e8449", linewidth=4)
     axes.set_yticks(range(len(hosts)), hosts)
     axes.set_ylim(max(1, len(hosts)) - 0.5, -0.5)
-    axes.set_ylabel("who leads")
+    axes.set_ylabel("leader")
 
 
 def _rate(axes: Axes, acknowledged: Sequence[float], end: float) -> None:

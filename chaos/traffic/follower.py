@@ -32,7 +32,7 @@ async def follow(
         reading = asyncio.ensure_future(_read(client, user, recorder, seen, only))
         orders.send("ready")
         try:
-            while (order := await orders.next("before it said 'until'"))[0] != "until":
+            while (order := await orders.next())[0] != "until":
                 if order[0] == "on":
                     reading.cancel()
                     await _ended(reading)
@@ -75,7 +75,7 @@ class _Seen:
             if not done:
                 raise TimeoutError
             if reading.done():
-                raise reading.exception() or SnsError("the timeline ended by itself, which it must never do")
+                raise reading.exception() or SnsError("the timeline ended unexpectedly")
 
 
 async def _read(client: Client, user: str, recorder: Recorder, seen: _Seen, only: Sequence[str]) -> None:

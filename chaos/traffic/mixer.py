@@ -5,7 +5,6 @@ them must return the newest list, even if it does not lead.
 """
 
 import asyncio
-import contextlib
 import itertools
 import random
 from collections.abc import Sequence
@@ -38,15 +37,8 @@ class Mixer:
             await client.session().login(self._user)
             orders.send("ready")
             await orders.wait_for("go")
-            hands = [self._change(client.session(), random.Random(hand)) for hand in range(_SESSIONS)]
-            working = asyncio.gather(*hands, self._look(masters))
-            try:
-                await orders.wait_for("stop")
-                self._stopped.set()
-                await working
-            finally:
-                working.cancel()
-                await asyncio.gather(working, return_exceptions=True)
+            changes = [self._change(client.session(), random.Random(seed)) for seed in range(_SESSIONS)]
+            await orders.run_until_stop(self._stopped, *changes, self._list(masters))
 
     async def _change(self, session: Session, chance: random.Random) -> None:
         while not self._stopped.is_set():
@@ -62,9 +54,9 @@ class Mixer:
             else:
                 changed = answer.outcome is Outcome.DONE
                 self._recorder.write(Result.OK, n=number, changed=changed, p=answer.position)
-            await self._pause()
+            await asyncio.sleep(_EVERY_SECONDS)  # keeps the pace
 
-    async def _look(self, masters: Sequence[str]) -> None:
+    async def _list(self, masters: Sequence[str]) -> None:
         channels = {master: open_channel(master) for master in masters}
         try:
             for master in itertools.cycle(masters):
@@ -79,11 +71,6 @@ class Mixer:
                     self._recorder.write(Result.FAIL, n=number, why=e.code().name)
                 else:
                     self._recorder.write(Result.OK, n=number, follows=" ".join(reply.following))
-                await self._pause()
+                await asyncio.sleep(_EVERY_SECONDS)  # keeps the pace
         finally:
             await asyncio.gather(*(channel.close() for channel in channels.values()))
-
-    async def _pause(self) -> None:
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_EVERY_SECONDS):
-                await self._stopped.wait()

@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from collections.abc import Awaitable
 
 from tinysns.client import Limits
 
@@ -22,18 +23,29 @@ class Orders:
     async def wait_for(self, word: str) -> str:
         """Wait for the order `word`, and return what follows it. Raises Abandoned if the input ends before."""
         while True:
-            got, rest = await self.next(f"before it said {word!r}")
+            got, rest = await self.next()
             if got == word:
                 return rest
 
-    async def next(self, before: str) -> tuple[str, str]:
-        """Return the next order, and what follows it. If the input ends, raise Abandoned with `before` in its text."""
+    async def run_until_stop(self, stopped: asyncio.Event, *loops: Awaitable[None]) -> None:
+        """Run the loops. At the order `stop`, set `stopped` and wait for their end. Raises Abandoned."""
+        working = asyncio.gather(*loops)
+        try:
+            await self.wait_for("stop")
+            stopped.set()
+            await working
+        finally:
+            working.cancel()
+            await asyncio.gather(working, return_exceptions=True)
+
+    async def next(self) -> tuple[str, str]:
+        """Return the next order, and what follows it. Raises Abandoned if the input ends."""
         if self._reader is None:
             self._reader = asyncio.StreamReader()
             protocol = asyncio.StreamReaderProtocol(self._reader)
             await asyncio.get_running_loop().connect_read_pipe(lambda: protocol, sys.stdin)
         if not (line := (await self._reader.readline()).decode()):
-            raise Abandoned(f"the runner ended {before}")
+            raise Abandoned("the runner ended before this client")
         word, _, rest = line.strip().partition(" ")
         return word, rest
 

@@ -65,7 +65,7 @@ class ClientProcess:
                     f"{self.name} was not ready within {seconds:.0f} s; is the service up? see `sns status`"
                 )
         if output.readline().strip() != word:
-            raise CannotRun(f"{self.name} could not begin: {self.last_error()}")
+            raise CannotRun(f"{self.name} could not start: {self.last_error()}")
 
     def send(self, words: str) -> None:
         """Send an order. If the client has ended, ignore that: its history shows it."""
@@ -104,7 +104,7 @@ class ClientProcess:
     def last_error(self) -> str:
         """Return the last line of its standard error."""
         lines = self._errors.read_text(errors="replace").strip().splitlines()
-        return lines[-1] if lines else "it did not say why"
+        return lines[-1] if lines else "no error message"
 
 
 class Traffic:

@@ -9,7 +9,7 @@ from chaos.traffic.orders import CLIENT_LIMITS, Orders
 from tinysns.client import Client, SnsError
 
 _READ_EVERY_SECONDS = 0.02
-_COME_EVERY_SECONDS = 1.0
+_LOGIN_EVERY_SECONDS = 1.0
 
 
 class Visitor:
@@ -25,14 +25,7 @@ class Visitor:
             await client.session().login(self._user)
             orders.send("ready")
             await orders.wait_for("go")
-            visiting = asyncio.gather(self._read(client), self._come(routers))
-            try:
-                await orders.wait_for("stop")
-                self._stopped.set()
-                await visiting
-            finally:
-                visiting.cancel()
-                await asyncio.gather(visiting, return_exceptions=True)
+            await orders.run_until_stop(self._stopped, self._read(client), self._log_in(routers))
 
     async def _read(self, client: Client) -> None:
         while not self._stopped.is_set():
@@ -41,7 +34,7 @@ class Visitor:
                 self._recorder.write("read")
             await self._pause(_READ_EVERY_SECONDS)
 
-    async def _come(self, routers: Sequence[str]) -> None:
+    async def _log_in(self, routers: Sequence[str]) -> None:
         while not self._stopped.is_set():
             self._recorder.write("comes")
             while not self._stopped.is_set():
@@ -50,7 +43,7 @@ class Visitor:
                         await client.session().login(self._user)
                         self._recorder.write("came")
                         break
-            await self._pause(_COME_EVERY_SECONDS)
+            await self._pause(_LOGIN_EVERY_SECONDS)
 
     async def _pause(self, seconds: float) -> None:
         """Keep the pace, but return at `stop`."""

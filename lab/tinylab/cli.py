@@ -12,8 +12,8 @@ from .process import LabError
 from .settings import ENVIRONMENT, MAX_HOSTS, Lab, from_environment
 
 DESCRIPTION = """\
-Four systemd hosts on this machine, each with its own sshd, addresses and data disk.
-The hosts' networks live in a namespace of their own: `exec` runs a program inside it, ssh gets there by itself.
+Run four systemd hosts on this machine, each with its own sshd, addresses and data disk.
+Their networks are in a separate namespace. Use `exec` or `ssh` to reach them.
 Needs root."""
 
 
@@ -32,7 +32,7 @@ def main(arguments: list[str]) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except OSError as error:  # for example a full or read-only disk; the text names the file
-        print(f"lab: {error}; run the command again when that is repaired", file=sys.stderr)
+        print(f"lab: {error}; fix this, then run the command again", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         print("lab: interrupted; run the command again to finish it", file=sys.stderr)
@@ -75,7 +75,7 @@ def _words(words: list[str]) -> list[str]:
 def _suites(text: str) -> list[str]:
     suites = text.split(",")
     if not all(suite.isalpha() for suite in suites):
-        raise argparse.ArgumentTypeError("code names of Debian's or Ubuntu's releases, as bookworm,trixie")
+        raise argparse.ArgumentTypeError(f"{text!r} must be code names of Debian or Ubuntu, such as bookworm,trixie")
     return suites
 
 
@@ -94,29 +94,29 @@ def _parser() -> argparse.ArgumentParser:
             added.add_argument("host", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")
         return added
 
-    up = verb("up", "boot what is not running (builds the root file system once); safe to repeat")
+    up = verb("up", "create and boot the hosts that are not running")
     up.add_argument(
         "--hosts",
         type=int,
         choices=range(1, MAX_HOSTS + 1),
         default=MAX_HOSTS,
-        help=f"how many hosts; the others are shut down and keep their disks (default: {MAX_HOSTS})",
+        help=f"run this many hosts; the others are shut down and keep their disks (default: {MAX_HOSTS})",
     )
     up.add_argument(
         "--suites",
         type=_suites,
         default=[],
         metavar="SUITE,...",
-        help="what the hosts are of, in turn, as bookworm,trixie (default: what they are of, or this machine's own)",
+        help="give new hosts these releases in turn, such as bookworm,trixie (default: this machine's release)",
     )
     verb("down", "stop and remove the hosts and their data; the built root file system stays")
-    verb("status", "one line per host; exit code 3 unless all of them answer")
-    into = verb("ssh", "a shell on a host as user lab, who may sudo, or one command there", host=True)
+    verb("status", "print one line per host; exit code 3 unless all of them answer")
+    into = verb("ssh", "open a shell or run a command on a host, as the user lab with sudo", host=True)
     into.add_argument("--print", action="store_true", help="print the ssh command line instead of running it")
     into.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command, for the host's shell")
     run = verb("exec", "run a command of this machine inside the hosts' networks (clients, chaos, benchmarks)")
     run.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command and its arguments")
-    verb("power-cut", "a host vanishes, and its /srv/data loses what was not fsynced", host=True)
+    verb("power-cut", "cut a host's power; /srv/data loses all writes that were not fsynced", host=True)
     verb("boot", "boot a host that is off; it keeps its disks", host=True)
-    verb("purge", "down, and remove everything, the built root file system too")
+    verb("purge", "remove the hosts, their data and the built root file system")
     return parser

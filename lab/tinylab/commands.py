@@ -23,16 +23,16 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
     """Start the first `host_count` hosts and wait until they answer. Shut the others down.
 
     Running hosts and all data are kept. `suites`: releases of Debian or Ubuntu for the hosts, in turn. By default, new
-    hosts get the usual suite (image.py).
+    hosts get the default suite (image.py).
     """
     preflight.check_tools()
-    _have_state_folder(lab)
+    _create_state_folder(lab)
     started = time.monotonic()
     if not network.exists(lab):
         preflight.check_kernel(lab)
     ssh.make_key(lab)
     wanted, spare = lab.hosts[:host_count], lab.hosts[host_count:]
-    _have_bases(lab, wanted, suites)
+    _ensure_bases(lab, wanted, suites)
     if not network.exists(lab):
         for host in lab.hosts:  # hosts that still run have lost their switch
             machine.stop(lab, host)
@@ -127,7 +127,7 @@ def boot(lab: Lab, name: str) -> None:
     print(f"lab: {name} answers after {time.monotonic() - started:.1f} s")
 
 
-def _have_state_folder(lab: Lab) -> None:
+def _create_state_folder(lab: Lab) -> None:
     try:
         lab.state.mkdir(parents=True, exist_ok=True)
         lab.state.chmod(0o755)  # all users may read ssh_config and known_hosts
@@ -137,7 +137,7 @@ def _have_state_folder(lab: Lab) -> None:
         ) from error
 
 
-def _have_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
+def _ensure_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
     """Give every host the root file system of its suite. Build those that are missing."""
     links = [disks.base(lab, host) for host in lab.hosts if lab.home(host).exists()]
     in_use = {link.resolve() if link.is_symlink() else lab.base for link in links}  # hosts of 4a76d1e have no link
@@ -146,17 +146,17 @@ def _have_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> Non
             _check_replaceable(lab, base)
         print("lab: the root file system is outdated; removing the hosts and creating new ones", flush=True)
         _remove_hosts(lab)
-    for host, suite in zip(hosts, cycle(suites or [image.usual_suite(lab)]), strict=False):
+    for host, suite in zip(hosts, cycle(suites or [image.default_suite(lab)]), strict=False):
         base, link = image.base_of(lab, suite), disks.base(lab, host)
         if not link.is_symlink():
-            _have_image(lab, suite)
+            _ensure_image(lab, suite)
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(base)
         elif suites and link.resolve() != base:
-            raise LabError(f"{host.name} is there already and not of {suite}; `lab/hosts down` removes all hosts")
+            raise LabError(f"{host.name} exists with another release than {suite}; run `lab/hosts down` first")
 
 
-def _have_image(lab: Lab, suite: str) -> None:
+def _ensure_image(lab: Lab, suite: str) -> None:
     base = image.base_of(lab, suite)
     if not image.is_built(base):
         _check_replaceable(lab, base)
@@ -174,7 +174,7 @@ def _check_replaceable(lab: Lab, base: Path) -> None:
 def _remove_hosts(lab: Lab) -> None:
     _count_path(lab).unlink(missing_ok=True)
     for host in lab.hosts:
-        provision.spoil(lab, host)
+        provision.mark_incomplete(lab, host)
     machine.kill_all(lab, lab.hosts)  # all at once, then clean up one by one
     for host in lab.hosts:
         machine.stop(lab, host)
@@ -213,5 +213,5 @@ def _wait_for_answer(lab: Lab, host: Host) -> None:
     if not wait_until(lambda: ssh.answers(lab, host), ANSWER_SECONDS):
         raise LabError(
             f"{host.name} does not answer on SSH; see {machine.console_log(lab, host)} and"
-            f" {disks.changes(lab, host)}/var/log/journal; `lab/hosts down` and `up` make it anew"
+            f" {disks.changes(lab, host)}/var/log/journal; to recreate all hosts, run `lab/hosts down` and `up`"
         )

@@ -105,7 +105,9 @@ def cut(lab: Lab, host: Host, pid: int) -> None:
         finally:
             os.close(descriptor)
     except OSError as error:
-        raise LabError(f"the power of {host.name}'s data disk cannot be cut ({error}); it takes Linux 4.11") from error
+        raise LabError(
+            f"the power of {host.name}'s data disk cannot be cut ({error}); this needs Linux 4.11"
+        ) from error
 
 
 def wait_released(lab: Lab, host: Host) -> None:

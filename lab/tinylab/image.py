@@ -45,14 +45,14 @@ def recipe() -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def usual_suite(lab: Lab) -> str:
+def default_suite(lab: Lab) -> str:
     """Return the default suite of hosts: the first one of LAB_APT, else that of this machine."""
     return _suite_of(lab.apt_lines[0]) if lab.apt_lines else _own_release()["VERSION_CODENAME"]
 
 
 def base_of(lab: Lab, suite: str) -> Path:
     """Return the folder for the root file system of this suite, even if it is not built yet."""
-    return lab.base if suite == usual_suite(lab) else lab.base.with_name(f"{lab.base.name}-{suite}")
+    return lab.base if suite == default_suite(lab) else lab.base.with_name(f"{lab.base.name}-{suite}")
 
 
 def is_built(base: Path) -> bool:
@@ -93,7 +93,7 @@ def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
     command += [f"--dpkgopt=path-exclude=/usr/share/{unused}/*" for unused in ("man", "doc", "locale")]
     command += [f"--aptopt={option}" for option in apt]
     command += [f"--customize-hook=sh '{CUSTOMISE}' \"$1\"", suite, str(folder), *lines]
-    said: list[str] = []
+    output: list[str] = []
     with subprocess.Popen(
         command,
         stdin=subprocess.DEVNULL,
@@ -105,13 +105,13 @@ def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
     ) as process:
         assert process.stdout is not None
         for line in process.stdout:
-            said.append(line)
+            output.append(line)
             if line.startswith("I: "):  # the stages; all other lines come from apt and dpkg
                 print(f"lab:   {line[3:].rstrip()}", flush=True)
     if process.returncode:
-        tail = "".join(said[-SHOWN_LINES_ON_FAILURE:])
+        tail = "".join(output[-SHOWN_LINES_ON_FAILURE:])
         raise LabError(
-            f"the root file system was not built; mmdebstrap said:\n{tail}\nTry again when the package"
+            f"cannot build the root file system; output of mmdebstrap:\n{tail}\nTry again when the package"
             ' sources answer (`apt-get update`), or name others with LAB_APT="deb URL SUITE main"'
         )
 

@@ -22,7 +22,7 @@ def exclusive(lab: Lab) -> Iterator[None]:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            print("lab: another lab/hosts is at work; waiting for it to finish ...", file=sys.stderr, flush=True)
+            print("lab: another lab/hosts is running; waiting for it to finish ...", file=sys.stderr, flush=True)
             fcntl.flock(descriptor, fcntl.LOCK_EX)
         os.set_inheritable(descriptor, True)
         yield

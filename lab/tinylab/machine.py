@@ -29,7 +29,7 @@ def supervisor(lab: Lab, host: Host) -> int | None:
     for process in Path("/proc").iterdir():
         if not process.name.isdigit():
             continue
-        with suppress(OSError):  # it ended while we looked
+        with suppress(OSError):  # the process has ended
             words = command_line(process)
             if f"--machine={lab.machine(host)}".encode() not in words:
                 continue
@@ -42,7 +42,7 @@ def supervisor(lab: Lab, host: Host) -> int | None:
 def init(lab: Lab, host: Host) -> int | None:
     """Return the process id, on this machine, of the host's PID 1; None if the host is off."""
     pid = supervisor(lab, host)
-    with suppress(OSError):  # it ended while we looked
+    with suppress(OSError):  # the process has ended
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
         return int(children[0]) if children else None
     return None

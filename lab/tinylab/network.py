@@ -70,7 +70,7 @@ def plug(lab: Lab, host: Host) -> None:
     for network in lab.networks:
         command = ("ip", "-n", lab.prefix, "link", "set", cable(host, network), "master", network.bridge, "up")
         if not wait_until(partial(succeeds, *command), CABLE_SECONDS):
-            raise LabError(f"{host.name} has no network interface; {lab.home(host)}/console.log says why")
+            raise LabError(f"{host.name} has no network interface; see {lab.home(host)}/console.log")
 
 
 def unplug(lab: Lab, host: Host) -> None:

@@ -50,7 +50,7 @@ def check_kernel(lab: Lab) -> None:
     """Try what the hosts need from the kernel, and leave no trace. Raises LabError for the first thing that fails."""
     if not succeeds("unshare", "--mount", "--pid", "--fork", "--uts", "--ipc", "--net", "true"):
         raise LabError(
-            "this kernel, or the container that we are in, allows no new namespaces;"
+            "this kernel or container allows no new namespaces;"
             " run the lab on a real or virtual machine, or in a privileged container"
         )
     if not succeeds("unshare", "--net", "sh", "-c", BRIDGE):

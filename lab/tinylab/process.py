@@ -26,8 +26,8 @@ def run(*command: str | Path, check: bool = True) -> subprocess.CompletedProcess
     words = [str(word) for word in command]
     done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, close_fds=False, check=False)
     if check and done.returncode:
-        said = f"{done.stdout}{done.stderr}".rstrip()
-        raise LabError(f"this command failed ({done.returncode}): {' '.join(words)}\n{said}")
+        output = f"{done.stdout}{done.stderr}".rstrip()
+        raise LabError(f"this command failed ({done.returncode}): {' '.join(words)}\n{output}")
     return done
 
 

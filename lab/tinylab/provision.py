@@ -18,7 +18,7 @@ def is_ready(lab: Lab, host: Host) -> bool:
     return _mark(lab, host).exists()
 
 
-def spoil(lab: Lab, host: Host) -> None:
+def mark_incomplete(lab: Lab, host: Host) -> None:
     """Mark the host as incomplete before its removal. If that is interrupted, the next `up` creates it again."""
     _mark(lab, host).unlink(missing_ok=True)
 
@@ -51,11 +51,11 @@ def provision(lab: Lab, host: Host) -> None:
     authorized.chmod(0o600)
     user = authorized.parent.stat()
     os.chown(authorized, user.st_uid, user.st_gid)
-    _have_own_clock(lab, host)
+    _install_clock(lab, host)
     _mark(lab, host).touch()  # last, so that an interrupted call is repeated
 
 
-def _have_own_clock(lab: Lab, host: Host) -> None:
+def _install_clock(lab: Lab, host: Host) -> None:
     """Install a clock for the service that chaos runs can change (clock.c). The rest of the host does not use it."""
     run("gcc", "-O2", "-shared", "-fPIC", "-o", _folder(lab, host, "usr/local/lib") / "lab-clock.so", CLOCK)
     (_folder(lab, host, "var/lib") / "lab-clock").write_bytes(bytes(8))

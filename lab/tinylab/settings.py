@@ -15,11 +15,11 @@ FIRST_ADDRESS = 11  # h1 is .11 in both networks; .1 is this machine, inside the
 
 ENVIRONMENT = """environment:
   LAB_PREFIX    name of the lab, for a second one beside the first (tinysns-lab)
-  LAB_STATE     folder for everything it keeps; not on overlayfs or NFS (/var/lib/$LAB_PREFIX)
-  LAB_BASE      the built root file system of another lab, to be shared and never changed ($LAB_STATE/base);
+  LAB_STATE     folder for the lab's files; not on overlayfs or NFS (/var/lib/$LAB_PREFIX)
+  LAB_BASE      root file system of another lab, to share read-only ($LAB_STATE/base);
                 those of other suites are beside it, as $LAB_BASE-trixie
   LAB_SUBNETS   management and service network (10.66.0.0/24,10.67.0.0/24)
-  LAB_DATA_MB   size of each host's data disk in MB (2048; only what is used takes room)
+  LAB_DATA_MB   size of each host's data disk in MB (2048; the files are sparse)
   LAB_APT       package sources instead of this machine's own: "deb URL SUITE main", one a line"""
 
 

@@ -58,7 +58,7 @@ def test_what_is_typed_into_an_open_timeline_is_stored() -> None:
     assert judge_typing(stored=(1, 2, 3, 4, 5)).word is Word.PASS
     verdict = judge_typing(stored=(1, 2, 3, 4))
     assert verdict.word is Word.FAIL
-    assert verdict.reasons[0].startswith("1 post was lost for a client of the course, the first is r/c/5")
+    assert verdict.reasons[0].startswith("1 post was lost for a course client, the first is r/c/5")
 
 
 def test_only_the_end_of_a_timeline_may_go_down_with_its_router() -> None:

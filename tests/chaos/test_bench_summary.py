@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from chaos.bench.bench_context import Lost
+from chaos.bench.checked_traffic import check
 from chaos.bench.measure import Measure, Sink
-from chaos.bench.posting import check
 from chaos.bench.summary import entries, lines, ratios, write_summary
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery

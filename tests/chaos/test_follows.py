@@ -150,4 +150,4 @@ def test_a_master_that_lists_what_is_over_is_named() -> None:
     assert check_follows([well], WRITERS) == ()
     found = check_follows([dataclasses.replace(well, listings=(stale, wrong))], WRITERS)
     assert [finding.text for finding in found] == ["m and w0"]
-    assert found[0].sentence == "h3:3011 listed w0 as followed, which fits no order of what came before it"
+    assert found[0].sentence == "h3:3011 listed w0 as followed, which contradicts every order of the earlier calls"

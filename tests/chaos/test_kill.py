@@ -148,7 +148,7 @@ def test_a_pid_that_nobody_has_any_more_is_said_to_be_gone(sleeper: "subprocess.
 def test_a_pid_that_systemd_does_not_know_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
     fault = FAULTS["kill", "router"]
     victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
-    with pytest.raises(CannotInject, match="systemd says 1"):
+    with pytest.raises(CannotInject, match="systemd reports 1"):
         fault.inject(here(1), victim)
     assert sleeper.poll() is None
 

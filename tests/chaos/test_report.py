@@ -84,7 +84,7 @@ def test_what_a_crashed_runner_left_can_be_reported_but_does_not_pass(tmp_path: 
         (tmp_path / name).write_text(text[: len(text) * 2 // 3])  # torn within a line
     _, verdict = build(tmp_path)
     assert verdict.word is Word.NO_VERDICT
-    assert "the runner did not come to its end" in verdict.reasons
+    assert "the runner did not finish" in verdict.reasons
     assert not verdict.delivered.lost
 
 

@@ -48,9 +48,9 @@ def test_a_failure_outweighs_what_was_not_seen() -> None:
         (changed(faults=(dataclasses.replace(RECORD.faults[0], asked_ns=0, problem="nobody leads"), RECORD.faults[1])),
          "window 1: kill of available was not injected: nobody leads"),
         (changed(faults=(dataclasses.replace(RECORD.faults[0], recovered_ns=0), RECORD.faults[1])),
-         "window 1: the run ended before available on h1 was seen back"),
+         "window 1: the run ended before available on h1 had recovered"),
         (changed(reread=()), "the timeline was not read again on h1"),
-        (changed(finished=False), "the runner did not come to its end"),
+        (changed(finished=False), "the runner did not finish"),
         (changed(problems=("it was interrupted",)), "it was interrupted"),
     ],
 )  # fmt: skip
@@ -93,7 +93,7 @@ def test_a_service_that_lets_nobody_read_or_come_in_any_more_does_not_pass() -> 
     reasons = check_run(PLAN, record, seen).reasons
     assert [reason for reason in reasons if "read" in reason or "client" in reason] == [
         "window 2: visitor-1 had no answer to any read",
-        "window 2: no new client came in",
+        "window 2: no new client could log in",
     ]
 
 

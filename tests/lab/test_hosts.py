@@ -271,7 +271,7 @@ class TestMessages:
     def test_hosts_do_not_become_another_release(self, two_hosts: None) -> None:
         done = hosts("up", "--suites", "sid")
         assert done.returncode == 1
-        assert done.stderr == "lab: h1 is there already and not of sid; `lab/hosts down` removes all hosts\n"
+        assert done.stderr == "lab: h1 exists with another release than sid; run `lab/hosts down` first\n"
 
     def test_hosts_that_run_with_another_state_folder_are_left_alone(self, two_hosts: None, tmp_path: Path) -> None:
         before = booted_at("h1")

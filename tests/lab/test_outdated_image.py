@@ -24,7 +24,7 @@ def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 
 def test_hosts_of_an_older_checkout_are_removed_first(old_lab: Lab) -> None:
-    commands._have_bases(old_lab, old_lab.hosts[:1], ())
+    commands._ensure_bases(old_lab, old_lab.hosts[:1], ())
     assert image.is_built(old_lab.base)
 
 
@@ -35,5 +35,5 @@ def test_nothing_changes_while_another_lab_runs_on_it(old_lab: Lab) -> None:
     with subprocess.Popen(command, cwd=old_lab.state, stdin=pipe, stdout=pipe) as host:
         assert host.stdout.readline() == b"mounted\n"
         with pytest.raises(LabError, match="LAB_PREFIX=other lab/hosts down"):
-            commands._have_bases(old_lab, old_lab.hosts[:1], ())
+            commands._ensure_bases(old_lab, old_lab.hosts[:1], ())
     assert (old_lab.state / "hosts/h1/upper").exists()

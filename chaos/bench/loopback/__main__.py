@@ -22,18 +22,22 @@ LOST = 1
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("--against", metavar="COMMIT", help="build that commit beside, and measure both in turn")
-@click.option("--only", type=click.Choice([*BASELINES, *BENCHES]), multiple=True, help="may be given several times")
-@click.option("--quick", is_flag=True, help="few kills and short spans, to see whether it works")
-@click.option("--kills", type=click.IntRange(1), help="of the Available master, of each side  [default: 40]")
-@click.option("--rounds", type=click.IntRange(1), help="how often the sides take turns  [default: 4]")
-@click.option("--minutes", type=click.FloatRange(0.1), help="of the scenario `busy`  [default: 10]")
+@click.option("--against", metavar="COMMIT", help="Build this commit, and compare it with your checkout.")
+@click.option(
+    "--only", type=click.Choice([*BASELINES, *BENCHES]), multiple=True, help="Run only this benchmark. Repeatable."
+)
+@click.option("--quick", is_flag=True, help="Measure only briefly, to check that the benchmarks work.")
+@click.option("--kills", type=click.IntRange(1), help="Kill the leader of each cluster this often.  [default: 40]")
+@click.option("--rounds", type=click.IntRange(1), help="Measure in this many rounds.  [default: 4]")
+@click.option(
+    "--minutes", type=click.FloatRange(0.1), help="Run the benchmark `busy` for this many minutes.  [default: 10]"
+)
 @click.option(
     "-o",
     "--output",
     type=click.Path(path_type=Path),
     default=checkout.ROOT / "build/bench",
-    help="for summary.json; the clusters' data goes into its folder `loopback`  [default: build/bench]",
+    help="Write summary.json and the clusters' data to this folder.  [default: build/bench]",
 )
 def bench(
     against: str | None,
@@ -60,11 +64,11 @@ def bench(
     try:
         run(sessions, only, effort, folder, machine, click.echo)
     except KeyboardInterrupt:
-        machine.note("the run was interrupted: these are the values of what was complete by then")
+        machine.note("the run was interrupted: only finished benchmarks are included")
         _report(checkouts, sessions, machine, output)
         raise
     except Lost as e:
-        print(f"bench-loopback: {e}. The figures of this run are worth nothing.", file=sys.stderr)
+        print(f"bench-loopback: {e}. The figures of this run are invalid.", file=sys.stderr)
         sys.exit(LOST)
     _report(checkouts, sessions, machine, output)
     for found in checkouts:

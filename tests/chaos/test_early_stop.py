@@ -42,7 +42,7 @@ def test_a_post_that_has_not_come_yet_is_not_missing_before_a_later_one_has_come
     posts(calm, POSTS, 2000 * MS, received=False)
     assert watch.why_stop(FAULT) == ""
     posts(calm, POSTS + 1, 2005 * MS)
-    lost = f"follower-1 did not receive the acknowledged post at position {position(0, POSTS)}, but later ones"
+    lost = f"follower-1 skipped the acknowledged post at position {position(0, POSTS)}"
     assert watch.why_stop(FAULT) == lost
 
 

@@ -80,7 +80,7 @@ def posting(
     for host in inventory.masters:
         recorder = Recorder(folder / f"history/reread-{host.name}.jsonl")
         if problem := reread(inventory.router_addresses, traffic.users[0], host.master, recorder):
-            raise CannotRun(f"{name}: the master of {host.name} could not be read afresh: {problem}")
+            raise CannotRun(f"{name}: the master of {host.name} could not be read: {problem}")
     run.writers, run.readers = read_all(folder)
     check(name, check_delivery(run.writers, run.readers), folder)
     session.posts += len(posted)
@@ -88,14 +88,8 @@ def posting(
 
 def check(name: str, found: Delivered, folder: Path) -> None:
     """Raise Lost if an acknowledged post is missing, duplicated or misplaced, and CannotRun if there is none."""
-    for what, findings in (
-        ("lost", found.lost),
-        ("duplicated", found.duplicated),
-        ("out of order", found.disordered),
-        ("received and never written", found.invented),
-    ):
-        if findings:
-            first = findings[0]
-            raise Lost(f"{name}: {len(findings)} posts {what}, e.g. {first.text}: {first.sentence}; see {folder}")
+    for what, findings in found.wrong.items():
+        first = findings[0]
+        raise Lost(f"{name}: {len(findings)} posts {what}, e.g. {first.text}: {first.sentence}; see {folder}")
     if not found.acknowledged:
         raise CannotRun(f"{name}: not one post was acknowledged; see {folder}")
