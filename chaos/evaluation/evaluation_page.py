@@ -1,13 +1,10 @@
 """Writes docs/evaluation.md and its pictures."""
 
-import platform
 import tempfile
 from collections.abc import Mapping, Sequence
 from datetime import date
-from importlib.resources import files
 from pathlib import Path
 
-import jinja2
 import numpy
 from matplotlib import pyplot
 
@@ -15,6 +12,7 @@ from chaos.bench.measure import Measure
 from chaos.checks.percentiles import summarise
 from chaos.evaluation.experiment import KillRecord, PostTimes
 from chaos.evaluation.latencies import Figures
+from chaos.report.markdown import render_page
 from chaos.report.plots import COLOURS
 
 PAGE, TIMELINE, SILENCES = "evaluation.md", "evaluation-timeline.svg", "evaluation-silences.svg"
@@ -50,28 +48,18 @@ def _write(
     pyplot.rcParams.update({"svg.fonttype": "none", "font.size": 9, "svg.hashsalt": "evaluation"})
     _draw_timeline(folder / TIMELINE, seen, kills)
     _draw_silences(folder / SILENCES, found)
-    environment = jinja2.Environment(
-        undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True
-    )
-    template = environment.from_string((files("chaos.evaluation") / "evaluation.md.j2").read_text(encoding="utf-8"))
-    page = template.render(
+    page = render_page(
+        "chaos.evaluation",
+        "evaluation.md.j2",
         found=found,
         kills=kills,
         floors={floor.name: summarise(floor.values) for floor in floors},
         day=date.today(),
-        machine=_machine(),
         timeline=TIMELINE,
         silences=SILENCES,
         **facts,
     )
     (folder / PAGE).write_text(page, encoding="utf-8")
-
-
-def _machine() -> str:
-    lines = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().splitlines())
-    models = [value.strip() for key, _, value in lines if key.strip() == "model name"]
-    kib = int(Path("/proc/meminfo").read_text().split()[1])
-    return f"{len(models)} cores ({models[0]}), {kib / 2**20:.0f} GiB of memory, Linux {platform.release()}"
 
 
 def _draw_timeline(path: Path, seen: Sequence[PostTimes], kills: Sequence[KillRecord]) -> None:

@@ -1,0 +1,24 @@
+"""Renders the pages of docs/ that contain measured figures."""
+
+import os
+import platform
+from importlib.resources import files
+from pathlib import Path
+
+import jinja2
+
+
+def render_page(package: str, template: str, **values: object) -> str:
+    """Render a template of a package. It also receives `machine`, a description of this machine."""
+    environment = jinja2.Environment(
+        undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True
+    )
+    source = (files(package) / template).read_text(encoding="utf-8")
+    return environment.from_string(source).render(machine=_machine(), **values)
+
+
+def _machine() -> str:
+    lines = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().splitlines())
+    model = next((value.strip() for key, _, value in lines if key.strip() == "model name"), platform.machine())
+    kib = int(Path("/proc/meminfo").read_text().split()[1])
+    return f"{os.cpu_count()} cores ({model}), {kib / 2**20:.0f} GiB of memory, Linux {platform.release()}"
