@@ -167,7 +167,7 @@ class StoppedReaderHistory:
     name: str
     author: str
     router: str  # the router that it used, "address:port"
-    opened_ns: int
+    opened_ns: int  # 0: it was not stopped, because the cluster has master_single_login
     last: int  # the post that it had to reach
     received: tuple[int, ...]
     cut_off_ns: int  # when it noticed that its timeline had ended or was silent; 0: never

@@ -142,9 +142,13 @@ async def read_while_stopped(router: str, user: str, author: str, recorder: Reco
         service = SNSServiceStub(channel)
         await service.Login(Request(username=user), timeout=_CALL_SECONDS, wait_for_ready=True)
         await service.Follow(Request(username=user, arguments=[author]), timeout=_CALL_SECONDS)
+        welcome = await service.Login(Request(username=user), timeout=_CALL_SECONDS)
         stream = service.Timeline()
         await stream.write(Message(username=user, msg="Set Stream"))
         await stream.initial_metadata()
+        if await service.Login(Request(username=user), timeout=_CALL_SECONDS) != welcome:
+            orders.send("ready")
+            return  # with master_single_login, the service disconnects stopped clients on purpose
         recorder.write("enter", door=router, author=author)
         orders.send("ready")
         last = int(await orders.wait_for("until"))

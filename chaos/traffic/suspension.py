@@ -7,7 +7,7 @@ import signal
 import time
 from collections.abc import Callable, Sequence
 
-from chaos.history import read_stopped_reader, read_writer
+from chaos.history import StoppedReaderHistory, read_stopped_reader, read_writer
 from chaos.traffic.processes import ClientProcess, Traffic
 
 STOPPED_SECONDS = 45.0  # long enough to fill the reader's TCP buffer, and then to exceed the server's timeouts
@@ -28,22 +28,30 @@ class Suspension:
             self.finish()
         if not self._reader and self._untried and seconds_left >= STOPPED_SECONDS:
             self._number += 1
-            self._reader = self._traffic.add_stopped_reader(self._number, self._untried.pop())
-            self._reader.send_signal(signal.SIGSTOP)
-            self._stopped_at = time.monotonic()
+            reader = self._traffic.add_stopped_reader(self._number, self._untried.pop())
+            if self._history().opened_ns:
+                reader.send_signal(signal.SIGSTOP)
+                self._reader, self._stopped_at = reader, time.monotonic()
+            else:
+                reader.wait_end(_CATCH_UP_SECONDS)
+                self._untried.clear()
+                self._on_progress("left out: the stopped reader, because master_single_login disconnects it")
 
     def finish(self) -> None:
         """Continue the reader, if there is one, and wait until it has read all acknowledged posts."""
         if not self._reader:
             return
-        seconds, histories = time.monotonic() - self._stopped_at, self._traffic.folder / "history"
-        acknowledged = read_writer(histories / "writer-1.jsonl").acknowledged
+        seconds = time.monotonic() - self._stopped_at
+        acknowledged = read_writer(self._traffic.folder / "history/writer-1.jsonl").acknowledged
         self._reader.send(f"until {max((write.number for write in acknowledged), default=0)}")
         self._reader.send_signal(signal.SIGCONT)
         self._reader.wait_end(_CATCH_UP_SECONDS)  # its history shows a failure
         self._reader = None
-        seen = read_stopped_reader(histories / f"stopped-{self._number}.jsonl")
+        seen = self._history()
         if seen.caught_up:
             self._untried.clear()
         result = f"read all {len(seen.received):,} posts" if seen.caught_up else "lost its timeline"
         self._on_progress(f"a reader was stopped for {seconds:.0f} s, and then {result}")
+
+    def _history(self) -> StoppedReaderHistory:
+        return read_stopped_reader(self._traffic.folder / f"history/stopped-{self._number}.jsonl")

@@ -59,3 +59,15 @@ def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPa
     assert seen.stopped_readers[0].caught_up
     assert len(seen.stopped_readers[0].received) >= 50
     assert list(check_stopped_readers(RunRecord(), seen)) == []
+
+
+def test_no_reader_is_stopped_with_single_login(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+    printed: list[str] = []
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3, settings={"master": {"single_login": True}}) as service:
+        service.start()
+        asyncio.run(service.ready())
+        with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=0)) as traffic:
+            traffic.prepare()
+            Suspension(traffic, list(service.masters.values()), printed.append).before_window(STOPPED_SECONDS)
+    assert printed == ["left out: the stopped reader, because master_single_login disconnects it"]
+    assert read_histories(tmp_path).stopped_readers[0].ended
