@@ -17,7 +17,7 @@ _BLOCK_BYTES = 1 << 20
 
 
 def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
-    """Measure how long a client waits when a bare server is killed and a warm spare is ready.
+    """Measure how long a client waits when the baseline server is killed and a warm spare is ready.
 
     The client calls every 5 ms. Its waits are computed like those of the service's clients.
     """
@@ -28,7 +28,7 @@ def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
 
 
 def floor_echo(effort: Effort, sink: Sink, folder: Path) -> None:
-    """Measure round trips on a bidirectional stream to a bare server, 100 a second."""
+    """Measure round trips on a bidirectional stream to the baseline server, 100 a second."""
     (port,) = free_ports(1)
     server, client = processes = start_server(port), start_client(port)
     try:

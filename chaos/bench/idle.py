@@ -43,7 +43,7 @@ def idle(session: BenchContext) -> None:
 
 
 def idle_streams(session: BenchContext) -> None:
-    """Add the memory that a silent timeline of a course client takes in the router, and in a bare server.
+    """Add the memory that a silent timeline of a course client takes in the router, and in the baseline server.
 
     Only the second thousand of timelines counts, because the first one also fills memory pools.
     """
@@ -60,7 +60,7 @@ def idle_streams(session: BenchContext) -> None:
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
     session.sink.add("floor_stream", "KiB", [floor])
     session.sink.add("idle_stream_kib", "KiB", [found], of="floor_stream")
-    session.on_progress(f"idle_stream_kib: {found:.1f}, of a bare server {floor:.1f}")
+    session.on_progress(f"idle_stream_kib: {found:.1f}, of the baseline server {floor:.1f}")
 
 
 def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:

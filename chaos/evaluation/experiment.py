@@ -136,7 +136,7 @@ def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
 
 def _bare_setup(inventory: Inventory) -> ClientSetup:
     address = f"{inventory.masters[0].service_ip}:{_BARE_PORT}"
-    return ClientSetup("a bare server", "csce438", (address,), (address,))
+    return ClientSetup("baseline server", "csce438", (address,), (address,))
 
 
 def _start(remote: Remote, *words: str) -> Running:

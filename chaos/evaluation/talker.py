@@ -1,4 +1,4 @@
-"""One client of the evaluation, or the bare server. It runs on a host, and needs only the release there.
+"""One client of the evaluation, or the baseline server. It runs on a host, and needs only the release there.
 
     talker.py author|follower INTERFACE USER ADDRESS...    prints "ready", then reads "BEGIN SECONDS EVERY_MS"
     talker.py serve ADDRESS                                prints "ready", and serves until its standard input ends
@@ -32,7 +32,7 @@ OURS = "tinysns"
 PATHS = {"csce438": "/csce438.SNSService/Timeline", "hw2": "/hw2.MessengerServer/Chat"}
 LATE_SECONDS = 3.0  # how long posts may take
 _IN_FLIGHT = 64
-_HELD = 256  # messages for one reader of the bare server; at this limit, authors wait
+_HELD = 256  # messages for one reader of the baseline server; at this limit, authors wait
 _AGAIN_SECONDS = 0.1
 
 Times = list[tuple[float, float | None]]

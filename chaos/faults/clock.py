@@ -1,6 +1,6 @@
 """Faults of the clock on one host. The service must use the time of day only for display.
 
-The right time is computed from the uptime, which nobody can set. The lab's hosts are containers, which share the clock
+The right time is computed from the uptime, which cannot be set. The lab's hosts are containers, which share the clock
 of their machine. There, the service uses a simulated clock, which adds the number of seconds in the file LAB_CLOCK.
 
 A time service would correct the clock at once, so it is stopped during the fault.
