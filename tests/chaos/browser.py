@@ -68,7 +68,7 @@ class Page:
         return answer["result"]
 
     def value(self, expression: str) -> Any:
-        """Of JavaScript."""
+        """Evaluate JavaScript."""
         return self.ask("Runtime.evaluate", expression=expression, returnByValue=True)["result"].get("value")
 
     def point_at(self, selector: str, across: float) -> None:

@@ -31,7 +31,7 @@ HOSTS = tuple(
 
 
 def cluster(leader: int = 2, term: int = 5) -> ClusterView:
-    """Four hosts, all well."""
+    """Return the status of four healthy hosts."""
     masters = tuple(
         MasterView(
             host.master,

@@ -1,4 +1,4 @@
-"""A master with five planted bugs, to try the judge; for tests only: no release holds this file.
+"""A master with five planted bugs, to test the checker; for tests only: no release holds this file.
 
 Who meets which bug is in their names, which a chaos run gives to its clients, so that one service has them all:
 

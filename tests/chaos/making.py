@@ -1,4 +1,4 @@
-"""Histories made by hand: two authors, two followers and a fresh read, all well; tests then spoil them."""
+"""Histories made by hand: two authors, two followers and a full read, all correct; tests then spoil them."""
 
 import dataclasses
 import json
@@ -84,13 +84,13 @@ RECORD = RunRecord(
 
 
 def spoil_writer(found: WriterHistory, number: int, **change: object) -> WriterHistory:
-    """The same with one write changed."""
+    """Return the writer with one write changed."""
     writes = (dataclasses.replace(w, **change) if w.number == number else w for w in found.writes)  # type: ignore[arg-type]
     return dataclasses.replace(found, writes=tuple(writes))
 
 
 def with_deliveries(found: ReaderHistory, deliveries: list[Delivery]) -> ReaderHistory:
-    """The same reader with other deliveries."""
+    """Return the reader with other deliveries."""
     return dataclasses.replace(found, deliveries=tuple(deliveries))
 
 
@@ -130,6 +130,6 @@ def write_run(folder: Path) -> None:
 
 
 def append(path: Path, lines: list[dict[str, object]]) -> None:
-    """Events behind those that a file has."""
+    """Append events to a file."""
     with path.open("a") as file:
         file.writelines(json.dumps(line) + "\n" for line in lines)

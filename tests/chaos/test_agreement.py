@@ -1,4 +1,4 @@
-"""What the masters say of themselves must fit together, and what no client is told must be true all the same."""
+"""Masters must agree with each other, and must store the posts of course clients."""
 
 import dataclasses
 
@@ -45,7 +45,7 @@ def test_clients_that_waited_for_too_long_exceed_the_budget_of_that_kind() -> No
     assert check_run(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS
 
 
-def judge_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0) -> Verdict:
+def check_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0) -> Verdict:
     """Of a client that typed five posts, of which these are stored; its router is on h1, which is hit at 300 ms."""
     faults = (dataclasses.replace(RECORD.faults[0], healed_ns=healed_ns), RECORD.faults[1])
     got = [Delivery(1, (1 << 30) + n, "c", TYPED[n - 1]) for n in stored]
@@ -55,27 +55,27 @@ def judge_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int
 
 
 def test_what_is_typed_into_an_open_timeline_is_stored() -> None:
-    assert judge_typing(stored=(1, 2, 3, 4, 5)).word is Word.PASS
-    verdict = judge_typing(stored=(1, 2, 3, 4))
+    assert check_typing(stored=(1, 2, 3, 4, 5)).word is Word.PASS
+    verdict = check_typing(stored=(1, 2, 3, 4))
     assert verdict.word is Word.FAIL
     assert verdict.reasons[0].startswith("1 post was lost for a course client, the first is r/c/5")
 
 
 def test_only_the_end_of_a_timeline_may_go_down_with_its_router() -> None:
-    verdict = judge_typing(stored=(1, 2, 3), thrown_out_ns=310 * MS)
+    verdict = check_typing(stored=(1, 2, 3), thrown_out_ns=310 * MS)
     assert (verdict.word, verdict.course.lost_with_router) == (Word.PASS, 2)
-    assert judge_typing(stored=(1, 3), thrown_out_ns=310 * MS).word is Word.FAIL
-    assert judge_typing(stored=(1, 2, 3), thrown_out_ns=S).word is Word.FAIL  # nothing had hit its router
+    assert check_typing(stored=(1, 3), thrown_out_ns=310 * MS).word is Word.FAIL
+    assert check_typing(stored=(1, 2, 3), thrown_out_ns=S).word is Word.FAIL  # nothing had hit its router
 
 
 def test_that_a_host_was_silent_for_a_while_is_heard_late() -> None:
     """From 300 ms to 700: until 1100 a client may find out that its router has died, though all was well at 900."""
-    assert judge_typing(stored=(1, 2, 3), thrown_out_ns=1100 * MS, healed_ns=700 * MS).word is Word.PASS
-    assert judge_typing(stored=(1, 2, 3), thrown_out_ns=1101 * MS, healed_ns=700 * MS).word is Word.FAIL
+    assert check_typing(stored=(1, 2, 3), thrown_out_ns=1100 * MS, healed_ns=700 * MS).word is Word.PASS
+    assert check_typing(stored=(1, 2, 3), thrown_out_ns=1101 * MS, healed_ns=700 * MS).word is Word.FAIL
 
 
 def test_what_is_typed_is_never_doubled() -> None:
-    assert judge_typing(stored=(1, 2, 2, 3, 4, 5)).word is Word.FAIL
+    assert check_typing(stored=(1, 2, 2, 3, 4, 5)).word is Word.FAIL
 
 
 def test_a_client_without_a_record_gives_no_verdict() -> None:

@@ -1,4 +1,4 @@
-"""The yardstick tells how slow this machine is."""
+"""The baseline shows how slow this machine is."""
 
 import time
 

@@ -1,4 +1,4 @@
-"""What a client waits behind a kill is counted from the kill, over what was in flight then, and in one way for all."""
+"""The wait after a kill starts at the kill. Calls in flight do not end it."""
 
 import pytest
 from hypothesis import given

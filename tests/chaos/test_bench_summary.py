@@ -1,4 +1,4 @@
-"""The summary of a benchmark: percentiles, multiples of yardsticks, ratios to another commit; losses are no figures."""
+"""The summary of a benchmark: percentiles, multiples of baselines, ratios to another commit; losses are no figures."""
 
 import json
 from pathlib import Path

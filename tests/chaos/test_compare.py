@@ -34,7 +34,7 @@ def test_four_values_tell_nothing() -> None:
 
 
 def report(path: Path, factor: float) -> str:
-    """Of a run with twelve kills."""
+    """Return the result of a run with twelve kills."""
     faults = [
         {
             "kind": "kill",

@@ -1,4 +1,4 @@
-"""The client of the course writes down what it typed and where, and comes back by the next router."""
+"""A course client records its posts and its router, and reconnects to the next router."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""Each promise about posts has a history that breaks it, and the judge finds it."""
+"""Each guarantee about posts has a history that breaks it, and the checker finds it."""
 
 import dataclasses
 

@@ -13,14 +13,14 @@ FAULT = RECORD.faults[0]
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """Of a run with one writer and one follower."""
+    """The histories of a run with one writer and one follower."""
     (tmp_path / "history").mkdir()
     return tmp_path
 
 
 @pytest.fixture
 def calm(folder: Path) -> Path:
-    """The same; they have had success with a post every 5 ms."""
+    """Histories with a post every 5 ms."""
     for number in range(1, POSTS):
         posts(folder, number, number * 5 * MS)
     return folder

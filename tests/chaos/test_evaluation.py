@@ -1,4 +1,4 @@
-"""What the evaluation's clients say of themselves, and what becomes of it."""
+"""The records of the evaluation, and the figures computed from them."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""The plan is the same for the same seed, and gives the Available master the most kills."""
+"""The plan is the same for the same seed, and gives the leader the most kills."""
 
 import json
 from collections import Counter

@@ -1,4 +1,4 @@
-"""The judge finds what is wrong with a real service: each planted bug by the check that it breaks, and nothing else."""
+"""The checker finds what is wrong with a real service: each planted bug by the check that it breaks, and nothing else."""
 
 import asyncio
 import dataclasses
@@ -24,7 +24,7 @@ CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
 
 @pytest.fixture(scope="module")
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
-    """Of a run without any fault."""
+    """Return the result of a run without any fault."""
     folder = tmp_path_factory.mktemp("run")
     service = LocalCluster(
         tmp_path_factory.mktemp("service"), 3, run_master=(str(Path(__file__).with_name("lying_master.py")),)

@@ -1,4 +1,4 @@
-"""The way to a host is what OpenSSH itself says, whatever stands in its configuration."""
+"""The SSH settings of a host are those that `ssh -G` prints."""
 
 import dataclasses
 import socket

@@ -97,7 +97,7 @@ def _posts_by(cluster: Cluster, author: str) -> int:
 
 
 def _all_took_part(folder: Path) -> bool:
-    """Who does not post has done something, too."""
+    """Check whether mixers and visitors have made calls."""
     seen = history.read_histories(folder)
     mixed = all(mixer.listings and sum(change.changed for change in mixer.changes) > 1 for mixer in seen.mixers)
     return mixed and all(visitor.reads_ns for visitor in seen.visitors)
