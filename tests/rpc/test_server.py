@@ -118,12 +118,13 @@ async def test_a_stopped_client_that_watches_health_keeps_changes_from_nobody() 
     await asyncio.gather(*watching, return_exceptions=True)
 
 
-def test_a_client_whose_host_vanishes_is_noticed() -> None:
-    """Its packets do not arrive any more; where they do, and nobody reads them, the client may be asleep."""
-    script = Path(__file__).with_name("vanishing.py")
-    alone = f"ip link set lo up && exec {sys.executable} {script}"
-    ran = subprocess.run(("unshare", "--net", "bash", "-c", alone), capture_output=True, text=True, timeout=120)
-    assert ran.stdout == "noticed\n", ran.stderr
+async def test_a_client_stays_connected_exactly_as_long_as_its_host_answers() -> None:
+    async def outcome(state: str) -> str:
+        alone = f"ip link set lo up && exec {sys.executable} {Path(__file__).with_name('vanishing.py')} {state}"
+        process = await asyncio.create_subprocess_exec("unshare", "--net", "bash", "-c", alone, stdout=subprocess.PIPE)
+        return (await process.communicate())[0].decode()
+
+    assert await asyncio.gather(*map(outcome, ("running", "stopped", "flooded"))) == ["kept\nnoticed\n"] * 3
 
 
 async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,8 +11,10 @@ from grpc_reflection.v1alpha import reflection
 
 from tinysns.rpc.callers import CALLERS, Guard, Handler
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
+from tinysns.rpc.lost_hosts import ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
 from tinysns.runtime.settings import Tls
+from tinysns.runtime.tasks import Tasks
 
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. An idle timeline takes 30 KiB of a router's
 # memory.
@@ -27,7 +29,6 @@ LEAST_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long. The server sends pings at the same interval.
 VANISHED_SECONDS = 20.0
 _KEEPALIVE_SECONDS = 10.0
-_NEVER_MS = (1 << 31) - 1
 
 _HealthContext: TypeAlias = "grpc.aio.ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]"
 
@@ -41,19 +42,6 @@ _OPTIONS = (
     # 1.2 GB of a master's memory.
     *SMALL_WINDOWS,
 )
-
-
-def vanishing(seconds: float) -> Options:
-    """Return options that end a connection with open streams within `3 * seconds` after the client's host is lost.
-
-    A client that is only stopped stays connected, because its kernel still acknowledges data. gRPC applies the
-    keepalive timeout to unacknowledged data (gRFC A18). These options set no limit for the reply to the ping itself.
-    """
-    return (
-        ("grpc.keepalive_time_ms", int(1000 * seconds)),
-        ("grpc.keepalive_timeout_ms", int(1000 * seconds)),
-        ("grpc.http2.ping_timeout_ms", _NEVER_MS),
-    )
 
 
 def keepalive(seconds: float) -> Options:
@@ -152,12 +140,14 @@ class Server:
         hosts: Iterable[str] = (),
         callers: Mapping[str, str] = CALLERS,
     ) -> None:
-        alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else vanishing(VANISHED_SECONDS)
+        alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
         # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
         self._options = tuple(dict((*_OPTIONS, *_bounded_connections(), *alive, *options)).items())
         self._guard = Guard(hosts, tls is not None, callers)
         self._tls = tls
         self._ports: list[grpc.aio.Server] = []
+        self._port_numbers = set[int]()
+        self._tasks = Tasks(lambda _: None)  # logs a crash; connections then keep their last timeouts
         self._health = Health()
         self.handlers = Handlers()
         health_pb2_grpc.add_HealthServicer_to_server(self._health, cast(grpc.aio.Server, self.handlers))
@@ -177,22 +167,21 @@ class Server:
                 self._listen(tls_address, server_credentials(self._tls, for_clients=True), names)
         for port in self._ports:
             await port.start()
+        self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
 
     def _listen(self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str]) -> None:
         port = grpc.aio.server(interceptors=(self._guard,), options=self._options, maximum_concurrent_rpcs=MOST_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port)
         try:
-            if credentials:
-                port.add_secure_port(address, credentials)
-            else:
-                port.add_insecure_port(address)
+            number = port.add_secure_port(address, credentials) if credentials else port.add_insecure_port(address)
         except RuntimeError as e:
             raise PortInUse(
                 f"cannot listen on {address}: another process uses that port, or it is no address of this host;"
                 f" see `ss -ltnp` and the settings"
             ) from e
         self._ports.append(port)
+        self._port_numbers.add(number)
 
     async def set_serving(self, serving: bool) -> None:
         """Set the result of health checks."""
@@ -200,3 +189,4 @@ class Server:
 
     async def stop(self, grace_seconds: float) -> None:
         await asyncio.gather(*(port.stop(grace_seconds) for port in self._ports))
+        await self._tasks.stop()
