@@ -88,6 +88,17 @@ REPLIES = {
         "unfollow unknown": "FAILURE_INVALID_USERNAME",
         "unfollow not followed": "FAILURE_NOT_A_FOLLOWER",
     },
+    "2026": {
+        "new": "Connection Successful",
+        "known": "Connection Successful",
+        "login refused": "you are already connected",
+        "followed": "Follow Successful",
+        "follow unknown": "user does not exist",
+        "follow again": "you have already joined",
+        "unfollowed": "UnFollow Successful",
+        "unfollow unknown": "user does not exist",
+        "unfollow not followed": "You are not a follower",
+    },
     "hw2": {
         "new": "Login Successful!",
         "known": "Welcome Back {0}",

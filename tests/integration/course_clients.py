@@ -12,7 +12,7 @@ import sys
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +20,11 @@ import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 PROTO = Path(__file__).parents[2] / "proto"
-PACKAGES = ("csce438", "csce662", "hw2", "hw4", "tsnsr")
+PACKAGES = ("csce438", "csce662", "csce_dsc", "hw2", "hw4", "tsnsr")
 CALL_SECONDS = 120.0
 SET_STREAM = "Set Stream"
+HALF_LETTER = "\x7f"
+"""In a text, stands for the first byte of "é". C++ clients can send this byte alone, and Python's messages cannot."""
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,7 @@ class Interface:
 
     first: str = SET_STREAM
     """what its clients open a timeline with"""
+    login: str = "Login"
 
     def __str__(self) -> str:
         return self.package
@@ -50,6 +53,7 @@ class Interface:
 
 SNS = Interface("csce438", "SNSService", "Follow", "UnFollow", "Timeline", "all_users", "followers", "\n")
 MESSENGER = Interface("hw2", "MessengerServer", "Join", "Leave", "Chat", "all_rooms", "joined_rooms", "")
+EDITION2026 = replace(SNS, package="csce_dsc", login="Connect", first="")
 
 
 class User:
@@ -67,7 +71,7 @@ class User:
         return await ask(self.channel, self._path(method), username=self.name, arguments=arguments)
 
     async def login(self) -> str:
-        return str((await self.call("Login")).msg)
+        return str((await self.call(self.interface.login)).msg)
 
     async def follow(self, target: str) -> str:
         return str((await self.call(self.interface.follow, target)).msg)
@@ -79,15 +83,15 @@ class User:
         reply = await self.call("List")
         return list(getattr(reply, self.interface.users)), list(getattr(reply, self.interface.others))
 
-    def stream(self) -> "Stream":
-        """A timeline on which nothing has been said yet."""
+    def stream(self, **options: Any) -> "Stream":
+        """Open a timeline without sending a message. `options` are those of a gRPC call."""
         message, _ = _messages(self._path(self.interface.timeline))
         stub = self.channel.stream_stream(
             self._path(self.interface.timeline),
-            request_serializer=message.SerializeToString,
+            request_serializer=_serialise,
             response_deserializer=message.FromString,
         )
-        return Stream(self, message, stub())
+        return Stream(self, message, stub(**options))
 
     @asynccontextmanager
     async def timeline(self) -> AsyncIterator["Stream"]:
@@ -160,10 +164,17 @@ class Stream:
 async def ask(channel: grpc.aio.Channel, path: str, **fields: Any) -> Any:
     """The reply to a call of one message each way. Raises grpc.aio.AioRpcError."""
     request, answer = _messages(path)
-    stub = channel.unary_unary(
-        path, request_serializer=request.SerializeToString, response_deserializer=answer.FromString
-    )
+    stub = channel.unary_unary(path, request_serializer=_serialise, response_deserializer=answer.FromString)
     return await stub(request(**fields), timeout=CALL_SECONDS)
+
+
+def _serialise(message: Any) -> bytes:
+    raw = message.SerializeToString()
+    for _, value in message.ListFields():
+        for text in (value,) if isinstance(value, str | int) else value:
+            if HALF_LETTER in str(text):
+                raw = raw.replace(text.encode(), text.encode().replace(HALF_LETTER.encode(), "é".encode()[:1]))
+    return raw
 
 
 @functools.cache

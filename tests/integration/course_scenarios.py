@@ -30,7 +30,7 @@ async def users(interface: Interface, address: str, *names: str) -> AsyncIterato
 
 async def reply_table(interface: Interface, dialect: str, address: str, prefix: str) -> None:
     """Every reply, word for word."""
-    names = {"Follow": interface.follow, "UnFollow": interface.unfollow}
+    names = {"Login": interface.login, "Follow": interface.follow, "UnFollow": interface.unfollow}
     for number, case in enumerate(CASES):
         own = f"{prefix}{number}"
         async with users(interface, address, *(own + name for name in ("ann", "bob", "cem"))) as (ann, _, _):

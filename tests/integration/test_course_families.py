@@ -12,7 +12,7 @@ import grpc
 import pytest
 
 from tests.course_replies import REPLIES, UNFOLLOW
-from tests.integration.course_clients import MESSENGER, SNS, Interface, User, ask
+from tests.integration.course_clients import EDITION2026, MESSENGER, SNS, Interface, User, ask
 from tests.integration.course_scenarios import users
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -55,6 +55,7 @@ FAMILIES = (
         server,
     ),
     Family("master", MESSENGER, "hw2", "/hw2.MasterServer/ConnectionPoint", lambda reply: reply.location),
+    Family("2026", EDITION2026, "2026"),
     Family("hw4", replace(MESSENGER, package="hw4"), "hw2"),
     Family("Unfollow", replace(SNS, unfollow="Unfollow", first="conn-establish"), "spring2019"),
 )

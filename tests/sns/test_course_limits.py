@@ -38,12 +38,13 @@ async def test_the_longest_text_and_one_character_more(master: Member, text: str
     assert "1 to 65536 bytes" in error.details()
 
 
-async def test_a_text_that_is_not_utf8_ends_the_stream_and_what_came_before_is_stored(master: Member) -> None:
+async def test_a_malformed_message_ends_the_stream_and_what_came_before_is_stored(master: Member) -> None:
     await master.login("ann", "reader")
     await master.follow("reader", "ann")
     call = master.channel.stream_stream("/csce438.SNSService/Timeline")(timeout=60)
-    for text in (b"Set Stream", b"good\n", b"\xff\xfe\n"):
+    for text in (b"Set Stream", b"good\n"):
         await call.write(b"\x0a\x03ann\x12" + bytes([len(text)]) + text)
+    await call.write(b"\x0a\x03ann\x12\x09cut")
     error = await failure(call)
     assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
     assert "UTF-8" in error.details()

@@ -18,8 +18,9 @@ JOIN = {"Follow": "Join", "UnFollow": "Leave"}
 
 # By service: what it calls the methods, and the dialects of its replies.
 SERVICES = {
-    "csce438.SNSService": ({}, tuple(REPLIES)),
+    "csce438.SNSService": ({}, tuple(name for name in REPLIES if name != "2026")),
     "csce662.SNSService": ({}, ("fall2023",)),
+    "csce_dsc.SNSService": ({"Login": "Connect"}, ("2026",)),
     "hw2.MessengerServer": (JOIN, ("hw2",)),
     "hw4.MessengerServer": (JOIN, ("hw2",)),
 }
@@ -52,6 +53,13 @@ async def test_unfollow_in_another_spelling_has_its_own_words(tmp_path: Path, di
             assert await ask(master, "/csce438.SNSService/Unfollow", request) == UNFOLLOW[reply]
 
 
+async def test_a_heartbeat_in_either_form_is_answered_even_without_a_leader(master: Member) -> None:
+    master.submitter.refuse("no leader")
+    heartbeat = master.channel.unary_unary("/csce_dsc.SNSService/Heartbeat")
+    for request in (b"", Request(username="ann").SerializeToString()):
+        assert await heartbeat(request, metadata=(("username", "ann"),), timeout=60) == b""
+
+
 async def test_ping_says_whether_this_master_serves(master: Member) -> None:
     assert await ask(master, "/csce438.SNSService/Ping", Request()) == ""
     master.submitter.refuse("the disk is full")
@@ -69,6 +77,8 @@ async def test_with_a_single_login_who_has_a_timeline_open_is_refused_in_the_wor
             async with timeline(master, "ann"):
                 for package, refusal in words.items():
                     assert await ask(master, f"/{package}.SNSService/Login", Request(username="ann")) == refusal
+                connected = await ask(master, "/csce_dsc.SNSService/Connect", Request(username="ann"))
+                assert connected == "you are already connected"
                 assert await ask(master, "/csce438.SNSService/Login", Request(username="bob")) == "Welcome Back bob"
             await until(lambda: master.counters.open_streams == 0, "the timeline is closed")
             assert await ask(master, "/csce438.SNSService/Login", Request(username="ann")) == "Welcome Back ann"
@@ -113,8 +123,8 @@ async def test_broken_message_is_refused_with_a_sentence(master: Member) -> None
     assert info(error) == ("BROKEN_MESSAGE", True)
 
 
-async def test_a_name_that_is_not_utf8_is_refused_with_a_sentence(master: Member) -> None:
-    error = await failure(master.channel.unary_unary("/hw2.MessengerServer/Login")(b"\x0a\x02\xff\xfe", timeout=60))
+async def test_invalid_utf8_in_very_many_fields_is_refused_and_not_repaired(master: Member) -> None:
+    error = await failure(master.channel.unary_unary("/hw2.MessengerServer/Login")(b"\x12\x01\xff" * 101, timeout=60))
     assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
     assert "UTF-8" in error.details()
 

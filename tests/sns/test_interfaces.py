@@ -1,11 +1,12 @@
 """A post is serialised once for each interface, however many timelines it goes to."""
 
-from tinysns.course.interfaces import MESSENGER_SERVER, sns_service
+from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import SPRING2019
 from tinysns.sns.batches import Batch
 from tinysns.storage.reader import StoredPost
 
-SNS_SERVICE = sns_service(SPRING2019)
+BY_NAME = {interface.service: interface for interface in interfaces(SPRING2019)}
+SNS_SERVICE, MESSENGER_SERVER = BY_NAME["csce438.SNSService"], BY_NAME["hw2.MessengerServer"]
 
 
 def test_each_interface_has_its_messages_and_makes_them_once() -> None:
@@ -14,7 +15,7 @@ def test_each_interface_has_its_messages_and_makes_them_once() -> None:
     assert seen[0][0] is seen[1][0]
     assert seen[0][1] is seen[1][1]
     texts = [
-        [i.message.FromString(raw).msg for raw in batch.serialised(i.message_of)]
+        [i.proto.Message.FromString(raw).msg for raw in batch.serialised(i.message_of)]
         for i in (SNS_SERVICE, MESSENGER_SERVER)
     ]
     assert texts == [["1\n", "2\n", "3\n"], ["1", "2", "3"]]

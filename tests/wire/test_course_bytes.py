@@ -24,6 +24,7 @@ from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
 from tinysns.wire.csce662 import coordinator_pb2 as coordinator662_pb2
 from tinysns.wire.csce662 import sns_pb2 as sns662_pb2
+from tinysns.wire.csce_dsc import sns_pb2 as dsc_pb2
 from tinysns.wire.hw2 import master_pb2, messenger_pb2
 from tinysns.wire.hw4 import messenger_pb2 as messenger4_pb2
 from tinysns.wire.tsnsr import router_pb2
@@ -86,6 +87,10 @@ RECORDED = [
     (sns662_pb2.Reply(msg="Ok"), "csce662.Reply", REPLY),
     (sns662_pb2.Message(username="ann", msg="ä!\n", timestamp=TIME), "csce662.Message", POST),
     (sns662_pb2.ListReply(all_users=["ann", "bob"], followers=["ann"]), "csce662.ListReply", TWO_LISTS),
+    (dsc_pb2.Request(username="ann", arguments=["bob", ""]), "csce_dsc.Request", REQUEST),
+    (dsc_pb2.Reply(msg="Ok"), "csce_dsc.Reply", REPLY),
+    (dsc_pb2.Message(username="ann", msg="ä!\n", timestamp=TIME), "csce_dsc.Message", POST),
+    (dsc_pb2.ListReply(all_users=["ann", "bob"], followers=["ann"]), "csce_dsc.ListReply", TWO_LISTS),
     (messenger4_pb2.Request(username="ann", arguments=["bob", ""]), "hw4.Request", REQUEST),
     (messenger4_pb2.Reply(msg="Ok"), "hw4.Reply", REPLY),
     (messenger4_pb2.Message(username="ann", msg="ä!\n", timestamp=TIME), "hw4.Message", POST),
@@ -114,6 +119,7 @@ FILES = (
     csce438_router_pb2,
     coordinator_pb2,
     sns662_pb2,
+    dsc_pb2,
     coordinator662_pb2,
     messenger_pb2,
     master_pb2,
@@ -141,6 +147,12 @@ METHODS = {
     "/csce662.SNSService/Timeline": (STREAM, "csce662.Message", "csce662.Message"),
     "/csce662.CoordService/Heartbeat": (UNARY, "csce662.ServerInfo", "csce662.Confirmation"),
     "/csce662.CoordService/GetServer": (UNARY, "csce662.ID", "csce662.ServerInfo"),
+    "/csce_dsc.SNSService/Connect": (UNARY, "csce_dsc.Request", "csce_dsc.Reply"),
+    "/csce_dsc.SNSService/List": (UNARY, "csce_dsc.Request", "csce_dsc.ListReply"),
+    "/csce_dsc.SNSService/Follow": (UNARY, "csce_dsc.Request", "csce_dsc.Reply"),
+    "/csce_dsc.SNSService/UnFollow": (UNARY, "csce_dsc.Request", "csce_dsc.Reply"),
+    "/csce_dsc.SNSService/Timeline": (STREAM, "csce_dsc.Message", "csce_dsc.Message"),
+    "/csce_dsc.SNSService/Heartbeat": (UNARY, "google.protobuf.Empty", "google.protobuf.Empty"),
     "/hw2.MasterServer/ConnectionPoint": (UNARY, "hw2.Empty", "hw2.ConnectionReply"),
     "/hw4.MessengerServer/Login": (UNARY, "hw4.Request", "hw4.Reply"),
     "/hw4.MessengerServer/List": (UNARY, "hw4.Request", "hw4.ListReply"),

@@ -18,8 +18,9 @@ from tinysns.course.texts import Dialect
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import Login, Outcome, Write, check_write
 from tinysns.rpc.errors import CallFailed
-from tinysns.rpc.raw import Context, parse
+from tinysns.rpc.raw import Context
 from tinysns.runtime.tasks import Tasks
+from tinysns.wire.csce438.sns_pb2 import Reply
 
 Unary: TypeAlias = Callable[[bytes, Context], Awaitable[bytes]]
 
@@ -61,6 +62,7 @@ class Gateway:
     def _methods(self, interface: Interface) -> "dict[str, grpc.RpcMethodHandler[Any, Any]]":
         unary: dict[str, Unary] = {name: partial(self._answer_read, interface, name) for name in interface.reads}
         unary |= {name: partial(self._answer_write, interface, *what) for name, what in interface.writes.items()}
+        unary |= dict.fromkeys(interface.ignored, _answer_empty)
         return {
             **{name: grpc.unary_unary_rpc_method_handler(_errors_answered(serve)) for name, serve in unary.items()},
             interface.timeline: grpc.stream_stream_rpc_method_handler(partial(self.streams.serve, interface)),
@@ -72,7 +74,7 @@ class Gateway:
     async def _answer_write(
         self, interface: Interface, make: Callable[[str, str], Write], texts: Dialect, raw: bytes, context: Context
     ) -> bytes:
-        request = parse(interface.request, raw)
+        request = interface.parse_request(raw)
         write = make(request.username, next(iter(request.arguments), ""))
         if not _is_valid(write):
             text = texts.reply(write, Outcome.DENIED)  # such a name cannot exist
@@ -82,13 +84,17 @@ class Gateway:
             text = texts.reply(write, await self.write(write, context))
         if text is None:
             raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_EXECUTED", "there was no room for this write; try again")
-        return interface.reply(msg=text).SerializeToString()
+        return Reply(msg=text).SerializeToString()
 
     async def _has_timeline(self, user: str, context: Context) -> bool:
         return await self._service.has_timeline(user, self._seconds(context))
 
     def _seconds(self, context: Context) -> float:
         return context.time_remaining() or self._hold_seconds
+
+
+async def _answer_empty(_: bytes, __: Context) -> bytes:
+    return b""
 
 
 def _is_valid(write: Write) -> bool:

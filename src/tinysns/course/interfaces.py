@@ -1,25 +1,22 @@
-"""The differences between the course interfaces: names of methods, messages and reply texts."""
+"""The table of course interfaces. To add one, add its proto file, its texts (texts.py) and a row in `interfaces`."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import Protocol, TypeAlias
+from dataclasses import dataclass, field
+from functools import partial
+from types import ModuleType
+from typing import Protocol, cast
 
-from google.protobuf.message import Message
-
-from tinysns.course.texts import FALL2023, MESSENGER, UNFOLLOW, Dialect
+from tinysns.course.texts import EDITION2026, FALL2023, MESSENGER, UNFOLLOW, Dialect
 from tinysns.domain.writes import Follow, Login, Unfollow, Write
-from tinysns.wire.csce438 import sns_pb2
-from tinysns.wire.csce662 import sns_pb2 as sns662_pb2
-from tinysns.wire.hw2 import messenger_pb2
-from tinysns.wire.hw4 import messenger_pb2 as messenger4_pb2
-
-# Messages with the same name have the same wire format.
-Request: TypeAlias = sns_pb2.Request | sns662_pb2.Request | messenger_pb2.Request | messenger4_pb2.Request
-Reply: TypeAlias = sns_pb2.Reply | sns662_pb2.Reply | messenger_pb2.Reply | messenger4_pb2.Reply
-PostMessage: TypeAlias = sns_pb2.Message | sns662_pb2.Message | messenger_pb2.Message | messenger4_pb2.Message
+from tinysns.rpc.raw import parse_replacing
+from tinysns.wire.csce438 import sns_pb2 as csce438
+from tinysns.wire.csce662 import sns_pb2 as csce662
+from tinysns.wire.csce_dsc import sns_pb2 as csce_dsc
+from tinysns.wire.hw2 import messenger_pb2 as hw2
+from tinysns.wire.hw4 import messenger_pb2 as hw4
 
 
-class Post(Protocol):
+class ShownPost(Protocol):
     """The fields of a post that messages contain."""
 
     @property
@@ -32,110 +29,64 @@ class Post(Protocol):
     def time_unix_ns(self) -> int: ...
 
 
-class Lists(Protocol):
-    """The sorted names for a reply to List. `followers` includes the user, `following` does not."""
-
-    @property
-    def followers(self) -> Sequence[str]: ...
-
-    @property
-    def following(self) -> Sequence[str]: ...
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class Interface:
-    """One course interface. The methods Login and List have the same names in all of them."""
+    """One course interface. Its messages Request, Reply, ListReply and Message have the wire format of csce438."""
 
-    service: str
-    """full name of the gRPC service"""
-    follow: str
-    unfollows: Mapping[str, Dialect]
-    """names of the unfollow method, each with its reply texts"""
-    timeline: str
-    reads: tuple[str, ...]
-    """names of the unary methods that only read"""
-    request: type[Request]
-    reply: type[Reply]
-    message: type[PostMessage]
-    listed: Callable[[str, Lists], Sequence[str]]
-    """selects the names for a reply to List, from a user and the user's lists"""
-    list_reply: Callable[[Sequence[str]], Message]
-    """makes a reply to List from these names, without all users: those are field 1 in each interface"""
-    line_end: str
-    """ends each post in the state, but is not part of the messages of this interface"""
+    proto: ModuleType
+    """the generated module, with one service"""
     texts: Dialect
-    """reply texts of all methods except `unfollows`"""
+    login: str = "Login"
+    follow: str = "Follow"
+    unfollow: str = "UnFollow"
+    other_unfollows: Mapping[str, Dialect] = field(default_factory=dict)
+    """more names of the unfollow method, each with its own reply texts"""
+    timeline: str = "Timeline"
+    reads: tuple[str, ...] = ("List",)
+    """unary methods that a master answers from its state"""
+    ignored: tuple[str, ...] = ()
+    """unary methods that get an empty reply at once, even without a leader"""
+    lists_following: bool = False
+    """List returns the users that the caller follows, instead of the caller's followers"""
+    line_end: str = ""
+    """ends each post in the state, but is not part of the messages of this interface"""
+
+    @property
+    def service(self) -> str:
+        """The full name of the gRPC service."""
+        (service,) = self.proto.DESCRIPTOR.services_by_name.values()
+        return str(service.full_name)
 
     @property
     def writes(self) -> Mapping[str, tuple[Callable[[str, str], Write], Dialect]]:
         """The unary methods that write. Each has a function from user and target to the write, and its reply texts."""
-        unfollows = {name: (Unfollow, texts) for name, texts in self.unfollows.items()}
-        return {"Login": (lambda user, _: Login(user), self.texts), self.follow: (Follow, self.texts), **unfollows}
+        return {
+            self.login: (lambda user, _: Login(user), self.texts),
+            self.follow: (Follow, self.texts),
+            self.unfollow: (Unfollow, self.texts),
+            **{name: (Unfollow, texts) for name, texts in self.other_unfollows.items()},
+        }
 
-    def message_of(self, post: Post) -> bytes:
+    def parse_request(self, raw: bytes) -> csce438.Request:
+        return cast(csce438.Request, parse_replacing(self.proto.Request, raw))
+
+    def parse_message(self, raw: bytes) -> csce438.Message:
+        return cast(csce438.Message, parse_replacing(self.proto.Message, raw))
+
+    def message_of(self, post: ShownPost) -> bytes:
         """Return the post as a serialised message."""
-        message = self.message(username=post.author, msg=post.text.removesuffix(self.line_end))
+        message = csce438.Message(username=post.author, msg=post.text.removesuffix(self.line_end))
         message.timestamp.FromNanoseconds(post.time_unix_ns)
         return message.SerializeToString()
 
 
-def sns_service(texts: Dialect) -> Interface:
-    """Return csce438.SNSService. Its messages include the newline that the user typed at the end of a post."""
-    return Interface(
-        service=sns_pb2.DESCRIPTOR.services_by_name["SNSService"].full_name,
-        follow="Follow",
-        unfollows={"UnFollow": texts, "Unfollow": UNFOLLOW},
-        timeline="Timeline",
-        reads=("List", "GetFollowerInfo", "Ping"),
-        request=sns_pb2.Request,
-        reply=sns_pb2.Reply,
-        message=sns_pb2.Message,
-        listed=lambda _, lists: lists.followers,
-        list_reply=lambda names: sns_pb2.ListReply(followers=names),
-        line_end="",
-        texts=texts,
+def interfaces(dialect: Dialect) -> Sequence[Interface]:
+    """Return all course interfaces. `dialect`: the texts of csce438.SNSService; the others have fixed texts."""
+    chat = partial(Interface, follow="Join", unfollow="Leave", timeline="Chat", lists_following=True, line_end="\n")
+    return (
+        chat(hw2, MESSENGER),
+        chat(hw4, MESSENGER),
+        Interface(csce438, dialect, other_unfollows={"Unfollow": UNFOLLOW}, reads=("List", "GetFollowerInfo", "Ping")),
+        Interface(csce662, FALL2023),
+        Interface(csce_dsc, EDITION2026, login="Connect", ignored=("Heartbeat",)),
     )
-
-
-CSCE662 = replace(
-    sns_service(FALL2023),
-    service=sns662_pb2.DESCRIPTOR.services_by_name["SNSService"].full_name,
-    unfollows={"UnFollow": FALL2023},
-    reads=("List",),
-    request=sns662_pb2.Request,
-    reply=sns662_pb2.Reply,
-    message=sns662_pb2.Message,
-    list_reply=lambda names: sns662_pb2.ListReply(followers=names),
-)
-"""csce662.SNSService: csce438.SNSService under the other number of the course. Its clients expect the 2023 texts."""
-
-MESSENGER_SERVER = Interface(
-    service=messenger_pb2.DESCRIPTOR.services_by_name["MessengerServer"].full_name,
-    follow="Join",
-    unfollows={"Leave": MESSENGER},
-    timeline="Chat",
-    reads=("List",),
-    request=messenger_pb2.Request,
-    reply=messenger_pb2.Reply,
-    message=messenger_pb2.Message,
-    listed=lambda user, lists: sorted((*lists.following, user)),
-    list_reply=lambda names: messenger_pb2.ListReply(joined_rooms=names),
-    line_end="\n",
-    texts=MESSENGER,
-)
-"""hw2.MessengerServer. Its messages have no newline at the end of a post. An empty message is a valid post."""
-
-HW4 = replace(
-    MESSENGER_SERVER,
-    service=messenger4_pb2.DESCRIPTOR.services_by_name["MessengerServer"].full_name,
-    request=messenger4_pb2.Request,
-    reply=messenger4_pb2.Reply,
-    message=messenger4_pb2.Message,
-    list_reply=lambda names: messenger4_pb2.ListReply(joined_rooms=names),
-)
-"""hw4.MessengerServer: hw2.MessengerServer in another protobuf package."""
-
-
-def interfaces(texts: Dialect) -> tuple[Interface, ...]:
-    """Return all course interfaces. `texts`: the dialect of csce438.SNSService; the others have fixed texts."""
-    return (sns_service(texts), CSCE662, MESSENGER_SERVER, HW4)

@@ -3,7 +3,7 @@
 from collections.abc import AsyncGenerator, Callable, Iterable
 from typing import Protocol
 
-from tinysns.course.interfaces import Interface, Post
+from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
 
 
@@ -31,7 +31,7 @@ class Service(Protocol):
         """Return whether this user has a timeline open at the master that answers this call."""
 
     def timeline(
-        self, user: str, newest: int, message_of: Callable[[Post], bytes]
+        self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
     ) -> AsyncGenerator[Iterable[bytes], None]:
         """Yield messages of posts for this user: a backlog of `newest` posts, newest first, then all new ones in order.
 

@@ -2,8 +2,8 @@
 
 A stream ends when its client hangs up. It ends earlier in three cases only:
 
-    at its start         the first message names no user, or an unknown user
-    after a bad post     it is too long, empty, by another user or not UTF-8; earlier posts are stored first
+    at its start         the metadata or the first message names an unknown user, or neither names one
+    after a bad post     it is too long, empty or by another user; earlier posts are stored first
     with this process    an orderly stop first stores all received posts; a kill loses up to MAX_HELD_POSTS posts
 
 Posts are written through a session (room.py). The timeline is read from a cursor. Neither depends on the other.
@@ -20,12 +20,14 @@ from tinysns.course.room import HeldPosts, Room
 from tinysns.course.service import Service
 from tinysns.domain.names import Refused, check_name, check_texts
 from tinysns.rpc.errors import CallFailed
-from tinysns.rpc.raw import Context, parse, receive, receive_first
+from tinysns.rpc.raw import Context, receive, receive_first
 from tinysns.rpc.refusals import unknown_user
 from tinysns.runtime.tasks import Tasks
+from tinysns.wire.csce438.sns_pb2 import Message
 
 BACKLOG_POSTS = 20
 """sent first, newest first; new posts follow in order"""
+_CUT_LINE_BYTES = 255  # course clients send a longer line in pieces of this size
 
 
 class Streams:
@@ -41,7 +43,8 @@ class Streams:
         """Serve one stream until its client hangs up. A client that only ends its side continues to receive posts."""
         posts = None
         try:
-            user = opening_user(interface, await receive_first(context))
+            user = _user_in_metadata(context) or await _user_in_first_message(interface, context)
+            _check_user(user)
             if self._closing:
                 raise _stopping()
             posts = HeldPosts(user, self._room)
@@ -76,11 +79,11 @@ class Streams:
         async with aclosing(self._service.timeline(user, BACKLOG_POSTS, interface.message_of)) as batches:
             backlog = await anext(batches)
             # The headers confirm that the timeline is open: later posts are live, not in the backlog.
-            told = asyncio.ensure_future(context.send_initial_metadata(()))
+            headers = asyncio.ensure_future(context.send_initial_metadata(()))
             try:
-                await asyncio.shield(told)
+                await asyncio.shield(headers)
             finally:  # gRPC cannot end a call while it sends the headers
-                await asyncio.gather(told, return_exceptions=True)
+                await asyncio.gather(headers, return_exceptions=True)
             for message in backlog:
                 await context.write(message)
             async for batch in batches:
@@ -91,8 +94,12 @@ class Streams:
 async def _read(interface: Interface, user: str, posts: HeldPosts, context: Context) -> None:
     """Read posts until the client ends its side, and return once they are stored. Raise CallFailed."""
     try:
+        may_be_greeting = bool(_user_in_metadata(context))  # otherwise, `serve` has read the first message
         while (raw := await receive(context)) is not None:
-            await posts.add(text_of_post(interface, user, raw))
+            message = interface.parse_message(raw)
+            if not may_be_greeting or _is_typed(message.msg):
+                await posts.add(_text_of_post(interface, user, message))
+            may_be_greeting = False
     except CallFailed:
         await posts.stored()
         raise
@@ -104,30 +111,34 @@ def _stopping() -> CallFailed:
     return CallFailed(grpc.StatusCode.UNAVAILABLE, "STOPPING", sentence)
 
 
-def opening_user(interface: Interface, raw: bytes | None) -> str:
-    """Return the user in the first message of a stream, which opens the timeline. Raise CallFailed if there is none.
+def _user_in_metadata(context: Context) -> str:
+    return next((str(value) for key, value in context.invocation_metadata() or () if key == "username"), "")
 
-    The text of this message is never a post. Course clients send "Set Stream", "INIT", "conn-establish", nothing, or
-    something else. `raw` is None if the client sent no message.
-    """
+
+async def _user_in_first_message(interface: Interface, context: Context) -> str:
+    """Read the greeting that opens the timeline. Its text is never a post. Raise CallFailed if there is none."""
+    raw = await receive_first(context)
     if raw is None:
-        raise CallFailed(
-            grpc.StatusCode.INVALID_ARGUMENT,
-            "NO_FIRST_MESSAGE",
-            "a timeline opens with a message that has the username of its reader; this one ended without any",
-        )
-    user = parse(interface.message, raw).username
+        sentence = "the timeline ended without a message; send the username of its reader first, or in the metadata"
+        raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_FIRST_MESSAGE", sentence)
+    return interface.parse_message(raw).username
+
+
+def _check_user(user: str) -> None:
     try:
         check_name(user)
     except Refused:
         raise unknown_user(user) from None
-    return user
 
 
-def text_of_post(interface: Interface, user: str, raw: bytes) -> str:
-    """Return the text of a later message on the timeline of `user`, as the state stores it. Raise CallFailed."""
-    message = parse(interface.message, raw)
-    if message.username != user:
+def _is_typed(text: str) -> bool:
+    """Return whether a user typed this text. Greetings, such as "Set Stream", are short and have no line end."""
+    return text.endswith("\n") or len(text.encode()) >= _CUT_LINE_BYTES
+
+
+def _text_of_post(interface: Interface, user: str, message: Message) -> str:
+    """Return the text of a message on the timeline of `user`, as the state stores it. Raise CallFailed."""
+    if message.username not in (user, ""):
         raise CallFailed(
             grpc.StatusCode.INVALID_ARGUMENT,
             "OTHER_USER",

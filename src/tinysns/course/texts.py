@@ -115,6 +115,18 @@ MESSENGER = replace(
 DIALECTS = {dialect.name: dialect for dialect in (SPRING2019, SPRING2020, FALL2022, FALL2023, MESSENGER)}
 """The dialects of csce438.SNSService. The settings of a cluster select one."""
 
+EDITION2026 = replace(
+    SPRING2020,
+    name="2026",
+    logged_in="Connection Successful",
+    welcome_back="Connection Successful",
+    login_refused="you are already connected",  # clients treat any other text as a success
+    already_in="you are already connected",
+    follow_unknown="user does not exist",
+    unfollow_unknown="user does not exist",
+)
+"""The texts of csce_dsc.SNSService."""
+
 UNFOLLOW = replace(
     SPRING2019,
     name="unfollow",

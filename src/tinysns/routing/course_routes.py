@@ -15,7 +15,7 @@ from tinysns.domain.addresses import BadAddress, check_address
 from tinysns.routing.reports import ReportRejected
 from tinysns.routing.servicer import NOBODY_YET, Routing
 from tinysns.rpc.errors import CallFailed, abort
-from tinysns.rpc.raw import Context, parse, receive
+from tinysns.rpc.raw import Context, parse_replacing, receive
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce662 import coordinator_pb2 as coordinator662_pb2
 from tinysns.wire.hw2 import master_pb2
@@ -65,7 +65,7 @@ def _server_info(kind: type[ServerInfo]) -> Callable[[str, str], Message]:
 
 def _address_of(kind: type[ServerInfo]) -> Callable[[bytes], str]:
     def address(raw: bytes) -> str:
-        info = parse(kind, raw)
+        info = parse_replacing(kind, raw)
         return f"{info.hostname}:{info.port}" if info.hostname or info.port else ""
 
     return address
@@ -73,7 +73,7 @@ def _address_of(kind: type[ServerInfo]) -> Callable[[bytes], str]:
 
 CALLS: dict[tuple[str, str], Where | Announce | Alive] = {
     ("tsnsr.snsRoute", "AddMaster"): Announce(
-        lambda raw: parse(tsnsr_pb2.Message, raw).text,
+        lambda raw: parse_replacing(tsnsr_pb2.Message, raw).text,
         lambda address, taken: tsnsr_pb2.Response(
             result=tsnsr_pb2.Response.SUCCESS if taken else tsnsr_pb2.Response.FAILURE, msg=address
         ),
@@ -153,7 +153,7 @@ class CourseRouting:
     async def _ping(self, _: object, context: Context) -> None:
         try:
             while (raw := await receive(context)) is not None:
-                address = parse(tsnsr_pb2.Message, raw).text
+                address = parse_replacing(tsnsr_pb2.Message, raw).text
                 if not self._is_master(address):
                     sentence = f"{address} is none of this cluster's masters"
                     raise CallFailed(grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER", sentence)

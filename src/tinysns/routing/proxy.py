@@ -22,7 +22,7 @@ from tinysns.client.routes import decode
 from tinysns.client.session import Session
 from tinysns.client.timeline import batches_of
 from tinysns.client.waits import Waits
-from tinysns.course.interfaces import Interface, Post
+from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
 from tinysns.routing.servicer import Routing
 from tinysns.rpc.channels import MANY_CALLS, Opener, open_channel
@@ -94,7 +94,7 @@ class Proxy:
         return HasTimelineReply.FromString(reply).is_open
 
     async def timeline(
-        self, user: str, newest: int, message_of: Callable[[Post], bytes]
+        self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
     ) -> AsyncGenerator[Iterable[bytes], None]:
         await self.connect()
         request = TimelineRequest(user=user, newest=newest, backlog=True)

@@ -5,15 +5,18 @@ certificate (rpc/tls.py). Without certificates, `Guard` checks only that a call 
 It cannot tell the hosts apart, and an attacker on the same network can take over such an address (docs/security.md).
 """
 
+import importlib
 import ipaddress
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import Any, TypeAlias
 from urllib.parse import unquote
 
 import grpc
 from google.protobuf.message import Message
 
+from tinysns import wire
 from tinysns.rpc.errors import abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
@@ -39,18 +42,22 @@ _TABLE = (
     (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember"),
     (ANYBODY, "tinysns.v1.Slave", "GetStatus"),
     (HOST, "tinysns.v1.Slave", "GetDiary"),
-    # Interfaces of the assignment. Anyone may call the methods for servers as well, because their reports are ignored.
-    (ANYBODY, "tsnsr.snsRoute", "AddMaster GetAvailable DualPing"),
-    (ANYBODY, "csce438.SNSRouter", "GetConnectInfo"),
-    (ANYBODY, "csce438.CoordService", "GetServer Heartbeat"),
-    (ANYBODY, "csce662.CoordService", "GetServer Heartbeat"),
-    (ANYBODY, "hw2.MasterServer", "ConnectionPoint"),
-    (ANYBODY, "csce438.SNSService", "Login List Follow UnFollow Unfollow Timeline GetFollowerInfo Ping"),
-    (ANYBODY, "csce662.SNSService", "Login List Follow UnFollow Timeline"),
-    (ANYBODY, "hw2.MessengerServer", "Login List Join Leave Chat"),
-    (ANYBODY, "hw4.MessengerServer", "Login List Join Leave Chat"),
 )
-CALLERS: Mapping[str, str] = {
+
+
+def _course_methods() -> Iterator[str]:
+    """Yield the methods of all proto files outside tinysns.v1. Course clients have no certificates.
+
+    Anyone may call the methods for servers as well, because routers ignore these reports.
+    """
+    for file in Path(wire.__file__).parent.glob("*/*_pb2.py"):
+        if file.parent.name != "v1":
+            module = importlib.import_module(f"{wire.__name__}.{file.parent.name}.{file.stem}")
+            for service in module.DESCRIPTOR.services_by_name.values():
+                yield from (f"/{service.full_name}/{method.name}" for method in service.methods)
+
+
+CALLERS: Mapping[str, str] = dict.fromkeys(_course_methods(), ANYBODY) | {
     f"/{service}/{method}": caller for caller, service, methods in _TABLE for method in methods.split()
 }
 """The permitted callers of each method, by its path, such as "/tinysns.v1.Sns/Write"."""

@@ -1,10 +1,13 @@
 """Receive and parse messages in gRPC handlers that get them as bytes."""
 
 import asyncio
+from contextlib import suppress
 from typing import TypeAlias, TypeVar, cast
 
 import grpc
+from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError, Message
+from google.protobuf.unknown_fields import UnknownFieldSet
 
 from tinysns.rpc.errors import CallFailed
 
@@ -14,6 +17,8 @@ Context: TypeAlias = "grpc.aio.ServicerContext[bytes, bytes]"
 
 
 FIRST_MESSAGE_SECONDS = 60.0
+# Python repairs a message field by field, on the event loop. Real messages have a few fields.
+_MOST_REPAIRED_FIELDS = 100
 
 
 async def receive_first(context: Context) -> bytes | None:
@@ -40,9 +45,32 @@ def parse(kind: type[M], data: bytes) -> M:
     try:
         return kind.FromString(data)
     except DecodeError:
-        raise CallFailed(
-            grpc.StatusCode.INVALID_ARGUMENT,
-            "BROKEN_MESSAGE",
-            f"what was sent is not a {kind.DESCRIPTOR.full_name} whose texts are valid UTF-8; send UTF-8, with stubs"
-            " made from the service's own proto file",
-        ) from None
+        raise _malformed(kind) from None
+
+
+def parse_replacing(kind: type[M], data: bytes) -> M:
+    """Parse `data`, and replace invalid UTF-8 with U+FFFD. Raise CallFailed if it is malformed in another way.
+
+    Course clients cut long lines, also inside a character. A repaired message has only its string fields.
+    """
+    with suppress(DecodeError):
+        return kind.FromString(data)
+    try:
+        received = UnknownFieldSet(Empty.FromString(data))
+    except DecodeError:
+        raise _malformed(kind) from None
+    if len(received) > _MOST_REPAIRED_FIELDS:
+        raise _malformed(kind)
+    message = kind()
+    for index in range(len(received)):
+        value = received[index]
+        field = kind.DESCRIPTOR.fields_by_number.get(value.field_number)
+        if field and field.type == field.TYPE_STRING and isinstance(value.data, bytes):
+            text = value.data.decode(errors="replace")
+            message.MergeFrom(kind(**{field.name: [text] if field.is_repeated else text}))
+    return message
+
+
+def _malformed(kind: type[Message]) -> CallFailed:
+    sentence = f"cannot parse the message as {kind.DESCRIPTOR.full_name}; use the service's proto files, and send UTF-8"
+    return CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BROKEN_MESSAGE", sentence)

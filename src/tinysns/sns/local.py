@@ -5,11 +5,10 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
-from tinysns.course.interfaces import Interface, Post
+from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.raw import parse
 from tinysns.sns.access import admit
 from tinysns.sns.calls import failed, held, held_for, joined_if_fitting
 from tinysns.sns.counters import Counters
@@ -17,7 +16,7 @@ from tinysns.sns.reads import Reads, in_pieces
 from tinysns.sns.shared import Shared
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Lists, Neighbours
-from tinysns.wire.csce438.sns_pb2 import MapReply
+from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 
 _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
 
@@ -42,7 +41,7 @@ class LocalService:
         return _Session(self._submitter, self._new_id)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
-        user = parse(interface.request, request).username
+        user = interface.parse_request(request).username
         try:
             async with held(None, seconds):
                 await self._reads.barrier()
@@ -63,7 +62,7 @@ class LocalService:
         return self._timelines.is_open(user)
 
     async def timeline(
-        self, user: str, newest: int, message_of: Callable[[Post], bytes]
+        self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
     ) -> AsyncGenerator[Sequence[bytes], None]:
         """Raise CallFailed if the timeline cannot start in time. Later, pause while this master does not serve."""
         with self._timelines.timeline(user) as timeline:
@@ -89,7 +88,8 @@ class LocalService:
 
 
 def _listed(interface: Interface, user: str, lists: Lists) -> bytes:
-    return in_pieces(interface.list_reply, interface.listed(user, lists))
+    names = sorted((*lists.following, user)) if interface.lists_following else lists.followers
+    return in_pieces(lambda piece: ListReply(followers=piece), names)
 
 
 def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:

@@ -45,7 +45,7 @@ class SNSRouterServicer:
     """Missing associated documentation comment in .proto file."""
 
     def GetConnectInfo(self, request, context):
-        """msg: "address:port,address:port", the second for when the first one fails. What is asked with matters to nobody.
+        """msg: "address:port,address:port", the second for when the first one fails. The request is ignored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

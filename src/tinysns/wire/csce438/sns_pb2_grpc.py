@@ -104,21 +104,21 @@ class SNSServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Timeline(self, request_iterator, context):
-        """The first message opens the stream, whatever it says. Each later one is a post.
+        """The metadata `username` or the first message opens the timeline. Each later message is a post.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetFollowerInfo(self, request, context):
-        """Of all users, whoever asks: what a standby needs to take timelines over, and what to compare masters by.
+        """Returns the followers and followed users of all users. The request is ignored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Ping(self, request, context):
-        """Answers while the server serves; what it says matters to nobody.
+        """Returns an empty text while the service works.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

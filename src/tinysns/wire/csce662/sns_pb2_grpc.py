@@ -89,7 +89,7 @@ class SNSServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Timeline(self, request_iterator, context):
-        """The first message opens the stream, whatever it says. Each later one is a post.
+        """The metadata `username` or the first message opens the timeline. Each later message is a post.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -90,7 +90,7 @@ class MessengerServerServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Chat(self, request_iterator, context):
-        """The first message opens the stream, whatever it says. Each later one is a post, without a newline.
+        """The metadata `username` or the first message opens the timeline. Each later message is a post. without a newline.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,1 @@
+"""The course interface of 2026."""
