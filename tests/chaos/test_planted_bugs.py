@@ -1,4 +1,4 @@
-"""The checker finds what is wrong with a real service: each planted bug by the check that it breaks, and nothing else."""
+"""The checker finds each planted bug of a real service, and nothing else."""
 
 import asyncio
 import dataclasses
