@@ -116,13 +116,13 @@ def test_too_much_is_refused_at_once_and_has_no_effect(tmp_path: Path, peers: di
                 alone.node.propose([megabyte])
                 taken += 1
         assert 60 <= taken < 64
-        with pytest.raises(raftnode.Overloaded, match="too much waits for the log"):
+        with pytest.raises(raftnode.Overloaded, match="too many writes are pending"):
             alone.node.propose([megabyte])
         until(lambda: alone.node.status().pending == taken, [alone])
         with pytest.raises(raftnode.Overloaded):
             alone.node.propose([b"small"] * 100_000)
         alone.node.propose([b"small"])
-        with pytest.raises(ValueError, match="a command of 1048577 bytes; 1048576 are the most"):
+        with pytest.raises(ValueError, match="a command has 1048577 bytes; the limit is 1048576"):
             alone.node.propose([b"small", megabyte + b"x"])
 
 
@@ -172,12 +172,12 @@ def test_founding_happens_once(tmp_path: Path) -> None:
             raftnode.found(log, [1])
         with pytest.raises(raftnode.InUse):
             Member(tmp_path, 1, peers)
-    with pytest.raises(raftnode.Unusable, match="a group is founded once"):
+    with pytest.raises(raftnode.Unusable, match="a member is created only once"):
         raftnode.found(log, [1])
 
 
 def test_a_log_that_was_never_founded_is_not_opened(tmp_path: Path) -> None:
-    with pytest.raises(raftnode.Unusable, match="never founded, or was lost"):
+    with pytest.raises(raftnode.Unusable, match="never created, or was lost"):
         Member(tmp_path, 1, free_addresses(1))
 
 

@@ -132,7 +132,7 @@ async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_re
         await leader.write(5, 1, Login(largest.author))
         monkeypatch.setattr(replica, "MOST_PENDING_BYTES", 3 << 19)  # one and a half of them
         first, second = (asyncio.ensure_future(leader.write(n, 1, largest, seconds=60)) for n in (6, 7))
-        with pytest.raises(Overloaded, match="too much waits"):
+        with pytest.raises(Overloaded, match="too many writes are pending"):
             await second
         assert (await first).outcome is Outcome.DONE
         assert (await leader.write(7, 1, largest, seconds=60)).outcome is Outcome.DONE

@@ -70,7 +70,7 @@ async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: P
             await asyncio.sleep(0)
             if answers[-1].done():
                 break
-        with pytest.raises(Overloaded, match=r"h[123]: too much waits"):
+        with pytest.raises(Overloaded, match=r"h[123]: too many writes are pending"):
             await answers[-1]
         assert 50 < len(answers) < 80
         for answer in answers:

@@ -156,7 +156,7 @@ impl Member {
     pub(crate) fn hear_log_end(&mut self, from: NodeId, said: &LogEnd) {
         let no_quorum_left = self.failover.succession.heard(from, said, self.now.monotonic, &self.timing);
         if no_quorum_left && said.lost_term == self.view.term {
-            self.leader_lost(said.lost_leader, "the others have lost it");
+            self.leader_lost(said.lost_leader, "the other members have lost it");
         }
         self.decide();
     }

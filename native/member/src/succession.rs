@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn reports_of_others_count_when_the_leader_has_no_quorum_left() {
         let mut two = Succession::new(2, vec![1, 2, 3, 4]);
-        assert!(!two.heard(3, &report((7, 10)), NOW, &Timing::default()), "three of four may still hear it");
+        assert!(!two.heard(3, &report((7, 10)), NOW, &Timing::default()), "three of four may still reach it");
         assert!(two.heard(4, &report((7, 10)), NOW, &Timing::default()));
     }
 

@@ -165,7 +165,7 @@ impl Running {
         if let Some(waited) = watchdog.look(self.woken, outbox.polls(), awake) {
             self.turn.events.push(Event::Transfer);
             let seconds = waited.as_secs_f64();
-            self.turn.journal.warn(format!("Python has not asked for events for {seconds:.1} s: it must not lead"));
+            self.turn.journal.warn(format!("Python has not read events for {seconds:.1} s: this master must not lead"));
         }
     }
 

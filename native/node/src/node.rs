@@ -269,7 +269,7 @@ fn other_addresses(settings: &Settings) -> BTreeMap<NodeId, SocketAddr> {
 fn note_table(outbox: &Outbox, own_table: io::Result<()>) {
     if let Err(error) = own_table {
         let text = format!(
-            "the kernel gives no thread a descriptor table of its own ({error}): the others notice some milliseconds \
+            "cannot give a thread its own descriptor table ({error}): other members notice some milliseconds \
              later when this process is killed"
         );
         outbox.publish([Made::Output(Output::Note { text, warning: true })], false);
@@ -277,5 +277,5 @@ fn note_table(outbox: &Outbox, own_table: io::Result<()>) {
 }
 
 fn no_resources(error: io::Error) -> StartError {
-    StartError::NoResources(format!("the operating system gives no thread, descriptor or figures: {error}"))
+    StartError::NoResources(format!("cannot get a thread, a descriptor or disk statistics: {error}"))
 }

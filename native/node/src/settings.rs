@@ -59,7 +59,7 @@ impl Settings {
             return Err("an incarnation is a number from 1 to 2^32 - 1".into());
         }
         if self.file_mb == 0 || self.keep_mb < self.file_mb {
-            return Err("keep_mb must not be less than file_mb, nor file_mb 0".into());
+            return Err("file_mb must be from 1 to keep_mb".into());
         }
         self.timing.validate()
     }

@@ -9,11 +9,11 @@ use pyo3::exceptions::{PyException, PyOSError};
 use pyo3::prelude::*;
 use tinysns_node::Role;
 
-pyo3::create_exception!(raftnode, Unusable, PyException, "Log or state cannot be used as they are; must not vote.");
+pyo3::create_exception!(raftnode, Unusable, PyException, "The log or the state is damaged; must not vote.");
 pyo3::create_exception!(raftnode, NoAccess, PyOSError, "The system refuses the log's files; the data can be good.");
 pyo3::create_exception!(raftnode, InUse, PyException, "Another process has this log open.");
 pyo3::create_exception!(raftnode, CannotListen, PyException, "The address of the links is taken or not this host's.");
-pyo3::create_exception!(raftnode, Overloaded, PyException, "So much waits already that this is refused; no effect.");
+pyo3::create_exception!(raftnode, Overloaded, PyException, "Too many writes are pending; this one had no effect.");
 
 /// A broken invariant ends the process at once, before a destructor can send or write anything. `panic = "abort"` would
 /// do the same, but the simulator shares the build profile, and reports the seed after a panic.

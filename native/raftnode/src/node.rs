@@ -115,13 +115,13 @@ impl Node {
     fn propose(&self, commands: Vec<PyBackedBytes>) -> PyResult<()> {
         if let Some(long) = commands.iter().find(|command| command.len() > COMMAND_BYTES) {
             let (long, most) = (long.len(), COMMAND_BYTES);
-            return Err(PyValueError::new_err(format!("a command of {long} bytes; {most} are the most")));
+            return Err(PyValueError::new_err(format!("a command has {long} bytes; the limit is {most}")));
         }
         // copied, because threads without the GIL drop them
         let commands = commands.iter().map(|command| Bytes::copy_from_slice(command)).collect();
         self.node.propose(commands).map_err(|refused| {
             let (asked, room) = (refused.asked_bytes, refused.room_bytes);
-            Overloaded::new_err(format!("too much waits for the log: {asked} bytes were asked for, {room} are free"))
+            Overloaded::new_err(format!("too many writes are pending: {asked} bytes are needed, {room} are free"))
         })
     }
 
@@ -225,5 +225,5 @@ fn address(text: &str) -> PyResult<std::net::SocketAddr> {
 }
 
 fn seconds(name: &str, seconds: f64) -> PyResult<Duration> {
-    Duration::try_from_secs_f64(seconds).map_err(|_| PyValueError::new_err(format!("{name} is not a length of time")))
+    Duration::try_from_secs_f64(seconds).map_err(|_| PyValueError::new_err(format!("{name} is not a valid duration")))
 }

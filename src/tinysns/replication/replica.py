@@ -92,7 +92,7 @@ class Replica:
             encoded = encode_command(replace(command, since=since, keep_posts=self._settings.retention_posts))
             if self._pending.size_bytes + len(encoded) > MOST_PENDING_BYTES:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
-                refused.set_exception(Overloaded(f"{self._settings.name}: too much waits for the log already"))
+                refused.set_exception(Overloaded(f"{self._settings.name}: too many writes are pending"))
                 return refused
             self._pending.add(name, encoded)
             self._new.append(name)

@@ -136,7 +136,7 @@ impl Handle for NotedFile {
     /// although data is missing (ARCHITECTURE.md, rule 8).
     fn sync(&self) -> Result<()> {
         if let Err(error) = self.notes.fsync(|| self.file.sync_data()) {
-            fail_stop(&format!("the log cannot be brought to the disk ({error})"));
+            fail_stop(&format!("cannot sync the log to disk ({error})"));
         }
         Ok(())
     }

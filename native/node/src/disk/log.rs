@@ -95,7 +95,7 @@ impl Log {
         distinct.sort_unstable();
         distinct.dedup();
         if voters.contains(&0) || distinct.len() != voters.len() {
-            return Err(StartError::Invalid("voters are distinct numbers from 1 on".into()));
+            return Err(StartError::Invalid("voters must be distinct numbers from 1 on".into()));
         }
         let (start, hard) = beginning(voters, index);
         if self.is_founded() {
@@ -121,7 +121,7 @@ impl Log {
     /// not vote again (ARCHITECTURE.md, rules 7 and 13).
     pub fn records(&self) -> Result<Records, Unusable> {
         if !self.is_founded() {
-            return Err(Unusable("this log was never founded, or was lost: found it first, or rebuild it".into()));
+            return Err(Unusable("this log was never created, or was lost: deploy or replace this master".into()));
         }
         let hard: HardState = self.record(HARD)?;
         let (point, base): (SnapshotMetadata, SnapshotMetadata) = (self.record(POINT)?, self.record(BASE)?);
@@ -287,7 +287,7 @@ fn no_access(path: &Path, error: &io::Error) -> StartError {
 fn founded_already(found: &Records) -> Unusable {
     let members = found.point.get_conf_state();
     Unusable(format!(
-        "this log is in use already: voters {:?}, learners {:?}, term {}, entries up to {}; a group is founded once",
+        "this log is in use already: voters {:?}, learners {:?}, term {}, entries up to {}; a member is created only once",
         members.voters, members.learners, found.hard.term, found.last
     ))
 }

@@ -15,6 +15,6 @@ mod tests;
 /// not durable were not acknowledged. The next process writes the newest files again before it trusts them
 /// (`NotedFiles::open`).
 pub fn fail_stop(sentence: &str) -> ! {
-    eprintln!("tinysns: {sentence}; this process ends itself, because it must not promise what it cannot keep");
+    eprintln!("tinysns: {sentence}; this process ends itself, so that it acknowledges no lost write");
     std::process::abort();
 }

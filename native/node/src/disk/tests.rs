@@ -82,7 +82,7 @@ fn a_log_that_was_used_is_never_founded_again() {
     let folder = Folder::new();
     written(&folder, 2);
     let sentence = unusable(log_in(&folder).found(&[1, 2, 3]).expect_err("it has an entry"));
-    assert!(sentence.contains("a group is founded once"), "{sentence}");
+    assert!(sentence.contains("a member is created only once"), "{sentence}");
     let folder = Folder::new();
     let log = log_in(&folder);
     log.found(&[1, 2, 3]).expect("it is new");
@@ -110,7 +110,7 @@ fn opening_never_founds() {
     let folder = Folder::new();
     for _ in 0..2 {
         let error = log_in(&folder).records().expect_err("nobody founded it");
-        assert!(error.0.contains("never founded, or was lost"), "{error}");
+        assert!(error.0.contains("never created, or was lost"), "{error}");
     }
 }
 

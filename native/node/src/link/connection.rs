@@ -187,7 +187,7 @@ fn keep_unsent(out: &mut Vec<u8>, sent: &mut usize) -> io::Result<()> {
         *sent = 0;
     }
     if out.len() - *sent > UNSENT_BYTES {
-        return Err(io::Error::other("it takes too little of what it is sent"));
+        return Err(io::Error::other("it reads too slowly"));
     }
     Ok(())
 }

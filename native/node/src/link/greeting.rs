@@ -93,23 +93,20 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Refusal::OtherCluster(id) => {
-                write!(f, "it belongs to cluster '{id}'; two clusters share an address, or a host was founded twice")
+                write!(f, "it belongs to cluster '{id}'; two clusters share an address, or a member was created twice")
             }
             Refusal::OtherFormat { node, format } => {
-                write!(f, "member #{node} speaks format {format}, this one {FORMAT}; bring both to one release")
+                write!(f, "member #{node} uses format {format}, this one {FORMAT}; deploy one release to both")
             }
-            Refusal::Stranger(node) => write!(f, "{node} is no member, neither by the log nor as configured here"),
+            Refusal::Stranger(node) => write!(f, "{node} is not a member, according to the log and the settings"),
             Refusal::Impostor { dialed, answers } => {
-                write!(f, "member #{answers} answers where #{dialed} was dialed; check the addresses of the peers")
+                write!(f, "member #{answers} answers at the address of #{dialed}; check the addresses of the peers")
             }
             Refusal::Older { node, incarnation } => {
-                write!(
-                    f,
-                    "member #{node} was here in a later life, incarnation {incarnation}; is its data an older copy?"
-                )
+                write!(f, "member #{node} has had a later incarnation, {incarnation}; its data may be an older copy")
             }
             Refusal::RolledBack { by, incarnation } => {
-                write!(f, "member #{by} knows incarnation {incarnation} of this one: the data here is an older copy")
+                write!(f, "member #{by} has seen incarnation {incarnation} of this one: the data here is an older copy")
             }
             Refusal::Uncertified(node) => write!(f, "its certificate is not that of member #{node}"),
         }

@@ -210,7 +210,7 @@ impl Links {
     fn receive(&mut self, token: usize, received: Received, turn: &mut Turn) -> Result<(), Garbled> {
         match (self.connections[&token].peer(), received) {
             (None, Received::Hello(hello)) => self.greet(token, &hello, turn),
-            (None, _) => return Err(Garbled("something else than a hello")),
+            (None, _) => return Err(Garbled("a frame before its hello")),
             (Some(_), Received::Hello(_)) => return Err(Garbled("a second hello")),
             (Some(_), Received::Pulse) => {}
             (Some(peer), Received::Frame(frame)) => turn.events.push(Event::Frame { from: peer.node, frame }),
@@ -249,7 +249,7 @@ impl Links {
         match refusal {
             // the peer must learn why; if this side dialed, the peer has its hello already
             Refusal::Older { node, .. } => {
-                let connection = self.connections.get_mut(&token).expect("it has just spoken");
+                let connection = self.connections.get_mut(&token).expect("it has just sent a frame");
                 if connection.dialed().is_none() {
                     frame::encode_hello(&self.identity.hello_to(*node, Purpose::Link), connection.output());
                     let _ = connection.flush(turn.awake); // a new socket has room for a hello
@@ -275,7 +275,7 @@ impl Links {
         let Ok(address) = listen.parse() else { return };
         let news = self.told.insert(peer, address) != Some(address);
         if news && self.addresses.get(&peer).is_some_and(|set| *set != address) {
-            turn.journal.note(format!("member #{peer} says that it listens on {address}"));
+            turn.journal.note(format!("member #{peer} reports that it listens on {address}"));
         }
     }
 
@@ -291,7 +291,7 @@ impl Links {
         if let Some(older) = self.linked.get(&peer.node) {
             self.close(*older, turn); // the older link is broken, or there would be no new one
         }
-        let connection = self.connections.get_mut(&token).expect("it has just spoken");
+        let connection = self.connections.get_mut(&token).expect("it has just sent a frame");
         if connection.dialed().is_none() {
             frame::encode_hello(&self.identity.hello_to(peer.node, Purpose::Link), connection.output());
         }
@@ -313,7 +313,7 @@ impl Links {
         // epoll watches the connection and not the descriptor, and would report events of the other thread's copy
         let _ = self.registry.deregister(&mut connection.stream);
         if let Err(error) = self.hand_over.give(peer.node, &connection.stream) {
-            let text = || format!("the lifeline of member #{} cannot be kept: {error}", peer.node);
+            let text = || format!("cannot keep the liveness connection of member #{}: {error}", peer.node);
             turn.journal.warn_rarely(turn.now, "hand over", text);
         }
     }
@@ -369,7 +369,7 @@ impl Links {
             self.identity.refuse(known);
             turn.heard = Some(self.identity.heard.clone());
         }
-        turn.journal.warn(format!("member #{peer} has less on its disk than it had confirmed: it may not take part"));
+        turn.journal.warn(format!("member #{peer} has less on its disk than it had confirmed: it must be replaced"));
         self.close(token, turn);
     }
 

@@ -269,9 +269,9 @@ fn strangers_other_clusters_and_other_formats_are_refused() {
     }
     let notes = side.notes();
     assert_eq!(notes.len(), 3, "{notes:?}"); // one line for both strangers
-    assert!(notes[0].contains("9 is no member"), "{notes:?}");
+    assert!(notes[0].contains("9 is not a member"), "{notes:?}");
     assert!(notes[1].contains("it belongs to cluster 'theirs'"), "{notes:?}");
-    assert!(notes[2].contains("member #2 speaks format 77, this one"), "{notes:?}");
+    assert!(notes[2].contains("member #2 uses format 77, this one"), "{notes:?}");
 }
 
 #[test]
@@ -353,7 +353,7 @@ fn a_member_that_has_moved_is_dialed_where_it_says_that_it_is() {
         spin_all(&mut [&mut moved, &mut side]);
         side.linked() == [(1, 11)]
     });
-    assert_eq!(side.notes(), [format!("member #1 says that it listens on {}", moved.address)]);
+    assert_eq!(side.notes(), [format!("member #1 reports that it listens on {}", moved.address)]);
     assert_eq!(side.turn.heard, Some([(1, moved.links.identity.life)].into()));
 }
 
@@ -562,7 +562,7 @@ mod encrypted {
         let theirs = other.credentials("h2.master.tinysns");
         let ours = AUTHORITY.with(|authority| authority.credentials("h2.master.tinysns"));
         let told = refusal(|raw| raw.show(&Credentials { ca: ours.ca, ..theirs }));
-        assert!(told.contains("its certificate is of no authority here"), "{told}");
+        assert!(told.contains("its certificate is not from a trusted CA"), "{told}");
     }
 
     #[test]
@@ -573,6 +573,6 @@ mod encrypted {
         let mut raw = Raw::dial(&side);
         raw.hello(&identity(2, 1).hello(Purpose::Link));
         raw.expect_refusal(&mut side);
-        assert!(side.notes().concat().contains("it does not speak TLS"));
+        assert!(side.notes().concat().contains("it does not use TLS"));
     }
 }

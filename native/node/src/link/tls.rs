@@ -125,7 +125,7 @@ impl Session {
     pub fn open(&mut self, mut sealed: &[u8], input: &mut FrameReader) -> io::Result<()> {
         while !sealed.is_empty() {
             if self.0.read_tls(&mut sealed)? == 0 {
-                return Err(io::Error::new(ErrorKind::InvalidData, "it speaks on behind its goodbye"));
+                return Err(io::Error::new(ErrorKind::InvalidData, "it sent data after closing TLS"));
             }
             self.0.process_new_packets().map_err(|error| io::Error::new(ErrorKind::InvalidData, describe(&error)))?;
             let mut reader = self.0.reader();
@@ -161,11 +161,11 @@ impl Session {
 
 fn describe(error: &Error) -> String {
     match error {
-        Error::InvalidMessage(_) => "it does not speak TLS".into(),
-        Error::NoCertificatesPresented => "it shows no certificate".into(),
+        Error::InvalidMessage(_) => "it does not use TLS".into(),
+        Error::NoCertificatesPresented => "it sent no certificate".into(),
         // the CAs of all clusters have one name, so another one's certificate looks like a wrong signature
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "its certificate is of no authority here".into()
+            "its certificate is not from a trusted CA".into()
         }
         other => other.to_string(),
     }

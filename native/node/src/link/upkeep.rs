@@ -30,7 +30,7 @@ impl Links {
         for token in ended {
             if let Some(Peer { node, .. }) = self.connections[&token].peer() {
                 let silence = self.timing.silence;
-                let text = || format!("no word from member #{node} for {silence:?}: its link is made anew");
+                let text = || format!("no message from member #{node} for {silence:?}: reconnecting");
                 turn.journal.warn_rarely(turn.now, "silence", text);
             }
             if let Stage::Dialing { to, .. } = self.connections[&token].stage {

@@ -42,7 +42,7 @@ impl News {
         let News { untaken, lost_notes, .. } = std::mem::take(self);
         let mut taken = Vec::from(untaken);
         if lost_notes > 0 {
-            let text = format!("{lost_notes} more notes were dropped: nobody took them");
+            let text = format!("{lost_notes} more log lines were dropped: Python did not read them");
             taken.push(Output::Note { text, warning: true });
         }
         taken
@@ -95,6 +95,6 @@ mod tests {
         let note = |text: &str, warning| Output::Note { text: text.into(), warning };
         let taken = taken((0..UNTAKEN_NOTES + 5).map(|_| note("n", false)));
         assert_eq!(taken.len(), UNTAKEN_NOTES + 1);
-        assert_eq!(taken.last(), Some(&note("5 more notes were dropped: nobody took them", true)));
+        assert_eq!(taken.last(), Some(&note("5 more log lines were dropped: Python did not read them", true)));
     }
 }
