@@ -1,4 +1,4 @@
-"""A terminal with `sns` in it: types, waits for what it shows, ends it whatever happens."""
+"""Run `sns` in a pseudo-terminal: type, wait for output, and always end the process."""
 
 import fcntl
 import os

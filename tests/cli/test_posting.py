@@ -1,4 +1,4 @@
-"""`sns post USER -` says how far it came, whatever happens on the way."""
+"""`sns post USER -` reports its progress after any failure."""
 
 import asyncio
 from collections.abc import AsyncIterator

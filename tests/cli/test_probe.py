@@ -1,4 +1,4 @@
-"""`sns probe` goes the way of a write, leaves nothing behind, and tells the longest pause."""
+"""`sns probe` sends real writes, changes no data, and reports the longest pause."""
 
 import asyncio
 import contextlib

@@ -30,7 +30,7 @@ def healthy() -> ClusterStatus:
 
 
 def without(name: str) -> ClusterStatus:
-    """The same, but nobody has this host's router port."""
+    """Return a status in which only the backup router of this host is unreachable."""
     silent = RouterState(f"{ADDRESSES[name]}:3010", unreachable="nothing listens there")
     status = healthy()
     return dataclasses.replace(

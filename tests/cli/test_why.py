@@ -1,4 +1,4 @@
-"""`sns why` answers from what one host knows by itself, whatever of it is dead."""
+"""`sns why` needs only its own host, even if all processes there are dead."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Clients of these tests are patient, unless a test says otherwise."""
+"""Clients in these tests have long deadlines, unless a test sets others."""
 
 from functools import partial
 

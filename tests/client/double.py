@@ -383,7 +383,7 @@ class Cluster:
         await until(lambda: len(client.connected) == len(self.masters))
 
     def elect(self) -> None:
-        """The next master that is well leads from now on."""
+        """Make the next healthy master the leader."""
         at = self.masters.index(self.leader)
         self.leader = next((m for m in (*self.masters[at + 1 :], *self.masters[:at]) if m.well), self.leader)
         self.term += 1

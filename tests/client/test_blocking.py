@@ -1,4 +1,4 @@
-"""The blocking face does all that a script needs, without a loop of the script's own."""
+"""BlockingClient offers all calls to scripts that have no event loop."""
 
 import asyncio
 import gc

@@ -1,4 +1,4 @@
-"""The examples of docs/using.md are run as they stand there, but for where the service is and the reader's eyes."""
+"""Run the Python examples of docs/using.md, with only the address and `print` replaced."""
 
 import asyncio
 import re

@@ -69,7 +69,7 @@ async def _read(client: Client, reader: str) -> list[str]:
 
 
 async def _problem(cluster: Cluster, chance: random.Random) -> None:
-    """One master or router at a time, and an election whenever the leader is not well."""
+    """Inject faults into one master or router at a time. Elect another leader if the leader is unhealthy."""
     while True:
         victim = chance.choice([cluster.leader, *cluster.masters, *cluster.routers])
         if chance.random() < 0.5:

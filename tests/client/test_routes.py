@@ -1,4 +1,4 @@
-"""Where a client goes: in by whichever router answers first, then wherever the newest term says."""
+"""A client uses the first router that answers, then follows the route with the newest term."""
 
 import asyncio
 import socket

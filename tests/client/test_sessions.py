@@ -43,7 +43,7 @@ async def test_writes_are_answered_with_what_came_of_them() -> None:
 
 
 async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else the service could not tell the next write from one whose session it has forgotten."""
+    """Otherwise, the next write would look like one from an expired session."""
     monkeypatch.setattr(routes, "_LOOK_SECONDS", 0.02)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         session = client.session()

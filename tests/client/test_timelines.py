@@ -1,4 +1,4 @@
-"""A timeline has no gap and no double, and needs routers only to begin."""
+"""A timeline has no gaps or duplicates, and needs routers only to start."""
 
 import asyncio
 import math

@@ -1,4 +1,4 @@
-"""Who shows something to people hears of a wait that is worth a line: once when it is, once when it is over."""
+"""`on_wait` gets one notice when a wait becomes long, and one when it ends."""
 
 import asyncio
 import time

@@ -1,4 +1,4 @@
-"""A port is given to one process only, also while nobody has bound it yet."""
+"""A port is given to one process only, even before it is bound."""
 
 import subprocess
 import sys

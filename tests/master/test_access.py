@@ -1,4 +1,4 @@
-"""A master that may not use a file of its data says which one, why, and what to do; the data is good."""
+"""A master that cannot access a file reports the path, the reason and the remedy. Its data stays intact."""
 
 import os
 import shutil
@@ -46,7 +46,7 @@ for mode, path in zip(sys.argv[3::2], map(Path, sys.argv[4::2])):
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """One that everybody can reach; pytest's own are root's."""
+    """A folder that all users can access. Those of pytest belong to root."""
     path = Path(tempfile.mkdtemp(prefix="tinysns-"))
     path.chmod(0o755)
     yield path

@@ -1,4 +1,4 @@
-"""Founding, interrupted at every step."""
+"""The creation of a member, interrupted at every step."""
 
 import json
 import os
@@ -77,7 +77,7 @@ def test_an_interrupted_confirmation_does_not_go_on_with_other_members(
 
 
 def test_a_used_state_is_never_created_again(tmp_path: Path) -> None:
-    """cluster.json was lost, and with it the proof that this host was founded."""
+    """cluster.json was lost, which is the only proof that this host is a member."""
     host = settings(tmp_path)
     founding.invite(host, "c1")
     founding.confirm(host)

@@ -1,4 +1,4 @@
-"""A change of members is refused in words only while it was certainly not made."""
+"""A change of members fails definitely only if it was certainly not made."""
 
 from pathlib import Path
 from types import SimpleNamespace

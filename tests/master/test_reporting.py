@@ -1,4 +1,4 @@
-"""What a master says when it cannot tell a router how it is."""
+"""A master explains why it cannot report to a router."""
 
 import logging
 from pathlib import Path

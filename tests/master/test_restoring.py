@@ -1,4 +1,4 @@
-"""Backups, and clusters that begin with one: interrupted at every step, and asked before anything is replaced."""
+"""A restore can be interrupted at every step, and replaces data only after a confirmation."""
 
 import os
 from collections.abc import Callable
@@ -26,7 +26,7 @@ BEGIN = 90  # where the new log begins
 
 
 def host_with_posts(folder: Path, cluster_id: str = OLD) -> MasterSettings:
-    """A founded master with two users, one follow and one post, at log index 5."""
+    """A master with two users, one follow and one post, at log index 5."""
     folder.mkdir(exist_ok=True)
     host = settings(folder)
     founding.invite(host, cluster_id)

@@ -1,4 +1,4 @@
-"""What a master gives to a member that is too far behind."""
+"""tinysns.v1.Master: snapshots, digests and leadership transfers."""
 
 import asyncio
 import os
@@ -115,7 +115,7 @@ async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
 
 
 class HeldCopy:
-    """Copies of the state take until `goes_on` is set."""
+    """Snapshots block until `goes_on` is set."""
 
     def __init__(self, state: StateMachine, monkeypatch: pytest.MonkeyPatch) -> None:
         self.made, self.begun, self.goes_on = list[Path](), threading.Event(), threading.Event()

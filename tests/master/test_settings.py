@@ -1,4 +1,4 @@
-"""What a master's settings may say."""
+"""The validation of a master's settings."""
 
 import re
 from pathlib import Path

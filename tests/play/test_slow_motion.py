@@ -1,4 +1,4 @@
-"""A failover is told from what each master knows of it."""
+"""A failover is reconstructed from the logs of all masters."""
 
 from tinysns.domain.events import Elected, Event, FirstCommit
 from tinysns.play.slow_motion import Step, What, failover, logged_failover

@@ -64,7 +64,7 @@ class FailingDisk:
         self._filler.unlink()
 
     def mount_again(self) -> None:
-        """What the kernel only had in memory is gone. Nobody may have a file open there."""
+        """Drop the data that the kernel has only in memory. No file on the disk may be open."""
         subprocess.run(["umount", str(self._mounted_at)], check=True)
         subprocess.run(["mount", "-o", "loop", str(self._image), str(self._mounted_at)], check=True)
 

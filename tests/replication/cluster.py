@@ -28,7 +28,7 @@ CLUSTER_ID = "test-cluster"
 
 
 async def until(condition: Callable[[], object], what: str, seconds: float = 60.0) -> None:
-    """There is no event to wait for in the middle of somebody else's work: look often, with a deadline."""
+    """Poll with a deadline, because the code under test has no event to wait for."""
     end = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < end, f"not within {seconds} s: {what}"

@@ -1,4 +1,4 @@
-"""What can happen to one member: each fault is healed before it returns."""
+"""Faults of one member. Each function undoes its fault before it returns."""
 
 import asyncio
 import contextlib
@@ -20,7 +20,7 @@ async def kill_the_leader(cluster: Cluster, chance: random.Random, member: Membe
 
 
 async def die_before_answering(cluster: Cluster, chance: random.Random, member: Member) -> None:
-    """What was proposed is in the log, or even applied; nobody has heard of it."""
+    """The proposed write is in the log, or even applied, but was not acknowledged."""
     member = cluster.leader or member
     point = chance.choice(("committed", "applied"))
     await dies_at(member, point, 0.3)

@@ -23,7 +23,7 @@ def disk_at(tmp_path: Path) -> Path:
 
 
 def test_a_failing_disk_reports_success_on_the_second_fsync(tmp_path: Path, disk_at: Path) -> None:
-    """Why the rule is what it is: who tries again believes in data that is nowhere."""
+    """The reason for the rule: a second fsync succeeds although the data is lost."""
     with failing_disk(tmp_path, disk_at) as disk, (disk_at / "file").open("wb", buffering=0) as file:
         disk.fail()
         file.write(b"x" * 100_000)

@@ -1,4 +1,4 @@
-"""Read barriers: one ticket serves many, none is answered too early, none is forgotten."""
+"""Read barriers: many reads share one ticket, and each is answered, but not too early."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""The face of the native member, with real members behind it."""
+"""The asyncio interface of the native member, tested with real members."""
 
 import asyncio
 import time

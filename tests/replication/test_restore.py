@@ -37,7 +37,7 @@ class Fetching:
             assert answer.outcome is Outcome.DONE
 
     async def _try(self, post: Post) -> Answer | None:
-        """None if nobody led, or not for long enough: with such short elections that happens to a busy machine."""
+        """Return None if no leader lasted long enough. Short election timeouts can cause that on a busy machine."""
         with contextlib.suppress(NotServing):
             return await self.cluster.leader.write(5, self.written, post) if self.cluster.leader else None
         return None

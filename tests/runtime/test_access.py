@@ -1,4 +1,4 @@
-"""What a person is told about a file that the operating system refuses."""
+"""The error messages for files that the operating system refuses."""
 
 import errno
 from pathlib import Path

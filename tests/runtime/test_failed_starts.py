@@ -1,4 +1,4 @@
-"""A process that cannot start says why once, and ends later and later, until it has started."""
+"""A process that cannot start prints the reason once, and waits longer after each failure."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""What strangers cause does not fill the journal, and is counted."""
+"""Log lines that clients cause are limited and counted."""
 
 import logging
 

@@ -1,4 +1,4 @@
-"""How a process ends says why."""
+"""The exit status and the log show why a process ended."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""What the service manager hears, and that a process does not depend on it."""
+"""A process notifies systemd, and also runs without it."""
 
 import socket
 from pathlib import Path

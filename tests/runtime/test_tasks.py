@@ -1,4 +1,4 @@
-"""Background tasks end when they are told to, and their crashes are heard."""
+"""Background tasks stop on request, and their crashes are reported."""
 
 import asyncio
 import contextlib

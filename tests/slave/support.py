@@ -113,7 +113,7 @@ class Host:
         return subprocess.run(command, env=environment(**env), capture_output=True, text=True, timeout=DEADLINE_SECONDS)
 
     async def status(self) -> slave_pb2.SlaveStatus | None:
-        """None while nobody answers."""
+        """Return None while the process does not answer."""
         async with open_channel(self.address) as channel:
             with contextlib.suppress(grpc.aio.AioRpcError):
                 return await slave_pb2_grpc.SlaveStub(channel).GetStatus(slave_pb2.SlaveStatusRequest(), timeout=2.0)

@@ -1,4 +1,4 @@
-"""The backup router in the slave: whatever happens to it, the slave goes on, and so does it."""
+"""A failure of the backup router does not stop the slave, which starts it again."""
 
 import asyncio
 import contextlib

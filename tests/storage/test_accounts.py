@@ -1,4 +1,4 @@
-"""Registered names: what a write needs to be allowed is decided where it stands in the log."""
+"""Tokens of registered names are checked when a write is applied."""
 
 import sqlite3
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A copy of one member's state becomes another's: made while entries are applied, checked, and all or nothing."""
+"""Snapshots are made while entries are applied, then checked and installed atomically."""
 
 import shutil
 import threading

@@ -1,4 +1,4 @@
-"""What survives: a kill, a power cut, readers who hold the file, a state that is not ours."""
+"""The state survives kills, power cuts and long readers. A foreign or damaged state is refused."""
 
 import shutil
 import sqlite3

@@ -1,4 +1,4 @@
-"""People who look into the state with tools that lock it: they are named, waited for, and harm nobody for longer."""
+"""A process that locks the state is named in the error. Writes continue when it releases the lock."""
 
 import sqlite3
 import subprocess

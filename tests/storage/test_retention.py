@@ -1,4 +1,4 @@
-"""Of all posts the newest are kept, and members that went through the log in other batches keep the same ones."""
+"""All members keep the same newest posts, however they divide the log into batches."""
 
 import sqlite3
 import tempfile

@@ -1,4 +1,4 @@
-"""However late a write comes again, and however many others were there meanwhile: it is executed once, or never."""
+"""A write is executed at most once, however late it is repeated."""
 
 import tempfile
 from collections import Counter
