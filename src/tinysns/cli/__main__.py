@@ -262,13 +262,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
     Ctrl-C ends it. The failover is shown only if this machine is a host of the service, or runs the playground.
     """
     play.check_libraries("run this where you deploy, or see `sns status --watch`")
-    from tinysns.cli import watch as watch_
-    from tinysns.runtime.process import CannotStart
-
-    try:
-        running.run(watch_.serve(client_config.endpoints(routers), port or 0))
-    except CannotStart as e:
-        running.fail(str(e), play.EXIT_CANNOT_START)
+    running.run(play.watch(client_config.endpoints(routers), port or 0))
 
 
 @main.command()

@@ -1,4 +1,4 @@
-"""`sns play`. The command imports the playground itself, so that other commands start fast."""
+"""`sns play` and `sns watch`. They import the playground late, so that other commands start fast."""
 
 import os
 import sys
@@ -48,6 +48,25 @@ def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) 
         running.fail(f"{e.filename or 'cannot start a cluster'}: {e.strerror or e}", EXIT_CANNOT_START)
     except MemoryError:
         running.fail("no memory is free; end other programs", EXIT_CANNOT_START)
+
+
+async def watch(endpoints: client_config.Endpoints, port: int) -> None:
+    """Serve the read-only page of a cluster until cancelled. With port 0, use a free one. Raise Unreachable."""
+    import asyncio
+
+    from tinysns.play.playground import listen
+    from tinysns.play.remote_cluster import RemoteCluster
+    from tinysns.play.web import WebPage
+    from tinysns.runtime.process import CannotStart
+
+    cluster = RemoteCluster(*endpoints, on_host=(client_config.CONFIG.parent / "slave.toml").exists())
+    await cluster.look()
+    try:
+        page = WebPage(cluster, listen(port))
+    except CannotStart as e:
+        running.fail(str(e), EXIT_CANNOT_START)
+    click.echo(f"Watch the cluster on this page:\n\n  {page.address}\n\nCtrl-C ends the page, not the cluster.")
+    await asyncio.gather(page.serve(), cluster.watch())
 
 
 def check_libraries(advice: str) -> None:
