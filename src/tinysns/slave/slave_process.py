@@ -20,7 +20,7 @@ from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 SOCKET_NAME = "slave.sock"
 _DRAIN_SECONDS = 0.1
-# Shortest delay before a restart. A new master needs half a second of processor time for imports. On a machine with few
+# Shortest delay before a restart. A new master needs much processor time for its imports. On a machine with few
 # cores, the delay first leaves that time to the election, and to clients that move to other masters.
 _STAND_ASIDE_SECONDS = 0.05
 
