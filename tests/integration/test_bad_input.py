@@ -44,7 +44,7 @@ def test_a_master_that_was_never_founded(make_service: Callable[..., LocalCluste
     service.create()
     shutil.rmtree(service.folder / "h1/data")
     (service.folder / "h1/data").mkdir()
-    assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "founded", "deploy.yml")
+    assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "no member", "deploy.yml")
 
 
 def test_a_data_folder_that_is_not_there(make_service: Callable[..., LocalCluster]) -> None:
