@@ -27,7 +27,7 @@ from tinysns.client.masters import Backoff, Masters
 from tinysns.client.outbox import Item, Next, Outbox
 from tinysns.client.post_pipeline import PostPipeline, packed
 from tinysns.client.waits import Waits
-from tinysns.client.writing import WriteStream
+from tinysns.client.writing import SessionStream
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
@@ -80,7 +80,7 @@ class Session:
         self._closed = False
         self._room = asyncio.Event()
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
-        self._stream: WriteStream | None = None
+        self._stream: SessionStream | None = None
 
     @property
     def master(self) -> str:
@@ -233,7 +233,7 @@ class Session:
     async def _write(self, link: Link) -> _End:
         self._pause_seconds = 0.0
         try_seconds = self._limits.try_seconds * self._backoff.timeout_factor
-        stream = self._stream = WriteStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds)
+        stream = self._stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds)
         try:
             async for answers in stream.call:
                 stream.note_progress()

@@ -15,7 +15,7 @@ from tinysns.wire.v1 import sns_pb2
 _BLOCKED_SECONDS = 0.01  # a send that takes longer was delayed by flow control
 
 
-class WriteStream:
+class SessionStream:
     """A Write stream to one master.
 
     `try_seconds`: longest silence while writes are in flight.
