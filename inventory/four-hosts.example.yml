@@ -12,7 +12,7 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # three or four; you cannot change their names or number later
+    masters:  # three or four; to change their names or number later, see docs/backups.md
       hosts: {alpha: {}, beta: {}, gamma: {}, delta: {}}
     slaves:  # one for each master
       children: {masters: {}}

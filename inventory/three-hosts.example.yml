@@ -10,7 +10,7 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # you cannot change their names or number later
+    masters:  # to change their names or number later, see docs/backups.md
       hosts: {alpha: {}, beta: {}, gamma: {}}
     slaves:  # one for each master
       children: {masters: {}}

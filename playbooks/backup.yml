@@ -1,7 +1,11 @@
 # Backs up all data to backups/ on this machine. The service continues.
 # A standby makes the copy. It contains every write that was acknowledged before the playbook started. To save it to
 # another folder, set backup_folder. The standby needs space for the copy in backup_room.
-- name: The state is backed up
+# Release 0.1.0 cannot copy its data while it runs. Stop it, and the playbook saves the data folder of every master.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
+- name: Back up the data
   hosts: router:masters
   gather_facts: false
   vars:
@@ -22,30 +26,49 @@
     backup_host: "{{ backup_standbys | last }}"
     backup_found: "{{ backup_made.stdout | from_json }}"
     backup_name: "{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}-{{ backup_found.applied_index }}.db"
+    backup_is_offline: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars, 'backup_status') | selectattr('stdout', 'defined')
+         | selectattr('stdout', 'eq', 'unsupported') | length > 0 and not backup_cluster.get('leader') }}
   tasks:
-    - name: Every host that answers says who leads and who stands by
+    - name: Read the status on every reachable host
       ask:
-        command: /usr/local/bin/sns status --json
+        command: |
+          /usr/local/bin/sns backup --help >/dev/null 2>&1
+          if [ $? = 2 ]; then echo unsupported; else /usr/local/bin/sns status --json; fi
       register: backup_status
       failed_when: false
       ignore_unreachable: true
 
-    - name: A standby serves
+    - name: Save the data folders of a release without `sns backup`
+      ansible.builtin.include_role:
+        name: master
+        tasks_from: archive.yml
+      when: backup_is_offline
+
+    - name: End after saving the data folders
+      ansible.builtin.meta: end_play
+      when: backup_is_offline
+
+    - name: Require a leader and a standby
       ansible.builtin.assert:
         that:
           - backup_cluster.leader | default('', true) != ''
           - backup_standbys | length > 0
         fail_msg: >-
-          No master leads, or none stands by, so nothing was backed up: what was acknowledged last may be on a host that
-          does not answer. See playbooks/status.yml. The state of one host as it is: `sudo sns backup FILE` there.
+          Nothing was backed up, because there is no leader or no standby: run playbooks/status.yml. To save the data of
+          one host, which may lack the newest writes, run `sudo sns backup FILE` there.
         quiet: true
       run_once: true
 
-    - name: The backup is made and brought here
+    - name: Create and download the backup
       delegate_to: "{{ backup_host }}"
       run_once: true
       block:
-        - name: There is a folder for it that only we can read
+        - name: Check root access
+          check_root: {}
+          become: true
+
+        - name: Create a private folder on the standby
           ansible.builtin.tempfile:
             state: directory
             path: "{{ backup_room }}"
@@ -53,64 +76,33 @@
           become: false
           register: backup_remote
 
-        - name: The state is copied and read from end to end
+        - name: Copy the data and check the copy
           ansible.builtin.command: >-
             /usr/local/bin/sns backup --at-least {{ backup_leader.commit_index }} {{ backup_remote.path }}/sns.db
           become: true
           register: backup_made
           changed_when: true
 
-        - name: There is a folder for backups here
-          ansible.builtin.file:
-            path: "{{ backup_folder | realpath }}"
-            state: directory
-            mode: "0700"
-          delegate_to: localhost
-          become: false
-          vars: &here  # overrides the values of the inventory, which are for the hosts
-            ansible_become: false
-            ansible_connection: local
-
-        - name: The name of this one is settled
-          ansible.builtin.set_fact:
-            backup_file: "{{ backup_folder | realpath }}/{{ backup_name }}"
-
-        - name: It comes here  # as .part until it is complete
-          ansible.builtin.fetch:
+        - name: Download the backup
+          download:
             src: "{{ backup_remote.path }}/sns.db"
-            dest: "{{ backup_file }}.part"
-            flat: true
+            dest: "{{ backup_folder | realpath }}/{{ backup_name }}"
           become: false
-
-        - name: Only its owner can read it
-          ansible.builtin.file:
-            path: "{{ backup_file }}.part"
-            mode: "0600"
-          delegate_to: localhost
-          become: false
-          vars: *here
-
-        - name: It is whole
-          ansible.builtin.command:
-            argv: [mv, "{{ backup_file }}.part", "{{ backup_file }}"]
-            creates: "{{ backup_file }}"
-          delegate_to: localhost
-          become: false
-          vars: *here
+          register: backup_file
       always:
-        - name: Nothing of it stays on the host
+        - name: Remove the copy from the standby
           ansible.builtin.file:
             path: "{{ backup_remote.path }}"
             state: absent
           become: true
           when: backup_remote.path is defined
 
-    - name: What was done, and what comes next
+    - name: Show the result
       ansible.builtin.debug:
         msg:
-          - "file      {{ backup_file }}"
+          - "file      {{ backup_file.dest }}"
           - "from      {{ backup_host }}, cluster {{ backup_found.cluster_id }}"
           - "users     {{ backup_found.users }}, with {{ backup_found.follows }} follows"
           - "posts     {{ backup_found.posts }}"
-          - "next      keep a copy on another machine; playbooks/restore.yml -e restore_from=FILE goes back to it"
+          - "next      keep a copy on another machine; playbooks/restore.yml -e restore_from=FILE restores it"
       run_once: true

@@ -1,5 +1,8 @@
 # Collects the logs of all hosts in build/logs/. Each host has a file, and all.log has the lines of all hosts by time.
 # To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Collect the journals
   hosts: router:masters
   gather_facts: false
@@ -8,6 +11,9 @@
     collect_logs_since: -1h
     collect_logs_folder: "{{ playbook_dir }}/../build/logs"
   tasks:
+    - name: Check root access
+      check_root: {}
+
     - name: Read the journal
       ansible.builtin.command:
         argv:
@@ -55,5 +61,5 @@
       ansible.builtin.debug:
         msg:
           - "logs  {{ collect_logs_folder | realpath }}/all.log, and one for each host beside it"
-          - "next  grep for `leader`: each election says who was lost and who follows"
+          - "next  grep for `leader`: each election names the old and the new leader"
       run_once: true

@@ -3,6 +3,10 @@
   hosts: router:masters
   gather_facts: false
   tasks:
+    - name: Check root access
+      check_root: {}
+      become: true
+
     - name: Look for the command sns
       ask:
         command: test -e /usr/local/bin/sns

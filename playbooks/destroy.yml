@@ -1,5 +1,9 @@
 # Removes the service and ALL ITS DATA from all hosts: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
 # It also removes the certificate authority from this machine, unless you use --limit or a host is down.
+# A certificate authority that another inventory may use stays.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Lock the service
   ansible.builtin.import_playbook: lock.yml
 
@@ -17,9 +21,12 @@
         that: destroy_confirm | default('no') | string | lower in ['yes', 'true']
         fail_msg: >-
           This removes every user, post and follow from {{ ansible_play_hosts | join(', ') }}; nothing was removed.
-          Say -e destroy_confirm=yes if you mean it.
+          To confirm, add -e destroy_confirm=yes.
         quiet: true
       run_once: true
+
+    - name: Check root access
+      check_root: {}
 
     - name: List the installed units
       ask:
@@ -62,9 +69,12 @@
       ansible.builtin.debug:
         msg:
           - "removed    the service and all its data, from {{ ansible_play_hosts | join(', ') }}"
+          - "CA         {{ destroy_ca if pki_ca.path is defined else 'kept for the remaining hosts' }}"
           - "next       {{ destroy_again if destroy_left | length > 0 else destroy_deploy }}"
       run_once: true
       when: not ansible_check_mode
       vars:
-        destroy_again: "the same again, once {{ destroy_left | join(', ') }} can be reached: it is all still there"
-        destroy_deploy: deploy.yml founds an empty cluster; backups are where they were
+        destroy_ca: >-
+          {{ 'removed' if pki_ca is changed and not pki_ca.kept else 'not removed: other inventories may use it' }}
+        destroy_again: "run this again when {{ destroy_left | join(', ') }} can be reached: the data is still there"
+        destroy_deploy: deploy.yml creates an empty cluster; your backups are untouched

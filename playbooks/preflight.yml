@@ -1,4 +1,7 @@
 # Checks the inventory, the settings and the hosts, and changes nothing.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Check the inventory and the settings
   # This matches a host with any inventory and --limit. The filter and the test make Ansible load these plugins once,
   # and not again in each process that it forks for a task.

@@ -1,6 +1,9 @@
 # Replaces a host or its data disk while the other masters serve:
 #   ansible-playbook playbooks/replace.yml -e replace_host=h3
 # If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Check replace_host
   hosts: localhost:all
   gather_facts: false
@@ -10,7 +13,7 @@
       ansible.builtin.assert:
         that: replace_host | default('') in groups['masters'] | default([])
         fail_msg: >-
-          Say which master is to be replaced, -e replace_host=NAME, one of
+          Name the master to replace with -e replace_host=NAME, one of
           {{ groups['masters'] | default([]) | join(', ') }}
         quiet: true
       run_once: true

@@ -1,6 +1,9 @@
 # Restores a backup into a new cluster: ansible-playbook playbooks/restore.yml -e restore_from=FILE
 # Run deploy.yml on the hosts first. If they hold a cluster with users, confirm with -e restore_replaces=CLUSTER_ID. The
 # old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Lock the service
   ansible.builtin.import_playbook: lock.yml
 
@@ -48,8 +51,8 @@
       ansible.builtin.assert:
         that: restore_file.stat.isreg | default(false)
         fail_msg: >-
-          Say which backup to restore: -e restore_from=FILE; playbooks/backup.yml keeps them in backups/.
-          {{ restore_path ~ ' is no file.' if restore_from is defined else '' }}
+          Name the backup to restore with -e restore_from=FILE; playbooks/backup.yml keeps them in backups/.
+          {{ restore_path ~ ' is not a file.' if restore_from is defined else '' }}
         quiet: true
       run_once: true
 
@@ -57,10 +60,10 @@
       ansible.builtin.assert:
         that: ansible_play_hosts | length == groups['masters'] | length
         fail_msg: >-
-          A cluster is founded on all of its hosts together, and nothing was changed now:
-          {{ 'run it without --limit.' if ansible_limit is defined else restore_absent ~ ' cannot be reached, or has no
-          service (see above). Once that is mended, run the same again: an interrupted restore goes on where it was.
-          Meanwhile playbooks/start.yml starts the masters that are founded; more than half are enough to serve.' }}
+          Nothing was changed, because a restore needs all masters:
+          {{ 'run it without --limit.' if ansible_limit is defined else restore_absent ~ ' failed (see above). Fix that,
+          and run the same command again: an interrupted restore continues. Until then, playbooks/start.yml starts the
+          masters that have data; a quorum is enough to serve.' }}
         quiet: true
       run_once: true
 
@@ -79,9 +82,9 @@
         that: restore_unnamed | length == 0
         fail_msg: >-
           These hosts hold a cluster that has users, and nothing was changed:
-          {{ restore_unnamed | map(attribute='inventory_hostname') | join(', ') }}. If the backup is to take its place,
-          name it: -e restore_replaces={{ restore_names | unique | join(' or ') }}
-          (what is there now is put aside on each host; playbooks/backup.yml can keep it here first).
+          {{ restore_unnamed | map(attribute='inventory_hostname') | join(', ') }}. To replace that cluster with the
+          backup, add -e restore_replaces={{ restore_names | unique | join(' or ') }}
+          (the old data stays on each host, in another folder).
           {{ restore_done if restore_left | selectattr('cluster_id', 'in', restore_names) | length > 0 else '' }}
         quiet: true
       run_once: true
@@ -92,8 +95,7 @@
              | rejectattr('restore_held.cluster_id', 'in', restore_expected) }}
         restore_names: "{{ restore_unnamed | map(attribute='restore_held.cluster_id') }}"
         restore_done: >-
-          That cluster was founded by a restore that was interrupted at its end: if it is what you wanted,
-          playbooks/start.yml is all that is left to do.
+          A restore created that cluster and was interrupted at its end. To keep the cluster, run playbooks/start.yml.
 
     # The new log starts after every index that these hosts can reach before they stop, so that clients never see an
     # index twice.
@@ -162,12 +164,12 @@
       ansible.builtin.debug:
         msg:
           - "cluster   {{ restore_plan.cluster_id }}, {{ (restore_end.stdout | from_json).users }} users"
-          - "before    put aside on each host: {{ restore_held.data }}/replaced-*"
-          - "next      {{ restore_again if restore_lost | length > 0 else restore_look_at_it }}"
+          - "old data  on each host: {{ restore_held.data }}/replaced-*"
+          - "next      {{ restore_again if restore_lost | length > 0 else restore_check }}"
       run_once: true
       when: not ansible_check_mode
       vars:
         restore_lost: "{{ groups['masters'] | difference(ansible_play_hosts) }}"
-        restore_again: "the same again, once {{ restore_lost | join(', ') }} can be reached: the others serve without"
-        restore_look_at_it: >-
-          look whether it is what you wanted, and then remove that folder: it takes room on the data disk
+        restore_again: "run this again when {{ restore_lost | join(', ') }} can be reached; the others serve"
+        restore_check: >-
+          check the restored data, then remove the old data to free disk space

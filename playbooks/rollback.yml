@@ -13,5 +13,5 @@
       ansible.builtin.debug:
         msg:
           - "release    the one before the last upgrade"
-          - "next       sns status; deploy.yml or upgrade.yml bring that of a checkout"
+          - "next       sns status; deploy.yml or upgrade.yml install the release of this checkout"
       when: not ansible_check_mode

@@ -48,8 +48,8 @@
         msg: "{{ rotate_begun if rotate_until | default('') == 'introduce' else rotate_done }}"
       vars:
         rotate_begun:
-          - "done       a new authority is believed beside the old one"
-          - "next       give the new ca.pem to clients that run elsewhere, and run this without rotate_until"
+          - "done       all processes trust a new CA beside the old one"
+          - "next       copy ca.pem from the CA folder to TLS clients, and run this without rotate_until"
         rotate_done:
-          - "done       the authority and all certificates are new; the old ones open nothing any more"
-          - "next       keep a copy of the folder pki/, and give its ca.pem to clients that run elsewhere"
+          - "done       the CA and all certificates are new; the old ones are rejected"
+          - "next       keep a copy of {{ pki_ca.path }}, and give its ca.pem to TLS clients"

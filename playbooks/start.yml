@@ -1,4 +1,7 @@
 # Starts stopped processes with the installed settings, and waits until the service answers.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Lock the service
   ansible.builtin.import_playbook: lock.yml
   when: restore_from is not defined  # restore.yml has the lock already

@@ -1,4 +1,7 @@
 # Shows the status of all processes, from the first host that answers.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Show the status
   hosts: router:masters
   gather_facts: false
@@ -6,9 +9,9 @@
     status_answers: "{{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('rc', 'defined') }}"
     status_tables: "{{ status_answers | selectattr('stdout') }}"
     status_silent: >-
-      No host lets us in over SSH; what each said is above. Those of the lab are booted by `lab/hosts up`.
+      No host can be reached over SSH; the errors are above. In the lab, run `lab/hosts up`.
     status_no_service: >-
-      No host can say how the service is. If it was never deployed: ansible-playbook deploy.yml. If it was stopped:
+      No host can report the status. If it was never deployed: ansible-playbook deploy.yml. If it was stopped:
       ansible-playbook playbooks/start.yml.
       {{ status_answers | map(attribute='stderr') | select | reject('search', 'sns: not found') | first | default('') }}
   tasks:

@@ -1,4 +1,7 @@
 # Stops all processes. Data and settings stay. The masters and slaves stop first, and then the router.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Lock the service
   ansible.builtin.import_playbook: lock.yml
   when: restore_from is not defined  # restore.yml has the lock already
@@ -34,6 +37,6 @@
       ansible.builtin.debug:
         msg:
           - "stopped    all processes on {{ ansible_play_hosts | join(', ') }}; data and configuration stay"
-          - "next       playbooks/start.yml starts them as they were, deploy.yml as the inventory says"
+          - "next       playbooks/start.yml starts them unchanged; deploy.yml also applies the inventory"
       run_once: true
       when: not ansible_check_mode and restore_from is not defined  # restore.yml continues

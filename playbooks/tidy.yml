@@ -19,14 +19,15 @@
 
     - name: Show the result
       ansible.builtin.debug:
-        msg: "{{ [tidy_clients, tidy_next] + ([tidy_left_out] if groups['left_out'] is defined else []) }}"
+        msg: "{{ [tidy_clients, tidy_ca, tidy_next, tidy_left_out if 'left_out' in groups else ''] | select }}"
       run_once: true
       vars:
         tidy_ports: >-
           {{ ([router_port] if tinysns_plaintext | bool else [])
           + ([router_tls_port ~ ' (TLS)'] if tinysns_mutual_tls | bool else []) }}
         tidy_clients: >-
-          clients    go to port {{ tidy_ports | join(' or ') }} of any of
+          clients    connect to port {{ tidy_ports | join(' or ') }} of any of
           {{ tinysns_routers | map('split', ':') | map('first') | join(', ') }}
-        tidy_next: "next       `sns status` and `sns why` on any host; docs/operations.md is for whoever is on call"
+        tidy_ca: "{{ 'CA         ' ~ pki_ca.path ~ ': keep a copy of this folder' if pki_ca.path is defined else '' }}"
+        tidy_next: "next       `sns status` and `sns why` on any host; see docs/operations.md"
         tidy_left_out: "left out   {{ groups['left_out'] | default([]) | join(', ') }}: deploy again when they are back"

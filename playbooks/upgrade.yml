@@ -15,8 +15,8 @@
           - (groups['router'] + groups['masters']) | difference(groups['taking_part']) == []
           - not ansible_check_mode  # the probe client cannot run with it
         fail_msg: >-
-          Nothing was changed: an upgrade is of all hosts, without --limit, skip_unreachable and --check. deploy.yml can
-          bring this release to one of them, and with --check tell what it would change.
+          Nothing was changed: an upgrade needs all hosts, so leave out --limit, skip_unreachable and --check. To
+          upgrade one host, or to preview the changes, use deploy.yml.
         quiet: true
       run_once: true
 
@@ -157,7 +157,7 @@
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'that of this checkout' }}"
           - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
-          - "next       {{ 'mend it, and try again' if upgrade_problem else 'playbooks/rollback.yml would go back' }}"
+          - "next       {{ 'fix it, and try again' if upgrade_problem else 'playbooks/rollback.yml undoes it' }}"
       run_once: true
       vars:
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"

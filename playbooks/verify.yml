@@ -1,4 +1,7 @@
 # Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
+- name: Check how Ansible was started
+  ansible.builtin.import_playbook: invocation.yml
+
 - name: Verify the service
   hosts: router:masters
   gather_facts: false
@@ -12,17 +15,21 @@
     verify_backup_routers: "{{ groups['slaves'] | difference(groups['router']) }}"
     verify_found: "{{ (verify_status.stdout if verify_status.stdout is match('{') else '{}') | from_json }}"
     verify_serving: "{{ verify_found.masters | default([]) | selectattr('serving') | map(attribute='name') }}"
-    verify_all_well: >-
+    verify_all_healthy: >-
       {{ verify_status.rc == 0 and verify_serving | length == groups['masters'] | length
          and verify_found.backup_routers | length == verify_backup_routers | length }}
-    verify_rest_is_well: >-
+    verify_rest_healthy: >-
       {{ verify_absent | length > 0 and verify_found.leader | default('', true) != ''
          and groups['masters'] | difference(verify_serving + verify_absent) | length == 0 }}
     verify_missing: "{{ verify_status.stderr is search('/usr/local/bin/sns: not found') }}"  # not deployed
-    verify_said: >-
-      The service did not answer as it should within {{ verify_seconds }} s; the journals of its hosts are above. If it
+    verify_error: >-
+      The service did not become healthy within {{ verify_seconds }} s; the journals of its hosts are above. If it
       was stopped, playbooks/start.yml starts it. {{ verify_status.stderr }}
   tasks:
+    - name: Check root access
+      check_root: {}
+      when: inventory_hostname == verify_asker and cluster_root is not defined  # preflight.yml has checked it
+
     - name: Wait for a healthy cluster, or show the journals
       # With --check, the service may not be installed. The status of one host is enough.
       when: not ansible_check_mode and inventory_hostname == verify_asker
@@ -31,7 +38,7 @@
           ask:
             command: /usr/local/bin/sns status --json
           register: verify_status
-          failed_when: not (verify_all_well or verify_rest_is_well)
+          failed_when: not (verify_all_healthy or verify_rest_healthy)
           until: verify_status is not failed or verify_missing
           retries: "{{ verify_seconds }}"
           delay: 1
@@ -62,4 +69,4 @@
         - name: Report the unhealthy service
           ansible.builtin.fail:
             msg: >-
-              {{ 'Nothing is deployed there yet: run ansible-playbook deploy.yml' if verify_missing else verify_said }}
+              {{ 'Nothing is deployed there yet: run ansible-playbook deploy.yml' if verify_missing else verify_error }}

@@ -6,21 +6,27 @@ A process on the host holds the lock, in its own SSH connection. The connection 
 playbook is killed, and ends the process. You may have to remove the lock only if this machine loses its power or its
 network.
 
-If another playbook has the lock, the task succeeds and returns the reason in `refused`. If it failed, the play would
+If it cannot take the lock, the task succeeds and returns the reason in `refused`. If it failed, the play would
 continue on the other hosts.
 """
 
+import contextlib
 import os
 import select
 import shlex
 import signal
 import threading
 import time
+from pathlib import Path
 from typing import Any
 
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
 _TAKE_SECONDS = 60
+_POLL_SECONDS = 0.1
+_BUSY = 75  # the exit status of the holder if another process has the lock
+_MARK = "<tinysns-lock>"  # separates our output from that of login scripts
 
 
 class ActionModule(ActionBase):
@@ -30,43 +36,66 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
+        host = str(self._task.delegate_to)
+        try:
+            refused = self._take(host, str(self._task.args["path"]))
+        except AnsibleConnectionFailure:
+            raise
+        except AnsibleError as error:
+            refused = f"{host}: cannot become root ({error}): check sudo there, and add -K if it needs a password."
+        return result | ({"refused": refused} if refused else {})
+
+    def _take(self, host: str, path: str) -> str:
+        """Returns why the lock was not taken, or "". Raises AnsibleError without root access."""
         playbook = os.getppid()  # this process is a worker, which ends with its task
-        path, who = str(self._task.args["path"]), f"{self._task.args['who']} (pid {playbook})"
-        ended = self._start_holder(playbook, path, who)
+        who = f"{self._task.args['who']} (pid {playbook})"
+        exit_status = self._start_holder(playbook, path, who)
         deadline = time.monotonic() + _TAKE_SECONDS
         while time.monotonic() < deadline:
-            refused = bool(select.select([ended], [], [], 0)[0])  # checked first: the file then names the holder
-            answer = self._low_level_execute_command(f"cat {path}.who")
-            if answer["stdout"].strip() == who:
-                return result
-            if refused and answer["rc"] != 0:
-                return result | {
-                    "skipped": True,
-                    "msg": answer["stderr"],
-                }  # no root access: the next task reports it
-            if refused:
-                holder = answer["stdout"].strip()
-                # A host can take hours to notice that the other machine has lost its power.
-                way_out = f"If that machine is gone, `sudo rm {path}` on {self._task.delegate_to} lets others go on."
-                return result | {"refused": f"{holder} is changing this service: wait for its end. {way_out}"}
-        return result | {"refused": f"The lock {path} was not taken within {_TAKE_SECONDS} s: try again."}
+            ended = bool(select.select([exit_status], [], [], 0)[0])  # checked first: the file then names the holder
+            holder = self._read_holder(path)
+            if ended:
+                return _refusal(os.read(exit_status, 1), holder, host, path)
+            if holder == who:
+                return ""
+        return f"{host}: cannot take the lock {path} within {_TAKE_SECONDS} s: check the load of that host."
+
+    def _read_holder(self, path: str) -> str:
+        answer = self._low_level_execute_command(f'echo "{_MARK}$(cat {path}.who 2>/dev/null){_MARK}"')
+        if answer["rc"]:
+            raise AnsibleError(" ".join((answer["stdout"] or answer["stderr"]).split()))
+        return str(answer["stdout"].split(_MARK)[-2])
 
     def _start_holder(self, playbook: int, path: str, who: str) -> int:
-        """Starts the holder in a new process. Returns a descriptor that becomes readable when the holder ends."""
-        ended, ends = os.pipe()
+        """Starts the holder in a new process. Returns a pipe that receives its exit status as one byte."""
+        reader, writer = os.pipe()
         if os.fork():
-            os.close(ends)
-            return ended
-        os.setsid()
-        threading.Thread(target=_end_with, args=(os.pidfd_open(playbook),), daemon=True).start()
-        try:  # sleep inherits the lock, and ends when the connection closes its terminal
-            holder = f"printf %s {shlex.quote(who)} > {path}.who; exec sleep infinity"
-            self._low_level_execute_command(f"flock --nonblock {path} sh -c {shlex.quote(holder)}")
+            os.close(writer)
+            return reader
+        try:
+            os.setsid()
+            threading.Thread(target=_end_with, args=(playbook,), daemon=True).start()
+            # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
+            holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
+            command = f"flock --wait 2 --conflict-exit-code {_BUSY} {path} sh -c {shlex.quote(holder)}"
+            os.write(writer, bytes([self._low_level_execute_command(command)["rc"]]))
         finally:
             os._exit(0)
 
 
+def _refusal(exit_status: bytes, holder: str, host: str, path: str) -> str:
+    if not exit_status:
+        return f"{host}: the SSH connection for the lock failed: check that sshd allows two sessions at a time."
+    if exit_status[0] != _BUSY:
+        return f"{host}: cannot write the lock {path}: check that {Path(path).parent} is writable and not full."
+    # A host can take long to notice that the other machine has lost its power.
+    remedy = f"If that machine is gone, run `sudo rm {path}` on {host}."
+    return f"{holder} is changing this service: wait until that playbook ends. {remedy}"
+
+
 def _end_with(playbook: int) -> None:
-    """Kills this process and its SSH connection when the playbook ends."""
-    select.select([playbook], [], [])
+    """Kills this process and its SSH connection when the playbook ends. Polls: conda's Python lacks os.pidfd_open."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        while "State:\tZ" not in Path(f"/proc/{playbook}/status").read_text():
+            time.sleep(_POLL_SECONDS)
     os.killpg(0, signal.SIGKILL)

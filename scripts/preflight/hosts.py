@@ -49,7 +49,7 @@ def problems(
         found += [f"{host}: {sentence}" for sentence in _host(settings[host], look)]
         if host in groups["masters"]:
             found += [f"{host}: {sentence}" for sentence in _master(settings[host], look, groups["masters"])]
-    found = found or list(_walls(settings, looks))
+    found = found or list(_firewalls(settings, looks))
     masters = {host: looks[host] for host in groups["masters"] if host in looks}
     return found or [
         *_founding(groups["masters"], masters, replaced),
@@ -70,25 +70,25 @@ def _host(settings: Settings, look: Look) -> Iterator[str]:
     if settings["service_ip"] not in look["addresses"].split():
         yield (
             f"service_ip (by default ansible_host) is {settings['service_ip']}, and the host's addresses are"
-            f" {look['addresses']}: set it to the one of them at which other hosts and clients reach it."
+            f" {look['addresses']}: set it to the one at which other hosts and clients reach it."
         )
     metrics = settings["tinysns_metrics_ip"]
     if metrics not in ("", "0.0.0.0", "127.0.0.1", *look["addresses"].split()):
-        yield f"tinysns_metrics_ip is {metrics}, and the host's addresses are {look['addresses']}."
+        yield f"tinysns_metrics_ip is {metrics}, and the host's addresses are {look['addresses']}: use one of them."
     if look["taken"]:
         yield (
-            f"another program has a port of ours: {look['taken']}; end it, or set another port"
+            f"another program uses a port of the service: {look['taken']}; stop it, or set another port"
             f" ({', '.join(PORTS)}, tinysns_metrics_port)."
         )
     if look["closed"]:
-        yield f"the service's user cannot pass {look['closed']}: `chmod o+x {look['closed']}` there lets it."
+        yield f"the service's user cannot enter {look['closed']}: run `chmod o+x {look['closed']}` there."
     yield from _foreign(settings, look, "tinysns_config")
 
 
 def _foreign(settings: Settings, look: Look, name: str) -> Iterator[str]:
     """Check that the folder contains nothing else, because destroy.yml removes it with its contents."""
     if other := look.get(f"{name}_holds", ""):
-        yield f"{name} is {settings[name]}, where something else is ({other}); it must be a folder of its own."
+        yield f"{name} is {settings[name]}, which contains other files ({other}); it must be a folder of its own."
 
 
 def _master(settings: Settings, look: Look, masters: list[str]) -> Iterator[str]:
@@ -96,15 +96,16 @@ def _master(settings: Settings, look: Look, masters: list[str]) -> Iterator[str]
     yield from _foreign(settings, look, "tinysns_data")
     parent = str(data).rpartition("/")[0]
     if not look["data_mb"]:
-        yield f"{parent} is missing: mount a disk for the data there, or make that folder on the system's own."
+        yield f"{parent} is missing: mount a disk for the data there, or create the folder."
     elif int(look["data_mb"]) < MIN_DATA_MB:
         yield f"{parent} has {look['data_mb']} MB, and the service needs {MIN_DATA_MB}: mount a larger disk there."
     members = [member.partition("=")[0] for member in look["members"].split(",") if member]
     if members and set(members) != set(masters):
         yield (
-            f"was founded with the masters {', '.join(members)}, and the inventory now has {', '.join(masters)}: their"
-            " names and number must stay as they were. Deploy with the inventory that they were founded with; for"
-            " another cluster in their place run playbooks/destroy.yml with that inventory first."
+            f"the cluster was created with the masters {', '.join(members)}, and the inventory has"
+            f" {', '.join(masters)}. To change their names or number and keep all posts, run playbooks/backup.yml and"
+            " playbooks/destroy.yml with the old inventory. Then run deploy.yml and playbooks/restore.yml with the new"
+            " one. See docs/backups.md, Move to a new cluster."
         )
     if look["stranded"]:
         yield (
@@ -125,16 +126,19 @@ def schema_version() -> int:
     return int(found[1])
 
 
-def _walls(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Iterator[str]:
-    """Find firewalls between new hosts. Hosts that already belong to a cluster do not look for any."""
-    for host, look in looks.items():
-        silent = [other for other in looks if settings[other]["service_ip"] in look.get("walled", "").split()]
-        if silent:
-            ports = ", ".join(str(settings[host][name]) for name in PORTS)
-            yield (
-                f"{host}: nothing comes back from {', '.join(silent)}. Let the firewall between them open these ports"
-                f" to all hosts of the service: {ports}."
-            )
+def _firewalls(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Iterator[str]:
+    """Name the blocked ports of each host that takes part. Other hosts may be down."""
+    for target in looks:
+        blocked = [
+            (source, int(endpoint.partition(":")[2]))
+            for source, look in looks.items()
+            for endpoint in look["blocked"].split()
+            if endpoint.startswith(f"{settings[target]['service_ip']}:")
+        ]
+        if blocked:
+            sources = ", ".join(sorted({source for source, _ in blocked}))
+            ports = ", ".join(map(str, sorted({port for _, port in blocked})))
+            yield f"{target}: {sources} cannot reach its TCP ports {ports}: open them in the firewall."
 
 
 def _release(masters: Mapping[str, Look]) -> Iterator[str]:
@@ -143,15 +147,15 @@ def _release(masters: Mapping[str, Look]) -> Iterator[str]:
     theirs = {host: int(look["schema"] or ours) for host, look in masters.items() if look["founded"]}
     if newer := [host for host, schema in theirs.items() if schema > ours]:
         yield (
-            f"{', '.join(newer)}: the data there is of a newer release than this checkout, which cannot read it: check"
+            f"{', '.join(newer)}: its data is from a newer release than this checkout, which cannot read it: check"
             " out that release, or a later one, and deploy from there."
         )
     elif older := [host for host, schema in theirs.items() if schema < ours and masters[host]["runs"] == "active"]:
         limit = "" if len(older) == len(masters) else f" --limit {','.join(older)}"
         yield (
-            f"{', '.join(older)}: the masters there are of an older release and do not speak with those of this one, so"
-            f" they cannot be replaced one by one. Run `ansible-playbook playbooks/stop.yml{limit}` and then"
-            " `ansible-playbook deploy.yml`: an outage of about a minute, and all data stays."
+            f"{', '.join(older)}: the masters run an older, incompatible release, so they cannot be upgraded one at a"
+            f" time. Run `ansible-playbook playbooks/stop.yml{limit}` and then `ansible-playbook deploy.yml`. The"
+            " outage takes about a minute, and all data stays."
         )
 
 
@@ -173,7 +177,7 @@ def _moved(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Itera
         stop = f"stop.yml --limit {moved[0]}" if alone else "stop.yml, which is an outage,"
         yield (
             f"{', '.join(moved)} would listen elsewhere (service_ip or a port has changed),"
-            f" where the others do not look yet: run playbooks/{stop} and then deploy again."
+            f" and the other hosts would lose contact: run playbooks/{stop} and then deploy again."
         )
 
 
@@ -195,28 +199,24 @@ def _founding(masters: list[str], looks: Mapping[str, Look], replaced: Collectio
     elif len(set(clusters.values())) > 1:
         each = ", ".join(f"{host} {cluster}" for host, cluster in clusters.items())
         yield (
-            "These data directories are of different clusters: bring the right disks back, or move what is in"
-            f" tinysns_data of the wrong ones away. {each}"
+            "The data folders belong to different clusters: mount the right disks, or move the"
+            f" contents of tinysns_data away on the wrong hosts. {each}"
         )
     elif empty and "founded" in states.values() and 2 * len(lost) >= len(masters):
         yield (
             f"{', '.join(lost)} have lost their data, and replace.yml needs more than half of the masters with theirs."
-            " What is left to do is to found the cluster anew, with a backup or with the state of a host that has it:"
-            " the end of docs/operations.md tells how (destroy.yml, deploy.yml, restore.yml). If all data was meant to"
-            " go, run ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes"
+            " Restore a backup, or the data of a remaining host, into a new cluster: see docs/backups.md. To delete all"
+            " data instead, run ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes"
         )
     elif empty and "founded" in states.values():
-        each = ", ".join(f"{host} {state}" for host, state in states.items())
         yield (
-            "Some masters were founded and others have an empty data directory. A lost disk is never founded again,"
-            " because its master would forget what it has promised; bring back what was in tinysns_data, or run"
-            f" ansible-playbook playbooks/replace.yml -e replace_host={empty[0]};"
-            f" --limit 'all:!{':!'.join(empty)}' deploys to the others meanwhile. {each}"
+            f"{', '.join(empty)}: the data folder is empty, but other masters have data. A master that has lost its"
+            " votes cannot rejoin. Mount its disk again, or run ansible-playbook playbooks/replace.yml"
+            f" -e replace_host={empty[0]}; --limit 'all:!{':!'.join(empty)}' deploys to the others."
         )
     elif set(states.values()) - {"founded"} and len(states) < len(masters):
         absent = [host for host in masters if host not in looks]
         yield (
-            f"{', '.join(host for host, state in states.items() if state != 'founded')} must be founded first, together"
-            f" with all other masters, and this deploy leaves {', '.join(absent)} out: run it without --limit, with"
-            " all hosts up."
+            f"Creating the cluster needs all masters, and this deploy leaves {', '.join(absent)} out: run it without"
+            " --limit, with all hosts up."
         )

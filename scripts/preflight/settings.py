@@ -32,6 +32,8 @@ PORTS = (
 )
 PORTS_OF_METRICS = 3  # of the router, the master and the slave, in this order
 FOLDERS = ("tinysns_config", "tinysns_data", "release_root")
+OBSOLETE = ("base_min_python", "base_min_data_mb")  # roles/cluster/tasks/inventory.yml warns about them
+MAX_HOST_NAME = 64 - len(".operator")  # X.509 limits the common name of a certificate to 64 characters
 KILL_SPARE_SECONDS = 5  # in each kill window, all masters should be up for at least this long
 
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
@@ -44,7 +46,7 @@ _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/m
 
 def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> list[str]:
     """Return a sentence for each mistake. Addresses are checked only if the groups are right."""
-    found = list(_groups(groups)) or list(_addresses(hosts))
+    found = list(_groups(groups)) or [*_addresses(hosts), *_certificate_names(hosts)]
     specs = specifications()
     by_sentence: dict[str, list[str]] = {}
     for host, values in hosts.items():
@@ -82,12 +84,6 @@ def limits(spec: Spec) -> tuple[float, float] | None:
 
 def _groups(groups: Mapping[str, list[str]]) -> Iterator[str]:
     router, masters, slaves = (groups.get(name, []) for name in ("router", "masters", "slaves"))
-    if not router and not masters:
-        yield (
-            "There is no cluster in this inventory: give yours with -i, as inventory/four-hosts.example.yml shows it."
-            " (Ansible reads no ansible.cfg in a folder that everybody may write to, nor when it is started elsewhere.)"
-        )
-        return
     if len(router) != 1:
         yield f"The inventory needs one host in the group `router`; it has {_listed(router)}."
     if len(masters) not in (3, 4):
@@ -98,7 +94,7 @@ def _groups(groups: Mapping[str, list[str]]) -> Iterator[str]:
             f" these are in one only: {_listed(odd)}."
         )
     if strange := [host for host in {*router, *masters} if not _PATH.fullmatch(f"/{host}")]:
-        yield f"Names of hosts are letters, digits, dots and dashes; these are not: {_listed(sorted(strange))}."
+        yield f"Host names may contain only letters, digits, dots and dashes; rename: {_listed(sorted(strange))}."
 
 
 def _addresses(hosts: Mapping[str, Values]) -> Iterator[str]:
@@ -110,6 +106,16 @@ def _addresses(hosts: Mapping[str, Values]) -> Iterator[str]:
         )
     elif len(set(addresses.values())) < len(addresses):
         yield f"Two hosts of the inventory have the same service_ip; they are {_listed(list(addresses.values()))}."
+
+
+def _certificate_names(hosts: Mapping[str, Values]) -> Iterator[str]:
+    for host, values in hosts.items():
+        uses_tls = str(values.get("tinysns_mutual_tls")).lower() not in _NO
+        if uses_tls and (len(host) > MAX_HOST_NAME or not host.isascii()):
+            yield (
+                f"{host}: certificates allow host names of at most {MAX_HOST_NAME} ASCII characters; use a short name"
+                " in the inventory, and put this one into ansible_host."
+            )
 
 
 def _is_ipv4(text: str) -> bool:
@@ -131,6 +137,8 @@ def _host(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
     effective = {name: spec["default"] for name, spec in specs.items() if "default" in spec} | dict(values)
     wrong = False
     for name, value in values.items():
+        if name in OBSOLETE:
+            continue
         sentence = _unknown(name, specs) if name not in specs else _value(name, value, specs[name])
         if sentence:
             wrong = True
@@ -142,7 +150,7 @@ def _host(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
 def _unknown(name: str, specs: Mapping[str, Spec]) -> str:
     near = difflib.get_close_matches(name, specs, 1, 0.6)
     meant = f"did you mean {near[0]}?" if near else "roles/*/README.md lists them."
-    return f"{name} is no setting of any role; {meant}"
+    return f"{name} is not a setting; {meant}"
 
 
 def _value(name: str, value: object, spec: Spec) -> str:
@@ -190,15 +198,15 @@ def _together(values: Values) -> Iterator[str]:
     metrics = int(number("tinysns_metrics_port"))
     if taken := set(ports) & set(range(metrics, metrics + PORTS_OF_METRICS)):
         yield (
-            f"tinysns_metrics_port is {metrics}; it and the two behind it are for metrics, and"
+            f"tinysns_metrics_port is {metrics}; metrics use it and the next two, and"
             f" {_listed(sorted(map(str, taken)))} is another port of the service."
         )
     if all(str(values[name]).lower() in _NO for name in ("tinysns_plaintext", "tinysns_mutual_tls")):
-        yield "tinysns_plaintext and tinysns_mutual_tls are both false: no client could come in; set one to true."
+        yield "tinysns_plaintext and tinysns_mutual_tls are both false: no client could connect; set one to true."
     delay, window = number("slave_restart_delay_seconds"), number("slave_kill_window_seconds")
     if delay > window - KILL_SPARE_SECONDS:
         yield (
-            f"slave_restart_delay_seconds is {delay:g}; it must lie between 0 and {window - KILL_SPARE_SECONDS:g}, or"
+            f"slave_restart_delay_seconds is {delay:g}; it must be between 0 and {window - KILL_SPARE_SECONDS:g}, or"
             f" less than {KILL_SPARE_SECONDS} s of the kill window of {window:g} s (slave_kill_window_seconds) are left"
             " in which all masters are up."
         )
@@ -215,18 +223,18 @@ def _together(values: Values) -> Iterator[str]:
 def _folders(paths: Mapping[str, str]) -> Iterator[str]:
     for name in ("tinysns_config", "tinysns_data"):  # destroy.yml removes them with their contents
         if paths[name] in _SYSTEM or paths[name].count("/") < 2:
-            yield f"{name} is {paths[name]}; it must be a folder of its own below such a one."
+            yield f"{name} is {paths[name]}; it must be a folder of its own, such as /srv/data/tinysns."
     for name, path in paths.items():
         hidden = next((folder for folder in _HIDDEN if f"{path}/".startswith(f"{folder}/")), "")
         if name == "tinysns_data" and hidden == "/home":
             if path.count("/") < 3:  # its unit sees only the parent folder of the data, and nothing else of /home
-                yield f"{name} is {path}; below /home it must lie one folder deeper, as /home/sns/data does."
+                yield f"{name} is {path}; below /home it must be one folder deeper, as /home/sns/data does."
         elif hidden:
-            yield f"{name} is {path}; nothing below {hidden} can be used: it is not kept, or units do not see it."
+            yield f"{name} is {path}; nothing below {hidden} can be used: it is temporary, or hidden from units."
     for one in FOLDERS:
         for other in ("tinysns_config", "tinysns_data"):
             if one != other and f"{paths[one]}/".startswith(f"{paths[other]}/"):
-                yield f"{one} is {paths[one]}; it must not lie in {other}, {paths[other]}."
+                yield f"{one} is {paths[one]}; it must not be in {other}, {paths[other]}."
 
 
 # -- between hosts -----------------------------------------------------------------------------------------------------

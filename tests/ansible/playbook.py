@@ -16,7 +16,7 @@ _RECAP = re.compile(r"^(\S+)\s+: ok=\d+\s+changed=(\d+)\s+unreachable=(\d+)\s+fa
 
 @dataclass(frozen=True)
 class Outcome:
-    """Of one run."""
+    """The result of one run."""
 
     status: int
     output: str
@@ -25,6 +25,11 @@ class Outcome:
     def prose(self) -> str:
         """The output without its line breaks, which fall anywhere in a long message."""
         return " ".join(self.output.split())
+
+    @property
+    def errors(self) -> str:
+        """The error messages, without the lines of source code that Ansible quotes."""
+        return "\n".join(line for line in self.output.splitlines() if line.startswith("[ERROR]"))
 
     @property
     def changed(self) -> dict[str, int]:

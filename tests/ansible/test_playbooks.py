@@ -6,6 +6,8 @@ What they say in which case is in test_preflight.py.
 import json
 import os
 import re
+import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -13,6 +15,7 @@ import pytest
 import yaml
 
 from tests.ansible.playbook import REPOSITORY, Outcome, play
+from tinysns.storage.schema import write_empty
 
 HOSTS = {host: f"127.0.0.{n}" for n, host in enumerate("abcd", 1)}
 
@@ -49,7 +52,8 @@ def all_but_the_first_are_here(folder: Path) -> Path:
 
 def with_another_sns(name: str, folder: Path) -> str:
     """The text of a playbook that asks the command `sns` in this folder, from which it can run."""
-    (folder / "library").symlink_to(REPOSITORY / "playbooks" / "library")
+    for part in ("library", "action_plugins", "roles", "invocation.yml"):
+        (folder / part).symlink_to(REPOSITORY / "playbooks" / part)
     return (REPOSITORY / "playbooks" / name).read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
 
 
@@ -61,7 +65,7 @@ def test_a_mistake_is_told_before_any_host_is_asked(tmp_path: Path) -> None:
     outcome = preflight(inventory(tmp_path, router_policy="random", slave_por=4012))
     assert outcome.status != 0
     assert "router_policy is 'random'; it must be available or balanced." in outcome.prose
-    assert "slave_por is no setting of any role; did you mean slave_port?" in outcome.prose
+    assert "slave_por is not a setting; did you mean slave_port?" in outcome.prose
     assert "UNREACHABLE" not in outcome.output
     assert outcome.hosts == {"localhost"}
 
@@ -76,16 +80,47 @@ def test_it_works_from_another_folder_without_its_configuration(tmp_path: Path) 
 
 
 def test_a_host_that_cannot_be_reached_is_named(tmp_path: Path) -> None:
-    outcome = preflight(inventory(tmp_path))
+    outcome = preflight(inventory(tmp_path, base_min_python="3.11"))
+    assert "base_min_python and base_min_data_mb are ignored" in outcome.prose
     assert outcome.status != 0
     assert "a (127.0.0.1) cannot be reached over SSH:" in outcome.prose
     assert not outcome.changed
 
 
-def test_without_an_inventory_nothing_is_deployed(tmp_path: Path) -> None:
-    outcome = preflight(tmp_path / "nothing.yml")
+def first_file(playbook: Path) -> str:
+    """The name of the file with the first play."""
+    imported = yaml.safe_load(playbook.read_text())[0].get("ansible.builtin.import_playbook")
+    return first_file(playbook.parent / imported) if imported else playbook.name
+
+
+def test_every_playbook_first_checks_how_it_was_started() -> None:
+    for playbook in (REPOSITORY / "deploy.yml", *REPOSITORY.glob("playbooks/*.yml")):
+        if not re.search(r"(?im)^# .*(a|last) part of", playbook.read_text()):
+            assert first_file(playbook) == "invocation.yml", playbook
+
+
+@pytest.mark.parametrize("arguments", [["deploy.yml"], ["playbooks/backup.yml"], ["playbooks/stop.yml", "--limit=b"]])
+def test_a_playbook_fails_without_an_inventory(tmp_path: Path, arguments: list[str]) -> None:
+    outcome = play(*arguments, "-i", str(tmp_path / "nothing.yml"))
     assert outcome.status != 0
-    assert "There is no cluster in this inventory: give yours with -i" in outcome.prose
+    assert "There is no cluster in this inventory: give yours with -i" in outcome.errors
+
+
+@pytest.mark.parametrize(
+    ("option", "strategy", "sentence"),
+    [
+        ("--tags=config", "linear", "nothing would run: leave out --tags"),
+        ("--limit=web", "linear", "--limit web selects no host of the cluster"),
+        ("--limit=all", "free", "The strategy is free, and hosts must take each step together"),
+        ("-einvocation_oldest_ansible=99", "linear", "and the playbooks need 99 or newer: run `make setup`"),
+    ],
+)
+def test_a_run_that_cannot_work_is_refused(tmp_path: Path, option: str, strategy: str, sentence: str) -> None:
+    environment = os.environ | {"ANSIBLE_STRATEGY": strategy}
+    outcome = preflight(inventory(tmp_path), "-i", "web,", option, environment=environment)
+    assert outcome.status != 0
+    assert sentence in outcome.errors
+    assert "Take the lock" not in outcome.output
 
 
 def test_who_is_not_known_to_serve_counts_as_down(tmp_path: Path) -> None:
@@ -147,7 +182,7 @@ def test_what_is_not_well_is_said_also_while_the_first_host_is_away(tmp_path: Pa
     environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     outcome = play(str(playbook), "-i", str(path), "-e", "verify_seconds=1", environment=environment)
     assert outcome.status != 0
-    assert "The service did not answer as it should within 1 s" in outcome.prose, outcome.output
+    assert "The service did not become healthy within 1 s" in outcome.prose, outcome.output
     assert "playbooks/start.yml starts it. not well: d refuses" in outcome.prose
     without_it = play(str(playbook), "-i", str(path), "--limit", "all:!a:!d", environment=environment)
     assert without_it.status == 0, without_it.output
@@ -184,12 +219,59 @@ def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> No
     sns = tmp_path / "sns"
     sns.write_text(f"#!/bin/sh\necho '{json.dumps({'leader': 'b', 'masters': masters})}'\n")
     sns.chmod(0o755)
-    (backup,) = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
-    backup["tasks"][2:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
+    _, backup = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
+    backup["tasks"][4:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
     playbook = tmp_path / "backup.yml"
     playbook.write_text(yaml.safe_dump([backup]))
     outcome = play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path)))
     assert outcome.status == 0, outcome.output
+
+
+def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stopped(tmp_path: Path) -> None:
+    for name, script in {"sns": "exit 2", "systemctl": "echo $UNIT_STATE"}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    data, backups, playbook = tmp_path / "data", tmp_path / "backups", tmp_path / "backup.yml"
+    data.mkdir()
+    (data / "cluster.json").write_text("{}")
+    playbook.write_text(with_another_sns("backup.yml", tmp_path))
+    path = inventory(tmp_path, ansible_become=False, ansible_connection="local", tinysns_data=str(data))
+    command = (str(playbook), "-i", str(path), "-e", f"backup_folder={backups} backup_room={tmp_path}")
+    environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    running = play(*command, environment=environment | {"UNIT_STATE": "active"})
+    assert running.status != 0
+    assert "Run playbooks/stop.yml, then this playbook" in running.errors
+    assert not backups.exists()
+    stopped = play(*command, environment=environment | {"UNIT_STATE": "inactive"})
+    assert stopped.status == 0, stopped.output
+    (folder,) = backups.iterdir()
+    for host in HOSTS:
+        with tarfile.open(folder / f"{host}.tar.gz") as archive:
+            assert archive.getnames() == [".", "./cluster.json"]
+    assert not list(tmp_path.glob("tinysns-backup-*"))
+
+
+def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:
+    (tmp_path / "state/0").mkdir(parents=True)
+    (tmp_path / "state/current").write_text("0")
+    write_empty(tmp_path / "state/0/sns.db", "c1")
+    for name in ("id", "cat"):
+        (tmp_path / name).symlink_to(f"/bin/{name}")
+    (tmp_path / "files").symlink_to(REPOSITORY / "roles/master/files")
+    script = tmp_path / "sns-sql"
+    template = {"src": str(REPOSITORY / "roles/master/templates/sns-sql.j2"), "dest": str(script), "mode": "0755"}
+    settings = {"tinysns_user": tmp_path.owner(), "tinysns_data": str(tmp_path), "tinysns_python": sys.executable}
+    playbook = tmp_path / "sql.yml"
+    playbook.write_text(yaml.safe_dump([{"hosts": "localhost", "vars": settings, "tasks": [{"template": template}]}]))
+    assert play(str(playbook), "-i", str(inventory(tmp_path, ansible_become=False))).status == 0
+
+    def sql(*arguments: str) -> tuple[int, str]:
+        done = subprocess.run([script, *arguments], env={"PATH": str(tmp_path)}, capture_output=True, text=True)
+        return done.returncode, done.stdout + done.stderr
+
+    assert sql("DELETE FROM meta") == (1, "sns-sql: attempt to write a readonly database\n")
+    assert sql("-header", "SELECT id, cluster_id FROM meta") == (0, "id|cluster_id\n1|c1\n")
+    assert "CREATE TABLE posts(" in sql(".schema")[1]
 
 
 def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
@@ -242,4 +324,4 @@ def test_only_a_restore_that_was_interrupted_half_way_goes_on(tmp_path: Path) ->
 def test_destroy_asks_first(tmp_path: Path) -> None:
     outcome = play("playbooks/destroy.yml", "-i", str(inventory(tmp_path)))
     assert outcome.status != 0
-    assert "Say -e destroy_confirm=yes if you mean it." in outcome.prose
+    assert "To confirm, add -e destroy_confirm=yes." in outcome.prose

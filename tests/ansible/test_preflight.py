@@ -5,18 +5,20 @@ Here preflight is asked as roles/cluster/tasks/check.yml asks it, without Ansibl
 
 import json
 from collections.abc import Mapping
+from pathlib import Path
 
 import pytest
 from preflight import check
 from preflight.hosts import schema_version
 
+from tests import certificates
 from tests.ansible.specs import SET_ALONE, specifications
 
 ALL = "abcd"
 ADDRESSES = {host: f"192.0.2.{n}" for n, host in enumerate("abcde", 1)}
 MEMBERS = "a=1,b=2,c=3,d=4"
 FINE = {
-    "python": "3.11", "machine": "x86_64", "init": "systemd", "sqlite3": "", "data_mb": "2000",
+    "python": "3.11", "machine": "x86_64", "init": "systemd", "blocked": "", "data_mb": "2000",
     "addresses": "10.0.0.1 192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4", "closed": "", "taken": "",
     "members": "", "founded": "", "cluster": "", "owner": "", "stranded": "", "listens": "", "tls": "", "schema": "",
     "runs": "inactive",
@@ -46,7 +48,6 @@ def preflight(
 @pytest.mark.parametrize(
     ("groups", "sentence"),
     [
-        ({"router": "", "masters": "", "slaves": ""}, "There is no cluster in this inventory: give yours with -i"),
         ({"router": ""}, "The inventory needs one host in the group `router`; it has none."),
         ({"router": "ab"}, "The inventory needs one host in the group `router`; it has a, b."),
         ({"masters": "ab", "slaves": "ab"}, "needs three or four hosts in the group `masters`; it has a, b."),
@@ -62,7 +63,7 @@ def test_wrong_groups(groups: dict[str, str], sentence: str) -> None:
     ("settings", "sentence"),
     [
         ({"slave_restart_delay_seconds": "soon"}, "slave_restart_delay_seconds is soon; it must be a number"),
-        ({"slave_restart_delay_seconds": 26}, "slave_restart_delay_seconds is 26; it must lie between 0 and 25, or"),
+        ({"slave_restart_delay_seconds": 26}, "slave_restart_delay_seconds is 26; it must be between 0 and 25, or"),
         ({"slave_restart_delay_seconds": -1}, "slave_restart_delay_seconds is -1; it must be a number between 0 and"),
         ({"slave_stuck_seconds": 1}, "slave_stuck_seconds is 1; it must be a number between 5 and 3600."),
         ({"master_reserve_mb": -64}, "master_reserve_mb is -64; it must be a whole number between 16 and"),
@@ -70,17 +71,17 @@ def test_wrong_groups(groups: dict[str, str], sentence: str) -> None:
         ({"master_heartbeat_ms": 200}, "must be at most a third of master_election_ms, which is 400."),
         ({"master_single_login": "perhaps"}, "master_single_login is 'perhaps'; it must be true or false."),
         ({"router_policy": "random"}, "router_policy is 'random'; it must be available or balanced."),
-        ({"slave_restart_delay": 3}, "is no setting of any role; did you mean slave_restart_delay_seconds?"),
+        ({"slave_restart_delay": 3}, "is not a setting; did you mean slave_restart_delay_seconds?"),
         ({"router_port": 80}, "router_port is 80; it must be a whole number between 1024 and 65535."),
         ({"slave_port": 3011}, "must be different ports; they are 3010, 3011, 3011, 3013, 3014, 3015, 3016, 3017."),
-        ({"slave_port": 3022}, "tinysns_metrics_port is 3020; it and the two behind it are for metrics, and 3022 is"),
-        ({"tinysns_plaintext": "no", "tinysns_mutual_tls": False}, "are both false: no client could come in"),
+        ({"slave_port": 3022}, "tinysns_metrics_port is 3020; metrics use it and the next two, and 3022 is"),
+        ({"tinysns_plaintext": "no", "tinysns_mutual_tls": False}, "are both false: no client could connect"),
         ({"tinysns_metrics_ip": "here"}, "tinysns_metrics_ip is 'here'; it must be a literal IPv4 address, or empty"),
         ({"tinysns_config": "sns"}, "tinysns_config is 'sns'; it must be an absolute path"),
         ({"tinysns_config": "/etc"}, "tinysns_config is /etc; it must be a folder of its own"),
-        ({"tinysns_data": "/home/data"}, "below /home it must lie one folder deeper, as /home/sns/data does."),
+        ({"tinysns_data": "/home/data"}, "below /home it must be one folder deeper, as /home/sns/data does."),
         ({"tinysns_python": "/root/bin/python3"}, "nothing below /root can be used"),
-        ({"release_root": "/etc/tinysns/releases"}, "it must not lie in tinysns_config, /etc/tinysns."),
+        ({"release_root": "/etc/tinysns/releases"}, "it must not be in tinysns_config, /etc/tinysns."),
         ({"tinysns_user": "a b"}, "tinysns_user is 'a b'; it must be a name"),
         ({"base_packages": "sqlite3"}, 'base_packages is sqlite3; it must be a list like ["sqlite3"]'),
         ({"service_ip": "beta.example"}, "must be a literal IPv4 address, and is not for a, b, c, d."),
@@ -97,6 +98,23 @@ def test_a_setting_of_one_host_names_the_host() -> None:
     assert "master_port must be the same on all hosts; it is a 3011, b 4011, c 3011, d 3011." in said
     said = preflight(only={"c": {"tinysns_mutual_tls": False}})
     assert said == "tinysns_mutual_tls must be the same on all hosts; it is a true, b true, c false, d true."
+
+
+def test_obsolete_settings_are_ignored() -> None:
+    assert preflight(settings={"base_min_python": "3.9", "base_min_data_mb": 1}) == ""
+
+
+def test_the_longest_accepted_host_name_gets_certificates(tmp_path: Path) -> None:
+    def problems(name: str) -> list[str]:
+        hosts = [name, "b", "c"]
+        lines = [{"router": ["b"], "masters": hosts, "slaves": hosts}]
+        addresses = [[host, "service_ip", f"192.0.2.{n}"] for n, host in enumerate(hosts, 1)]
+        return check(map(json.dumps, [*lines, *addresses]))
+
+    assert problems("a" * 55) == []
+    certificates.make(tmp_path, f"{'a' * 55}.operator")
+    for name in ("a" * 56, "bär"):
+        assert "host names of at most 55 ASCII characters; use a short name" in problems(name)[0]
 
 
 def test_all_mistakes_are_told_at_once() -> None:
@@ -124,16 +142,17 @@ def test_good_hosts(look: dict[str, str]) -> None:
         ({"init": "bash"}, "b: its first process is bash, and the service needs systemd."),
         ({"python": ""}, "b: /usr/bin/python3 is missing, and the service needs 3.11 or newer: install one, and name"),
         ({"python": "3.9"}, "b: /usr/bin/python3 is 3.9, and the service needs 3.11 or newer: install one, and name"),
-        ({"addresses": "10.0.0.2"}, "is 192.0.2.2, and the host's addresses are 10.0.0.2: set it to the one of them"),
-        ({"data_mb": ""}, "b: /srv/data is missing: mount a disk for the data there, or make that folder on"),
+        ({"addresses": "10.0.0.2"}, "is 192.0.2.2, and the host's addresses are 10.0.0.2: set it to the one at which"),
+        ({"data_mb": ""}, "b: /srv/data is missing: mount a disk for the data there, or create the folder."),
         ({"data_mb": "99"}, "b: /srv/data has 99 MB, and the service needs 256: mount a larger disk there."),
-        ({"walled": "192.0.2.1 192.0.2.9"}, "b: nothing comes back from a. Let the firewall between them open"),
-        ({"taken": "3010 (by nginx, pid 7)"}, "b: another program has a port of ours: 3010 (by nginx, pid 7)"),
-        ({"closed": "/srv"}, "b: the service's user cannot pass /srv: `chmod o+x /srv` there lets it."),
-        ({"tinysns_config_holds": "passwd"}, "b: tinysns_config is /etc/tinysns, where something else is (passwd)"),
-        ({"members": "a=1"}, "b: was founded with the masters a, and the inventory now has a, b, c, d:"),
+        ({"blocked": "192.0.2.1:3015 192.0.2.1:3013 192.0.2.9:3010"}, "a: b cannot reach its TCP ports 3013, 3015:"),
+        ({"members": "a=1,b=2,c=3,x=4"}, "keep all posts, run playbooks/backup.yml and playbooks/destroy.yml with the"),
+        ({"taken": "3010 (by nginx, pid 7)"}, "b: another program uses a port of the service: 3010 (by nginx, pid 7)"),
+        ({"closed": "/srv"}, "b: the service's user cannot enter /srv: run `chmod o+x /srv` there."),
+        ({"tinysns_config_holds": "passwd"}, "b: tinysns_config is /etc/tinysns, which contains other files (passwd)"),
+        ({"members": "a=1"}, "b: the cluster was created with the masters a, and the inventory has a, b, c, d."),
         ({"founded": "", "owner": ""}, "playbooks/replace.yml -e replace_host=b; --limit 'all:!b' deploys"),
-        ({"cluster": "c2"}, "These data directories are of different clusters: bring the right disks back"),
+        ({"cluster": "c2"}, "The data folders belong to different clusters: mount the right disks"),
         ({"cluster": ""}, "b: cluster.json in tinysns_data is damaged: put it back"),
         ({"founded": "", "owner": "", "stranded": "/srv/old"}, "the data is in /srv/old: run playbooks/stop.yml, move"),
         ({"owner": "root"}, "b: the data in /srv/data/tinysns belongs to root, and tinysns_user is tinysns"),
@@ -166,13 +185,13 @@ def test_a_release_that_does_not_speak_with_the_one_that_runs_is_not_rolled_out(
     now = schema_version()
     old = FOUNDED | {"runs": "active", "schema": str(now - 1), "listens": 'address = "192.0.2.9:1"'}
     said = preflight(looks=dict.fromkeys(ALL, old))
-    assert said.startswith("a, b, c, d: the masters there are of an older release and do not speak with those of this")
+    assert said.startswith("a, b, c, d: the masters run an older, incompatible release")
     assert "Run `ansible-playbook playbooks/stop.yml` and then `ansible-playbook deploy.yml`" in said
     assert preflight(looks=dict.fromkeys(ALL, old | {"runs": "inactive"})) == ""
     left_behind = dict.fromkeys(ALL, FOUNDED | {"schema": str(now)}) | {"b": old}
     assert "Run `ansible-playbook playbooks/stop.yml --limit b` and then" in preflight(looks=left_behind)
     newer = FOUNDED | {"schema": str(now + 1)}
-    assert "b: the data there is of a newer release than this checkout" in preflight(looks=left_behind | {"b": newer})
+    assert "b: its data is from a newer release than this checkout" in preflight(looks=left_behind | {"b": newer})
 
 
 def test_a_host_that_is_replaced_may_be_empty_and_ids_may_be_any() -> None:
@@ -194,9 +213,7 @@ def test_where_too_few_have_their_data_no_host_can_be_replaced() -> None:
 
 
 def test_founding_needs_all_hosts_and_a_change_does_not() -> None:
-    assert "b must be founded first, together with all other masters, and this deploy leaves a, c, d out" in preflight(
-        looks={"b": FINE}
-    )
+    assert "Creating the cluster needs all masters, and this deploy leaves a, c, d out" in preflight(looks={"b": FINE})
     assert preflight(looks={"b": FOUNDED}) == ""
 
 

@@ -58,10 +58,10 @@ def test_what_cannot_be_put_there_is_named(tmp_path: Path) -> None:
     file = {"path": str(tmp_path / "a.toml"), "mode": "0644", "content": ""}
     said = put(file | {"owner": "nobody-knows"})
     assert (said["failed"], said["msg"]) == (
-        True, f"{tmp_path}/a.toml cannot be put there: no such user: 'nobody-knows'",
+        True, f"cannot write {tmp_path}/a.toml: no such user: 'nobody-knows'",
     )  # fmt: skip
     put(file)
-    assert "/a.toml/b.toml cannot be put there: " in put(file | {"path": f"{tmp_path}/a.toml/b.toml"})["msg"]
+    assert "/a.toml/b.toml: [Errno" in put(file | {"path": f"{tmp_path}/a.toml/b.toml"})["msg"]
     assert os.listdir(tmp_path) == ["a.toml"]
 
 

@@ -61,8 +61,8 @@ def usual_inventory() -> dict[str, Any]:
 
 @pytest.fixture
 def walled() -> Iterator[str]:
-    """A firewall before h3 leaves the packets of other hosts without an answer."""
-    rule = 'type filter hook input priority 0; iifname "eth1" tcp dport 3010-3017 drop'
+    """The firewall of h3 allows only the ports of release 0.1.0."""
+    rule = 'type filter hook input priority 0; iifname "eth1" tcp dport 3013-3017 drop'
     on_host("h3", f"sudo nft 'table inet wall {{ chain incoming {{ {rule}; }}; }}'")
     yield "h3"
     on_host("h3", "sudo nft delete table inet wall")
@@ -71,7 +71,7 @@ def walled() -> Iterator[str]:
 def test_a_firewall_between_the_hosts_is_found_before_anything_is_changed(walled: str) -> None:
     outcome = deploy()
     assert outcome.status != 0
-    assert f"h1: nothing comes back from {walled}. Let the firewall between them open these ports" in outcome.prose
+    assert f"{walled}: h1, h2, h4 cannot reach its TCP ports 3013, 3014, 3015, 3016, 3017:" in outcome.prose
     assert outcome.changed == {}
 
 
@@ -81,11 +81,17 @@ def deployed() -> None:
     assert outcome.status == 0, outcome.output
 
 
+def test_a_firewall_is_also_found_in_an_existing_cluster(deployed: None, walled: str) -> None:
+    outcome = play("playbooks/preflight.yml")
+    assert outcome.status != 0
+    assert f"{walled}: h1, h2, h4 cannot reach its TCP ports 3013, 3014, 3015, 3016, 3017:" in outcome.prose
+
+
 def test_another_number_of_masters_is_refused_before_anything_is_changed(deployed: None) -> None:
     before = main_pids("tinysns-slave")
     outcome = deploy("-i", "inventory/lab-three.yml")
     assert outcome.status != 0
-    assert "founded with the masters h1, h2, h3, h4, and the inventory now has h1, h2, h3:" in outcome.prose
+    assert "created with the masters h1, h2, h3, h4, and the inventory has h1, h2, h3." in outcome.prose
     assert outcome.changed == {}
     assert main_pids("tinysns-slave") == before
 
@@ -111,7 +117,7 @@ def test_two_deploys_at_once_are_refused_also_while_the_first_host_is_down(tmp_p
         with somebody_deploys(host):
             outcome = play("playbooks/preflight.yml", *arguments)
         assert outcome.status != 0
-        assert "ann is changing this service: wait for its end." in outcome.prose
+        assert "ann is changing this service: wait until that playbook ends." in outcome.prose
         assert "Inspect the hosts" not in outcome.output  # nothing is done on any other host either
 
 
@@ -140,9 +146,7 @@ def test_a_lost_disk_is_not_founded_again_and_its_host_is_replaced_and_moves_und
     before = main_pids("tinysns-slave", "123")
     outcome = deploy()
     assert outcome.status != 0
-    assert "A lost disk is never founded again" in outcome.prose
-    assert "h3 founded" in outcome.prose
-    assert f"{lost_disk} empty" in outcome.prose
+    assert f"{lost_disk}: the data folder is empty, but other masters have data." in outcome.prose
     assert f"playbooks/replace.yml -e replace_host={lost_disk}" in outcome.prose
     assert outcome.changed == {}
     assert main_pids("tinysns-slave", "123") == before

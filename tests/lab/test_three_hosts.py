@@ -135,7 +135,7 @@ def test_it_does_not_become_one_of_four_masters(tmp_path: Path) -> None:
     finally:
         good("up", "--hosts", "3")
     assert outcome.status != 0
-    assert "was founded with the masters h1, h2, h3, and the inventory now has h1, h2, h3, h4:" in outcome.prose
+    assert "created with the masters h1, h2, h3, and the inventory has h1, h2, h3, h4." in outcome.prose
     assert "playbooks/destroy.yml" in outcome.prose
     assert not outcome.changed
     assert untouched() == before

@@ -17,5 +17,5 @@
           #!/bin/sh
           # written by ansible
           echo 'Tiny SNS runs here: {{ base_runs | join(", ") }}.'
-          echo 'How is it? `sns status`. What happened here? `sns why`.'
+          echo 'Run `sns status` for the state of the cluster, and `sns why` for recent events on this host.'
         mode: "0755"

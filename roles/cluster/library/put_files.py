@@ -35,7 +35,7 @@ def main() -> None:
         for file in arguments["files"]:
             differences += put(**file, dry=arguments["_ansible_check_mode"])
     except (OSError, LookupError) as problem:  # LookupError: unknown user or group
-        print(json.dumps({"failed": True, "msg": f"{file['path']} cannot be put there: {problem}"}))
+        print(json.dumps({"failed": True, "msg": f"cannot write {file['path']}: {problem}"}))
         sys.exit(1)
     # Without --diff, no contents are returned, because files may contain keys.
     print(json.dumps({"changed": bool(differences), "diff": differences if arguments["_ansible_diff"] else []}))

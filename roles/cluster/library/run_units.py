@@ -41,8 +41,8 @@ def main() -> None:
 
 def differ(units: list[str], state: str, enabled: bool | None) -> bool:
     """Whether a unit is not yet in the requested state."""
-    ended = [said in ("inactive", "failed") for said in systemctl("is-active", *units).stdout.split()]
-    on = [said == "enabled" for said in systemctl("is-enabled", *units).stdout.split()]
+    ended = [answer in ("inactive", "failed") for answer in systemctl("is-active", *units).stdout.split()]
+    on = [answer == "enabled" for answer in systemctl("is-enabled", *units).stdout.split()]
     return (state == "started") in ended or (enabled is not None and (not enabled) in on)
 
 

@@ -14,6 +14,19 @@ tinysns_tls_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ rou
 # The routers' addresses for reports of masters.
 tinysns_inner_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ router_inner_port) }}"
 
+# The addresses and ports that this host must reach on the other hosts.
+cluster_endpoints: |
+  {% for host in (groups['router'] + groups['masters']) | unique if host != inventory_hostname %}
+  {% set ip = hostvars[host]['service_ip'] | default(hostvars[host]['ansible_host'] | default(host)) %}
+  {% if tinysns_plaintext | bool %}{{ ip }}:{{ router_port }} {% endif %}
+  {% if tinysns_mutual_tls | bool %}{{ ip }}:{{ router_inner_port }} {{ ip }}:{{ router_tls_port }} {% endif %}
+  {% if host in groups['masters'] %}
+  {{ ip }}:{{ slave_port }} {{ ip }}:{{ master_peer_port }}
+  {% if tinysns_plaintext | bool %}{{ ip }}:{{ master_port }} {% endif %}
+  {% if tinysns_mutual_tls | bool %}{{ ip }}:{{ master_inner_port }} {{ ip }}:{{ master_tls_port }} {% endif %}
+  {% endif %}
+  {% endfor %}
+
 # The node ids that the hosts have stored, such as "h1=1,h2=2". Each host has the list of all members in its settings,
 # and its own id in its data.
 cluster_seen_by: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen', 'defined') }}"

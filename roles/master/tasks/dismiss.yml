@@ -11,8 +11,8 @@
   ansible.builtin.assert:
     that: master_members.rc == 0
     fail_msg: >-
-      {{ replace_host }} was not replaced, because only a quorum of the masters can do that: bring the others back
-      first. If they are gone for good, see the end of docs/operations.md. ({{ master_members.stderr }})
+      {{ replace_host }} was not replaced, because that needs a quorum of masters: start the other masters
+      first. If they are lost for good, see docs/backups.md. ({{ master_members.stderr }})
     quiet: true
   run_once: true
 
@@ -20,8 +20,8 @@
   ansible.builtin.assert:
     that: master_others_down | length == 0
     fail_msg: >-
-      {{ replace_host }} was not replaced, because {{ master_others_down | join(', ') }} does not serve either, and both
-      away could cost the quorum: mend that one first.
+      {{ replace_host }} was not replaced, because {{ master_others_down | join(', ') }} does not serve either.
+      The cluster could lose its quorum: repair that host first.
     quiet: true
   run_once: true
 
@@ -29,8 +29,8 @@
   ansible.builtin.assert:
     that: master_is_lost or master_is_unfinished
     fail_msg: >-
-      {{ replace_host }} was not replaced, because it has its data and is a member. If its journal says that this data
-      cannot be used, -e replace_discard=yes throws it away.
+      {{ replace_host }} was not replaced, because it has its data and is a member. If its journal reports that the data
+      cannot be used, add -e replace_discard=yes to delete it.
     quiet: true
   run_once: true
 

@@ -1,7 +1,7 @@
 # The command that creates the data of a member. It uses runuser, because become_user needs sudo even for root, and
-# fails without the pipelining in ansible.cfg.
+# fails without the pipelining in ansible.cfg. After `su`, PATH lacks the folder of runuser.
 master_found: >-
-  runuser -u {{ tinysns_user }} --
+  env PATH=/usr/sbin:/usr/bin:/sbin:/bin runuser -u {{ tinysns_user }} --
   env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ tinysns_python }} -P -m tinysns.master found
 master_seen: >-  # without a replaced host, which has its data already
   {{ ansible_play_hosts | reject('eq', replace_host | default('')) | map('extract', hostvars, 'cluster_seen') }}

@@ -1,6 +1,11 @@
+- name: Claim the CA folder
+  ansible.builtin.import_tasks: folder.yml
+  vars:
+    pki_state: "{{ 'exclusive' if pki_step is defined else 'claimed' }}"
+
 - name: Create missing certificates
   ask:
-    command: "{{ (pki_command + pki_stepwise + [pki_folder] + pki_names) | map('quote') | join(' ') }}"
+    command: "{{ (pki_command + pki_stepwise + [pki_ca.path] + pki_names) | map('quote') | join(' ') }}"
   register: pki_make
   changed_when: (pki_make.stdout | from_json).made | length > 0
   when: not ansible_check_mode  # `ask` also runs with --check

@@ -7,11 +7,11 @@ pki_names: >-
 pki_reading:  # --check does not create missing certificates
   rstrip: false
   errors: "{{ 'ignore' if ansible_check_mode else 'strict' }}"
-pki_own: "{{ pki_folder }}/{{ inventory_hostname }}"
+pki_own: "{{ pki_ca.path }}/{{ inventory_hostname }}"
 pki_files:
   - {path: "{{ tinysns_config }}/tls", mode: "0755"}
   - path: "{{ tinysns_config }}/tls/ca.pem"
-    content: "{{ lookup('ansible.builtin.file', pki_folder ~ '/ca.pem', **pki_reading) | default('', true) }}"
+    content: "{{ lookup('ansible.builtin.file', pki_ca.path ~ '/ca.pem', **pki_reading) | default('', true) }}"
     mode: "0444"
   - path: "{{ tinysns_config }}/tls/router.pem"
     content: "{{ lookup('ansible.builtin.file', pki_own ~ '.router.pem', **pki_reading) | default('', true) }}"

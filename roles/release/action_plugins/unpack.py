@@ -2,9 +2,9 @@
 
     unpack: {archive: ..., into: ...}
 
-The archive is streamed into `tar`. The connection must accept input, as SSH does. `ansible.builtin.unarchive` takes
-twice as long, because it first copies and compares the archive. If the connection breaks, the first part of the archive
-stays on the host.
+With pipelining, the archive is streamed into `tar`. Without it, for example with `su`, the archive is copied first.
+`ansible.builtin.unarchive` takes twice as long, because it also compares the archive. If the connection breaks, the
+first part of the archive stays on the host.
 """
 
 import shlex
@@ -23,8 +23,12 @@ class ActionModule(ActionBase):
         if self._task.check_mode:
             return outcome | {"skipped": True}
         command = f"tar --extract --directory={shlex.quote(into)}"
-        done = self._low_level_execute_command(command, in_data=archive.read_bytes())
+        if self._connection.is_pipelining_enabled():
+            done = self._low_level_execute_command(command, in_data=archive.read_bytes())
+        else:  # Ansible removes the temporary folder after the task
+            copy = self._transfer_file(str(archive), f"{self._make_tmp_path()}/{archive.name}")
+            done = self._low_level_execute_command(f"{command} --file={shlex.quote(copy)}")
         if done["rc"]:
-            said = done["stderr"].strip()
-            return outcome | {"failed": True, "msg": f"{archive.name} could not be unpacked into {into}: {said}"}
+            output = f"{done['stdout']} {done['stderr']}".strip()
+            return outcome | {"failed": True, "msg": f"cannot unpack {archive.name} into {into}: {output}"}
         return outcome | {"changed": True}

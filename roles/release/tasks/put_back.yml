@@ -15,9 +15,9 @@
   ansible.builtin.assert:
     that: release_previous.rc == 0
     fail_msg: >-
-      {{ inventory_hostname }} has nothing to go back to, and nothing was changed: playbooks/upgrade.yml has left no
-      {{ tinysns_config }}/previous.tar, or one of a release whose masters do not speak with those that run, or a host
-      was replaced or has moved since. To bring an older release, check it out and run playbooks/upgrade.yml there.
+      {{ inventory_hostname }} has nothing to go back to, and nothing was changed. Either
+      {{ tinysns_config }}/previous.tar is missing, its release is incompatible with the running one, or a host was
+      replaced or has moved since. To install an older release, check it out and run playbooks/upgrade.yml there.
     quiet: true
 
 # The files keep their old times. `touch` marks the units that have started since the files were saved, so that only

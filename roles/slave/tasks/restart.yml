@@ -18,10 +18,10 @@
     - name: Refuse the restart  # unless there is no leader: writes wait anyway
       ansible.builtin.fail:
         msg: >-
-          {{ inventory_hostname }} was not restarted and runs on as before, because
+          {{ inventory_hostname }} was not restarted and keeps running, because
           {{ 'the masters of ' ~ slave_others_down | join(', ') ~ ' do not serve and the service would stop: see
-          `journalctl -u tinysns-slave` there' if slave_masters else '`sns status` does not say how the others are: '
-          ~ slave_status.stderr | default('it has no answer') }}; mend that and run the same playbook again.
+          `journalctl -u tinysns-slave` there' if slave_masters else '`sns status` cannot report the other masters: '
+          ~ slave_status.stderr | default('no answer') }}; fix that and run the same playbook again.
       when: not slave_leaderless
 
 - name: Restart the slave and its master  # a leader hands over leadership first

@@ -22,4 +22,4 @@
       ansible.builtin.fail:
         msg: >-
           {{ inventory_hostname }}: the restarted master did not serve and catch up within {{ slave_settle_seconds }} s;
-          its journal is above. The hosts after it still run as before: mend this one and run the same playbook again.
+          its journal is above. The remaining hosts were not restarted: fix this one and run the same playbook again.

@@ -41,7 +41,7 @@ def main() -> int | str:
     """Return the exit status."""
     try:
         _make()
-    except OSError as e:  # for example in a folder of another user
+    except (OSError, ValueError) as e:  # for example a folder of another user, a damaged file, or too long a name
         return f"make_certificates: {e}"
     return 0
 
@@ -50,7 +50,7 @@ def _make() -> None:
     parser = argparse.ArgumentParser(
         "make_certificates", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--step", choices=("introduce", "change", "retire"), help="of replacing everything")
+    parser.add_argument("--step", choices=("introduce", "change", "retire"), help="take one step of a rotation")
     parser.add_argument("folder", type=Path)
     parser.add_argument("names", nargs="+", metavar="host.role")
     arguments = parser.parse_args()
@@ -98,8 +98,8 @@ def _fits(name: str, authority: x509.Certificate, path: Path) -> bool:
         certificate.verify_directly_issued_by(authority)
     except (FileNotFoundError, ValueError, InvalidSignature):
         return False
-    said = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    return said == _names(name)  # one of an earlier release says less
+    names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    return names == _names(name)  # certificates of earlier releases lack a name
 
 
 def _make_authority(folder: Path) -> None:

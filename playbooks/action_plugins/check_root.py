@@ -1,0 +1,36 @@
+"""Checks that modules can run as root on a host, and names the remedy if they cannot. It changes nothing.
+
+    check_root: {}
+
+Use it with `become`, before the first task that needs root.
+"""
+
+from typing import Any
+
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.plugins.action import ActionBase
+
+
+class ActionModule(ActionBase):
+    def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        result: dict[str, Any] = super().run(tmp, task_vars)
+        pipelining = self._connection.is_pipelining_enabled()
+        problem = self._problem(with_terminal=not pipelining)
+        if not problem:
+            return result
+        if pipelining and not self._problem(with_terminal=True):
+            message = "sudo needs a terminal (requiretty): set `ansible_pipelining: false` in the inventory."
+        else:
+            message = f"cannot become root ({problem}): check sudo there, and add -K if it needs a password."
+        return result | {"failed": True, "msg": message}
+
+    def _problem(self, *, with_terminal: bool) -> str:
+        try:  # Ansible requests a terminal unless there is input
+            done = self._low_level_execute_command(
+                "true" if with_terminal else "cat", in_data=None if with_terminal else b"\n"
+            )
+        except AnsibleConnectionFailure:
+            raise
+        except AnsibleError as error:
+            return str(error)
+        return " ".join(f"status {done['rc']}: {done['stdout']} {done['stderr']}".split()) if done["rc"] else ""

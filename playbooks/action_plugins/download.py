@@ -1,0 +1,67 @@
+"""Copies a file from a host to this machine, where only its owner can read it.
+
+    download: {src: ..., dest: ...}
+
+The file appears under its name only when it is on disk and its checksum is right. `ansible.builtin.fetch` fails on
+hosts that print text at login, and with `become` it holds the whole file in memory.
+"""
+
+import base64
+import hashlib
+import itertools
+import os
+import shlex
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+
+_CHUNK_BYTES = 8 << 20
+_MARK = "<tinysns-download>"  # separates our output from that of login scripts
+
+
+class ActionModule(ActionBase):
+    _VALID_ARGS = frozenset(("src", "dest"))
+    _supports_check_mode = False
+
+    def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        result: dict[str, Any] = super().run(tmp, task_vars)
+        source, target = shlex.quote(self._task.args["src"]), Path(self._task.args["dest"])
+        try:
+            target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with tempfile.TemporaryDirectory(dir=target.parent, suffix=".part") as folder:
+                draft = Path(folder, target.name)
+                self._save(source, draft)
+                draft.replace(target)
+        except OSError as error:
+            raise AnsibleActionFail(f"cannot write {target}: {error.strerror}; use another folder") from None
+        return result | {"changed": True, "dest": str(target)}
+
+    def _save(self, source: str, draft: Path) -> None:
+        expected = self._output(f"sha256sum < {source}").split()[0]
+        draft.touch(mode=0o600)
+        with draft.open("r+b") as file:
+            file.writelines(self._chunks(source))
+            file.flush()
+            os.fsync(file.fileno())
+            file.seek(0)
+            if hashlib.file_digest(file, "sha256").hexdigest() != expected:
+                raise AnsibleActionFail(f"the copy of {source} has a wrong checksum; run the playbook again")
+
+    def _chunks(self, source: str) -> Iterator[bytes]:
+        for index in itertools.count():
+            read = f"dd if={source} bs={_CHUNK_BYTES} skip={index} count=1 iflag=fullblock status=none"
+            chunk = base64.b64decode(self._output(f"{read} | base64 --wrap=0"))
+            yield chunk
+            if len(chunk) < _CHUNK_BYTES:
+                return
+
+    def _output(self, command: str) -> str:
+        marked = f"echo '{_MARK}' && {command} && echo '{_MARK}'"
+        done = self._low_level_execute_command(marked, sudoable=bool(self._connection.become))  # a terminal is slow
+        if done["rc"]:
+            raise AnsibleActionFail(f"`{command}` failed with status {done['rc']}: {done['stderr'].strip()}")
+        return str(done["stdout"].split(_MARK)[-2])

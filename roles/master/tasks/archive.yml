@@ -1,0 +1,66 @@
+# Part of playbooks/backup.yml: saves the data folder of every master. The folders are consistent only if all masters
+# are stopped.
+- name: Check root access
+  check_root: {}
+  become: true
+
+- name: Check whether the master runs
+  ask:
+    command: systemctl is-active tinysns-slave
+  register: master_unit
+  failed_when: false
+
+- name: Require that all masters are stopped
+  ansible.builtin.assert:
+    that:
+      - groups['masters'] is subset(ansible_play_hosts)
+      - groups['masters'] | map('extract', hostvars, ['master_unit', 'stdout']) is subset(['inactive', 'failed'])
+    fail_msg: >-
+      Nothing was backed up: the installed release needs all masters stopped and reachable for a backup. Run
+      playbooks/stop.yml, then this playbook without --limit.
+    quiet: true
+  run_once: true
+
+- name: Name the backup
+  ansible.builtin.set_fact:
+    master_archives: "{{ backup_folder | realpath }}/{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
+  run_once: true
+
+- name: Archive and download the data folder
+  when: inventory_hostname in groups['masters']
+  block:
+    - name: Create a private folder
+      ansible.builtin.tempfile:
+        state: directory
+        path: "{{ backup_room }}"
+        prefix: tinysns-backup-
+      become: false
+      register: master_room
+
+    - name: Archive the data folder
+      ansible.builtin.shell:
+        cmd: umask 022 && tar --create --gzip --file data.tar.gz --directory {{ tinysns_data | quote }} .
+        chdir: "{{ master_room.path }}"
+      become: true
+      changed_when: true
+
+    - name: Download the archive
+      download:
+        src: "{{ master_room.path }}/data.tar.gz"
+        dest: "{{ master_archives }}/{{ inventory_hostname }}.tar.gz"
+      become: false
+  always:
+    - name: Remove the archive from the host
+      ansible.builtin.file:
+        path: "{{ master_room.path }}"
+        state: absent
+      become: true
+      when: master_room.path is defined
+
+- name: Show the result
+  ansible.builtin.debug:
+    msg:
+      - "folder    {{ master_archives }}, with one archive for each master"
+      - "next      deploy.yml upgrades the cluster; docs/backups.md describes the way back"
+  run_once: true
+  when: groups['masters'] is subset(ansible_play_hosts)

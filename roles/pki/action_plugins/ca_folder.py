@@ -1,0 +1,129 @@
+"""Gives each inventory its own folder for its certificate authority (CA). It runs on the control machine.
+
+    ca_folder: {state: found, folder: ..., root: ..., inventory_files: [...], sources: [...], trusted: [...]}
+
+`folder` is the setting pki_folder, and `root` is pki/ in the checkout. `trusted` has one line of each CA certificate
+that the hosts trust. The result has the chosen folder in `path`. The states are:
+
+    found       change nothing
+    claimed     record that this inventory uses the folder
+    exclusive   also give other inventories that use the folder a copy, because this one will replace the CA
+    absent      remove the record, and the folder unless others may use it; the result has `kept`
+
+The file `inventories` in a folder lists its users. A CA without that file has unknown users, and is never deleted.
+"""
+
+import itertools
+import os
+import re
+import shutil
+from collections.abc import Collection
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+
+_RECORD = "inventories"
+_UNKNOWN = "(unknown)"
+
+
+class ActionModule(ActionBase):
+    _VALID_ARGS = frozenset(("state", "folder", "root", "inventory_files", "sources", "trusted"))
+    _requires_connection = False
+
+    def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        result: dict[str, Any] = super().run(tmp, task_vars)
+        arguments = self._task.args
+        state = "found" if self._task.check_mode else arguments["state"]
+        owner = CaOwner(set(map(Path, arguments["inventory_files"])), set(map(Path, arguments["sources"])))
+        try:
+            folder = owner.find(Path(arguments["folder"]), Path(arguments["root"]), arguments["trusted"])
+            if state in ("claimed", "exclusive"):
+                owner.claim(folder, exclusive=state == "exclusive")
+            elif state == "absent":
+                result["changed"] = owner.release(folder)
+                result["kept"] = folder.exists()
+        except OSError as error:
+            raise AnsibleActionFail(f"cannot use the CA folder: {error}; check its owner, or set pki_folder") from None
+        return result | {"path": str(folder)}
+
+
+class CaOwner:
+    """An inventory as the user of a CA. `files` define its hosts, and `sources` were given with -i."""
+
+    def __init__(self, files: Collection[Path], sources: Collection[Path] = ()) -> None:
+        self._files = {*files, *(path for path in sources if not any(file.is_relative_to(path) for file in files))}
+        self._path = Path(os.path.commonpath(list(files)))
+        self._names = [self._path.stem, *sorted(file.stem for file in files)]
+
+    def find(self, setting: Path, root: Path, trusted: Collection[str]) -> Path:
+        """Returns the folder whose CA the hosts trust, else the one with our record, else an unused one."""
+        is_default = setting.parent == root and setting.name in self._names
+        bases = [root / name for name in self._names] if is_default else [setting]
+        folders = [folder for base in bases for folder in (base, *sorted(base.parent.glob(f"{base.name}@*")))]
+        if matching := [folder for folder in folders if any(line in pem for pem in _cas(folder) for line in trusted)]:
+            # During another inventory's rotation, its folder holds our CA and a second one.
+            return min(matching, key=lambda folder: (not self._uses(folder), len(_cas(folder))))
+        if not is_default:
+            return setting
+        if recorded := next(filter(self._uses, folders), None):
+            return recorded
+        users = _users(bases[0])
+        # Names in inventory/ are unique, so a folder without a record belongs to the file of that name.
+        if not users or (users == {_UNKNOWN} and self._path.parent == root.parent / "inventory"):
+            return bases[0]
+        return _unused(bases[0], self._path.parent.name)
+
+    def claim(self, folder: Path, *, exclusive: bool = False) -> None:
+        users = _users(folder)
+        others = users - {self._entry(folder)}
+        if exclusive and others:
+            _write_users(shutil.copytree(folder, _unused(folder, "shared")), others)
+            _write_users(folder, {self._entry(folder)})
+        elif users == others:
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _write_users(folder, users | {self._entry(folder)})
+
+    def release(self, folder: Path) -> bool:
+        """Returns whether anything has changed."""
+        if not self._uses(folder):
+            return False
+        if others := _users(folder) - {self._entry(folder)}:
+            _write_users(folder, others)
+        elif folder.is_symlink():
+            folder.unlink()
+        else:
+            shutil.rmtree(folder)
+        return True
+
+    def _uses(self, folder: Path) -> bool:
+        return self._entry(folder) in _users(folder)
+
+    def _entry(self, folder: Path) -> str:
+        """Relative paths, so that the checkout can move. Inventories can link to one file, so only folders resolve."""
+        paths = (os.path.relpath(file.parent.resolve() / file.name, folder.resolve()) for file in self._files)
+        return " ".join(sorted(paths))
+
+
+def _cas(folder: Path) -> list[str]:
+    file = folder / "ca.pem"
+    return file.read_text().split("-----BEGIN")[1:] if file.exists() else []
+
+
+def _users(folder: Path) -> set[str]:
+    if (folder / _RECORD).exists():
+        return set((folder / _RECORD).read_text().splitlines()) or {_UNKNOWN}
+    return {_UNKNOWN} if _cas(folder) else set()
+
+
+def _write_users(folder: Path, users: set[str]) -> None:
+    draft = folder / f"{_RECORD}.new"
+    draft.write_text("".join(f"{user}\n" for user in sorted(users)))
+    draft.replace(folder / _RECORD)
+
+
+def _unused(base: Path, label: str) -> Path:
+    name = base.name + "@" + re.sub(r"[^\w.-]", "_", label)
+    folders = (base.with_name(name if n == 1 else f"{name}-{n}") for n in itertools.count(1))
+    return next(folder for folder in folders if not folder.exists())

@@ -1,0 +1,90 @@
+"""Playbooks work on a host that prints text at login, and with each way to become root, or they name the remedy.
+
+The tests log in to h1 as a user of their own, and leave the service alone.
+"""
+
+import os
+import tarfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.ansible.playbook import REPOSITORY, Outcome, play
+from tests.lab.service import LAB, run
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+
+HOME, PASSWORD, LOCK = "/home/guest", "for-this-test", "/run/tinysns-deploy"
+AS_GUEST = ("-i", "inventory/lab.yml", "--limit", "h1", "--user", "guest")
+WITH_PASSWORD = ("-e", f"ansible_become_password={PASSWORD}")
+
+
+def as_root(script: str) -> None:
+    run(LAB, "ssh", "h1", f"sudo sh -ec '{script}'")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _guest() -> Iterator[None]:
+    run(LAB, "up")
+    as_root(f"""
+        id guest || useradd --create-home --shell /bin/bash guest
+        cp -r /home/lab/.ssh {HOME}; chown -R guest: {HOME}
+        echo "echo Welcome; echo no locale >&2" > {HOME}/.bashrc
+        printf "%s:{PASSWORD}\\n" guest root | chpasswd
+        printf "guest ALL=(ALL) ALL\\nDefaults:guest requiretty\\n" > /etc/sudoers.d/guest""")
+    yield
+    as_root("""rm /etc/sudoers.d/guest; usermod --password "*" root
+        loginctl terminate-user guest || true; userdel --force --remove guest""")
+
+
+def assert_refused(outcome: Outcome, sentence: str) -> None:
+    assert outcome.status != 0
+    assert sentence in outcome.errors, outcome.output
+    assert outcome.changed == {}
+
+
+@pytest.mark.parametrize("playbook", ["preflight", "collect_logs"])
+def test_a_missing_sudo_password_names_the_option(playbook: str) -> None:
+    assert_refused(play(f"playbooks/{playbook}.yml", *AS_GUEST), "add -K if it needs a password")
+
+
+def test_requiretty_names_the_setting() -> None:
+    assert_refused(play("playbooks/preflight.yml", *AS_GUEST, *WITH_PASSWORD), "set `ansible_pipelining: false`")
+
+
+def test_a_lock_that_cannot_be_written_names_the_folder() -> None:
+    as_root(f"touch {LOCK}.who; mount --bind -o ro {LOCK}.who {LOCK}.who")
+    try:
+        outcome = play("playbooks/lock.yml", *AS_GUEST, *WITH_PASSWORD)
+    finally:
+        as_root(f"umount {LOCK}.who")
+    assert_refused(outcome, "check that /run is writable and not full")
+
+
+@pytest.mark.parametrize("setting", ["ansible_pipelining=false", "ansible_become_method=su"])
+def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path, setting: str) -> None:
+    content = os.urandom(9 << 20)  # more than one chunk of a download
+    (tmp_path / "sent").write_bytes(content)
+    with tarfile.open(tmp_path / "sent.tar", "w") as archive:
+        archive.add(tmp_path / "sent", "sent")
+    (tmp_path / "sitecustomize.py").write_text("import os\ndel os.pidfd_open\n")
+    tasks = [
+        {"check_root": {}},
+        {"raw": f"! flock --nonblock {LOCK} true"},
+        {"unpack": {"archive": str(tmp_path / "sent.tar"), "into": HOME}},
+        {"download": {"src": f"{HOME}/sent", "dest": str(tmp_path / "received")}},
+        {"raw": "{{ master_found }}", "vars": {"tinysns_user": "guest", "release_path": "/", "tinysns_python": "true"}},
+    ]
+    plays = [
+        {"import_playbook": str(REPOSITORY / "playbooks/lock.yml")},
+        {"hosts": "h1", "become": True, "vars_files": str(REPOSITORY / "roles/master/vars/main.yml"), "tasks": tasks},
+    ]
+    (tmp_path / "play.yml").write_text(yaml.safe_dump(plays))
+    (tmp_path / "action_plugins").symlink_to(REPOSITORY / "roles/release/action_plugins")
+    environment = os.environ | {"PYTHONPATH": str(tmp_path)}
+    outcome = play(str(tmp_path / "play.yml"), *AS_GUEST, *WITH_PASSWORD, "-e", setting, environment=environment)
+    assert outcome.status == 0, outcome.output
+    assert (tmp_path / "received").read_bytes() == content
+    as_root(f"flock --wait 120 {LOCK} true")  # the lock ends with the playbook
