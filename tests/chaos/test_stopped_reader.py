@@ -12,6 +12,7 @@ from chaos.checks.verdict import Word, check_run
 from chaos.history import StoppedReaderHistory, read_histories
 from chaos.record import RunRecord
 from chaos.remotes import wait_until
+from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
 from tests.chaos.making import PLAN, RECORD, SEEN, S
@@ -45,6 +46,7 @@ def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPa
     with LocalCluster(tmp_path_factory.mktemp("service"), 3) as service:
         service.start()
         asyncio.run(service.ready())
+        assert [family for family in FAMILIES if not is_served(family, service.routers[0])] == []
         with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=0)) as traffic:
             traffic.prepare()
             suspension = Suspension(traffic, service.routers, print)
