@@ -20,7 +20,7 @@ from tinysns.client import Client
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Outcome
 from tinysns.local.ports import free_ports
-from tinysns.rpc.errors import abort
+from tinysns.rpc.failures import abort
 from tinysns.rpc.server import Server
 from tinysns.sns.shared_stream import SharedStream
 from tinysns.wire.v1 import (

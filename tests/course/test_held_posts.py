@@ -5,10 +5,10 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from tinysns.course import room
-from tinysns.course.room import MAX_HELD_BYTES, MAX_HELD_POSTS, HeldPosts, Room
+from tinysns.course import held_posts
+from tinysns.course.held_posts import MAX_HELD_BYTES, MAX_HELD_POSTS, HeldPosts, Room
 from tinysns.domain.writes import Answer, Outcome, Post, check_write
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.refusals import denied
 from tinysns.runtime.tasks import Tasks
 
@@ -100,7 +100,7 @@ async def test_a_post_that_waits_for_room_is_stored_although_its_client_hangs_up
 async def test_all_streams_together_are_bounded_and_none_waits_for_others(
     service: Service, shared: Room, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(room, "MOST_HELD_BYTES", 10)
+    monkeypatch.setattr(held_posts, "MOST_HELD_BYTES", 10)
     one, other = HeldPosts("ann", shared), HeldPosts("bob", shared)
     assert (await typing(one, "12345678")).done()
     waiting = await typing(one, "123")
@@ -143,4 +143,4 @@ async def test_a_process_that_ends_reports_what_it_has_not_stored(
     for text in ("1", "2"):
         await typing(posts, text)
     await shared.tasks.stop()
-    assert "2 posts of ann may be missing: no answer before the end" in caplog.text
+    assert "2 posts of ann may be missing: the process stopped before they were confirmed" in caplog.text

@@ -29,7 +29,7 @@ from tinysns.client.status import cluster_status
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
 from tinysns.rpc.channels import Opener, open_channel
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.rpc.tls import opener, opener_for_clients
 from tinysns.runtime.settings import Tls
 from tinysns.wire.csce438 import sns_pb2 as course_pb2
@@ -190,7 +190,7 @@ async def test_a_host_speaks_of_itself_only(guarded: LocalCluster) -> None:
         call = router_pb2_grpc.RouterStub(channel).DualPing()
         await call.write(router_pb2.Message(text=guarded.masters["h1"], state=state))
         assert await call.code() is grpc.StatusCode.FAILED_PRECONDITION
-        assert "h2 speaks of 'h1'" in await call.details()
+        assert "h2 sent a report for 'h1'" in await call.details()
 
 
 async def test_a_registered_name_is_served_only_with_its_token(guarded: LocalCluster) -> None:

@@ -98,7 +98,7 @@ def test_a_folder_that_cannot_be_used_is_named(tmp_path: Path, spoil: Callable[[
 def test_a_process_that_ends_early_is_named_with_its_last_line(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 1, settings={"router": {"policy": "wrong"}}) as cluster:
         cluster.start()
-        with pytest.raises(CannotStart, match=r"router has ended: .*policy is 'available' or 'balanced'"):
+        with pytest.raises(CannotStart, match=r"router has ended: .*policy must be 'available' or 'balanced'"):
             asyncio.run(cluster.leader())
 
 

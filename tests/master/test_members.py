@@ -8,7 +8,7 @@ import pytest
 from tests.routing.members import members
 from tinysns.domain.membership import Part
 from tinysns.master.member_changes import Members
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.settings import MasterSettings
 
 

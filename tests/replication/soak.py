@@ -21,10 +21,10 @@ from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login
 from tinysns.replication import replica as face
 from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
-from tinysns.sns.calls import CallFailed
+from tinysns.sns.call_limits import CallFailed
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
-from tinysns.sns.reads import Reads
+from tinysns.sns.queries import Reads
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Reader
 

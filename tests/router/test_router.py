@@ -368,10 +368,10 @@ async def test_masters_of_another_cluster_are_refused(router: RunningRouter) -> 
         await watch.until(whole)
         refused = await s.AddMaster(message, timeout=60)
         assert refused.result == pb.REFUSED
-        assert "is of cluster 'other', but this router routes for 'c'" in refused.msg
+        assert "belongs to cluster 'other', but most masters belong to 'c'" in refused.msg
         call = s.DualPing()
         await call.write(message)
-        with pytest.raises(grpc.aio.AioRpcError, match="is of cluster 'other'") as error:
+        with pytest.raises(grpc.aio.AioRpcError, match="belongs to cluster 'other'") as error:
             await call.read()
         assert error.value.code() is grpc.StatusCode.FAILED_PRECONDITION
 
@@ -385,7 +385,7 @@ async def test_strangers_and_liars_change_nothing_for_long(router: RunningRouter
             stranger = pb.MasterState(name=f"x{n}", incarnation=beyond, serving=True, cluster_id="c", term=beyond)
             stranger.leader = address = f"10.0.{1 + n}.1:3011"
             refused = await s.AddMaster(pb.Message(text=address, state=stranger), timeout=60)
-            assert (refused.result, "none of the members" in refused.msg) == (pb.REFUSED, True)
+            assert (refused.result, "unknown master" in refused.msg) == (pb.REFUSED, True)
         for rank in (1, 2, 3):
             lie = pb.MasterState(name=f"h{rank}", incarnation=1, serving=True, term=beyond, open_streams=200_000_000)
             lie.leader = "10.0.0.3:3011"
@@ -469,7 +469,7 @@ def test_bad_settings_are_one_sentence(tmp_path: Path) -> None:
     router = RunningRouter(tmp_path, policy="fastest")
     refused = subprocess.run(router.command, env=environment(), capture_output=True, text=True, timeout=60)
     assert (refused.returncode, refused.stderr.count("\n")) == (2, 1)
-    assert "policy is 'available' or 'balanced'" in refused.stderr
+    assert "policy must be 'available' or 'balanced'" in refused.stderr
 
 
 async def test_a_bug_in_what_a_master_tells_is_heard_of() -> None:

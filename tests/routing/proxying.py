@@ -63,7 +63,7 @@ class Router:
         state.rank = self.masters.index(master) + 1
         state.name = f"h{state.rank}"
         state.leader = self.masters[0].address
-        self.routing.heard(router_pb2.Message(text=master.address, state=state), state.rank)
+        self.routing.record(router_pb2.Message(text=master.address, state=state), state.rank)
 
 
 class World:

@@ -27,7 +27,7 @@ class Cluster:
                 state = pb.MasterState(name=f"h{rank}", incarnation=1, serving=True, rank=rank, term=1)
                 state.leader, state.open_streams = MASTERS[2], self.streams[address]
                 for router in self.routers:
-                    router.heard(pb.Message(text=address, state=state), rank)
+                    router.record(pb.Message(text=address, state=state), rank)
 
     def ask(self, router: int = 0, stay: str = "") -> str:
         route = self.routers[router].route(stay)

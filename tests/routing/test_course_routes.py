@@ -11,7 +11,7 @@ from tests.routing.members import members
 from tests.sns.support import failure
 from tinysns.routing.course_routes import CALLS, CourseRouting
 from tinysns.routing.servicer import RouterIdentity, Routing
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.runtime.settings import MASTER, PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
@@ -42,7 +42,7 @@ async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) ->
     for rank in range(1, masters + 1):
         state = router_pb2.MasterState(name=f"h{rank}", incarnation=1, serving=True, rank=rank, term=1)
         state.leader = "10.0.0.2:3011"
-        routing.heard(router_pb2.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
+        routing.record(router_pb2.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
     server = grpc.aio.server()
     server.add_generic_rpc_handlers(CourseRouting(routing).handlers())
     port = server.add_insecure_port("127.0.0.1:0")

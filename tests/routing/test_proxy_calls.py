@@ -12,7 +12,7 @@ from tests.routing.proxying import HOLD_SECONDS, World, running
 from tests.waiting import until
 from tinysns.client import links
 from tinysns.routing import proxy
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.wire.csce438 import sns_pb2
 from tinysns.wire.csce438.sns_pb2 import Reply, Request
 from tinysns.wire.hw2 import messenger_pb2

@@ -12,11 +12,11 @@ from tests.routing.proxying import Router, World, running
 from tests.waiting import until
 from tinysns.client import Session, calls, timeline
 from tinysns.client.shared_timelines import SharedTimeline
-from tinysns.course.room import MAX_HELD_BYTES
+from tinysns.course.held_posts import MAX_HELD_BYTES
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.routing import proxy
 from tinysns.rpc.channels import SMALL_WINDOWS, open_channel
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.sns import shared_stream
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.hw2 import messenger_pb2, messenger_pb2_grpc

@@ -17,7 +17,7 @@ def say(routing: Routing, rank: int, *, leader: int, term: int, lost: str = "") 
     state.leader = f"10.0.0.{leader}:3011"
     if lost:
         state.lost_peers.add(name=lost, incarnation=1)
-    routing.heard(pb.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
+    routing.record(pb.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
 
 
 async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None:
@@ -59,19 +59,19 @@ def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believe
     routing = Routing(RouterIdentity("h1", (), "available", 0), members(2), 60.0, Random(1), certified=True)
     say(routing, 1, leader=1, term=1)
     assert not routing.table.known()
-    with pytest.raises(ReportRejected, match="none of the members"):
+    with pytest.raises(ReportRejected, match="unknown master"):
         say(routing, 3, leader=1, term=1)
     word = pb.Message(text="10.0.0.1:3011", state=pb.MasterState(name="h1"))
-    with pytest.raises(ReportRejected, match="h2 speaks of 'h1'"):
-        routing.heard(word, 1, "h2")
+    with pytest.raises(ReportRejected, match="h2 sent a report for 'h1'"):
+        routing.record(word, 1, "h2")
     assert not routing.table.known()
-    routing.heard(word, 1, "h1")
+    routing.record(word, 1, "h1")
     assert routing.table.known()
 
 
 def test_of_peers_without_number_a_few_are_read() -> None:
     routing = Routing(RouterIdentity("h1", (), "available", 0), members(2), 60.0, Random(1))
     state = pb.MasterState(name="h1", lost_peers=[pb.LostPeer()] * 1000)
-    routing.heard(pb.Message(text="10.0.0.1:3011", state=state), 1)
+    routing.record(pb.Message(text="10.0.0.1:3011", state=state), 1)
     (row,) = routing.table.known()
     assert len(row.report.state.lost_peers) == MOST_LOST_PEERS

@@ -32,7 +32,7 @@ class Router:
         state.MergeFrom(MasterState(lost_peers=[LostPeer(name=n, incarnation=1) for n in lost.split()]))
         for name, value in more.items():
             setattr(state, name, value)
-        self.table.heard(KnownMaster(address=address or f"a{host}", state=state), stream or host, at)
+        self.table.record(KnownMaster(address=address or f"a{host}", state=state), stream or host, at)
 
     @property
     def connected(self) -> list[str]:
@@ -154,15 +154,15 @@ def test_only_what_clients_care_about_is_a_change(router: Router) -> None:
 
 
 def test_masters_of_another_cluster_are_refused_with_a_reason(router: Router) -> None:
-    with pytest.raises(ReportRejected, match="a4 is of cluster 'other', but this router routes for 'c'"):
+    with pytest.raises(ReportRejected, match="a4 belongs to cluster 'other', but most masters belong to 'c'"):
         router.hear(4, cluster_id="other")
     assert router.connected == ["a1", "a2", "a3"]
 
 
 def test_a_bare_address_neither_erases_what_is_known_nor_is_lost(router: Router) -> None:
-    router.table.heard(KnownMaster(address="a1"), 7, 0.0)
+    router.table.record(KnownMaster(address="a1"), 7, 0.0)
     assert router.table.leader == "a1"
-    router.table.heard(KnownMaster(address="a4"), 8, 0.0)
+    router.table.record(KnownMaster(address="a4"), 8, 0.0)
     assert [row.report.address for row in router.table.known()] == ["a1", "a2", "a3", "a4"]
 
 
@@ -171,7 +171,7 @@ def test_a_bare_address_neither_erases_what_is_known_nor_is_lost(router: Router)
 )
 def test_a_stranger_is_refused_with_a_reason_and_nothing_of_it_is_kept(router: Router, lie: dict[str, str]) -> None:
     changes = router.changes
-    with pytest.raises(ReportRejected, match=r"none of the members .*h1 at a1, .* run deploy\.yml"):
+    with pytest.raises(ReportRejected, match=r"unknown master .*h1 at a1, .* run deploy\.yml"):
         router.hear(1, **lie)  # type: ignore[arg-type]
     assert [row.report.address for row in router.table.known()] == ["a1", "a2", "a3"]
     assert (router.table.leader, router.table.term, router.changes) == ("a1", 5, changes)

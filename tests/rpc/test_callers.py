@@ -78,14 +78,14 @@ def test_what_moves_the_cluster_or_takes_all_of_its_data_is_not_for_anybody() ->
 
 
 async def test_what_the_table_does_not_know_is_for_nobody() -> None:
-    with pytest.raises(Ended, match="is for nobody"):
+    with pytest.raises(Ended, match="is not available"):
         await answered("/tinysns.v1.Master/Forgotten", "ipv4:127.0.0.1:40312")
 
 
 async def test_what_a_stream_was_opened_with_is_short() -> None:
     for method in ("/tinysns.v1.Sns/Timeline", "/grpc.health.v1.Health/Watch"):
         assert await answered(method, "ipv4:192.0.2.1:40312", bytes(MAX_REQUEST_BYTES)) == "answered"
-        with pytest.raises(Ended, match="1024 bytes at most"):
+        with pytest.raises(Ended, match="longer than 1024 bytes"):
             await answered(method, "ipv4:192.0.2.1:40312", bytes(MAX_REQUEST_BYTES + 1))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.sns.support import Chat, CourseTimeline, Member, Writer, failure, members, until
 from tinysns.domain.names import MAX_TEXT_BYTES
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.sns import fanout
 from tinysns.wire.csce438.sns_pb2 import Request
 from tinysns.wire.hw2 import messenger_pb2

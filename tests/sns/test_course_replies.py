@@ -8,8 +8,8 @@ import pytest
 from tests.course_replies import CASES, REPLIES, UNFOLLOW
 from tests.sns.support import Chat, CourseTimeline, Member, NativeTimeline, failure, members, until
 from tinysns.course.texts import DIALECTS
-from tinysns.rpc.errors import info
-from tinysns.sns import local, reads
+from tinysns.rpc.failures import info
+from tinysns.sns import local, queries
 from tinysns.wire.csce438.sns_pb2 import Reply, Request
 from tinysns.wire.hw2 import messenger_pb2
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
@@ -134,7 +134,7 @@ async def test_an_answer_that_fits_into_no_message_is_an_error_that_says_so(
     master: Member, monkeypatch: pytest.MonkeyPatch, call: str
 ) -> None:
     await master.login("ann", "b" * 64)
-    monkeypatch.setattr("tinysns.sns.calls.MAX_MESSAGE_BYTES", 64)
+    monkeypatch.setattr("tinysns.sns.call_limits.MAX_MESSAGE_BYTES", 64)
     error = await failure(getattr(master.course, call)(Request(username="ann"), timeout=60))
     assert error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
     assert info(error) == ("TOO_LONG", True)
@@ -146,7 +146,7 @@ async def test_lists_that_fit_into_no_message_are_not_even_read(
 ) -> None:
     await master.login("ann", "bob")
     for most_bytes, fits in ((5, False), (6, True)):
-        monkeypatch.setattr(reads, "MAX_MESSAGE_BYTES", most_bytes)
+        monkeypatch.setattr(queries, "MAX_MESSAGE_BYTES", most_bytes)
         for call in (
             master.course.List(Request(username="ann"), timeout=60),
             master.messenger.List(messenger_pb2.Request(username="ann"), timeout=60),

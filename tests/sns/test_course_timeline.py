@@ -6,9 +6,9 @@ import grpc
 import pytest
 
 from tests.sns.support import START_NS, Chat, CourseTimeline, Member, failure, until
-from tinysns.course.room import HeldPosts
+from tinysns.course.held_posts import HeldPosts
 from tinysns.domain.names import MAX_TEXT_BYTES
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.wire.csce438.sns_pb2 import Message
 
 

@@ -7,7 +7,7 @@ import pytest
 from tests.sns.support import Member, NativeTimeline, failure, until
 from tinysns.domain.writes import Answer, Command, Login, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.sns.local import LocalService
 from tinysns.wire.csce438.sns_pb2 import Request
 
@@ -76,7 +76,7 @@ async def test_what_was_not_executed_is_written_in_a_new_session(outcome: Outcom
 
 
 async def test_what_may_have_been_executed_before_its_session_was_forgotten_is_not_written_again() -> None:
-    with pytest.raises(CallFailed, match="nobody knows") as failed:
+    with pytest.raises(CallFailed, match="outcome of this write is unknown") as failed:
         await write(Submitter(REFUSED, EXPIRED))
     assert failed.value.definite is False
     submitter = Submitter(REFUSED, Answer(Outcome.SESSION_EXPIRED, expected=1), DONE)  # it was not, for certain

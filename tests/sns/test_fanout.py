@@ -14,7 +14,7 @@ from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcom
 from tinysns.sns import audience, fanout
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
-from tinysns.sns.reads import Reads
+from tinysns.sns.queries import Queries
 from tinysns.sns.timelines import Timeline, Timelines
 from tinysns.storage.reader import Page, Reader
 from tinysns.storage.state import StateMachine
@@ -29,8 +29,8 @@ class NoWait:
         return
 
 
-class GatedReads(Reads):
-    """Reads that can be kept from coming back, with what they saw."""
+class GatedReads(Queries):
+    """Queries that can be kept from coming back, with what they saw."""
 
     def __init__(self, reader: Reader) -> None:
         super().__init__(reader, NoWait(), Counters())  # type: ignore[arg-type]

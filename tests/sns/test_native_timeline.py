@@ -10,7 +10,7 @@ import pytest
 from tests.sns.support import Member, NativeTimeline, Writer, failure, members, until
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.sns import fanout, timelines
 from tinysns.sns.native import MOST_BACKLOG_POSTS
 from tinysns.wire.v1 import sns_pb2

@@ -11,8 +11,8 @@ from tests.sns.support import Member, NativeTimeline, Writer, failure, members, 
 from tinysns.domain import writes
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc import raw
-from tinysns.rpc.errors import info
-from tinysns.sns import calls, native
+from tinysns.rpc.failures import info
+from tinysns.sns import call_limits, native
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Command, Follow, Login, Post, Unfollow
 
@@ -179,7 +179,7 @@ async def test_a_write_that_is_too_much_is_refused_for_certain(master: Member) -
     status = status_pb2.Status.FromString(dict(error.trailing_metadata())["grpc-status-details-bin"])
     retry = error_details_pb2.RetryInfo()
     assert status.details[1].Unpack(retry)
-    assert retry.retry_delay.ToMilliseconds() == 1000 * calls.OVERLOADED_RETRY_SECONDS
+    assert retry.retry_delay.ToMilliseconds() == 1000 * call_limits.OVERLOADED_RETRY_SECONDS
 
 
 async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite(master: Member) -> None:
@@ -227,7 +227,7 @@ async def test_who_opens_a_stream_and_says_nothing_is_let_go(master: Member, mon
     for method in ("/tinysns.v1.Sns/Write", "/tinysns.v1.Sns/Timelines", "/csce438.SNSService/Timeline"):
         error = await failure(master.channel.stream_stream(method)(timeout=60))
         assert (error.code(), info(error)[0]) == (grpc.StatusCode.DEADLINE_EXCEEDED, "SILENT")
-        assert "said nothing for 0.05 s" in error.details()
+        assert "no first message arrived within 0.05 s" in error.details()
 
 
 async def test_without_a_deadline_a_write_and_a_read_are_held_for_a_while_only(tmp_path: Path) -> None:

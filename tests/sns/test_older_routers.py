@@ -7,7 +7,7 @@ import grpc
 import pytest
 
 from tests.sns.support import Member, failure, members
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.wire.csce438.sns_pb2 import Request
 from tinysns.wire.hw2 import messenger_pb2
 

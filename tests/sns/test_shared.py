@@ -8,8 +8,8 @@ import pytest
 from google.protobuf.message import Message
 
 from tests.sns.support import Member, until
-from tinysns.sns import local, native, reads
-from tinysns.sns.reads import in_pieces
+from tinysns.sns import local, native, queries
+from tinysns.sns.queries import in_pieces
 from tinysns.sns.shared import Shared
 from tinysns.storage.reader import Reader
 from tinysns.wire.csce438 import sns_pb2
@@ -84,7 +84,7 @@ async def test_who_has_to_do_with_a_star_is_written_in_pieces_and_never_on_the_e
 
         return in_pieces(counted, items)
 
-    monkeypatch.setattr(reads, "_PIECE_USERS", 2)
+    monkeypatch.setattr(queries, "_PIECE_USERS", 2)
     for module in (native, local):
         monkeypatch.setattr(module, "in_pieces", watched)
     listed = await master.sns.List(v1_pb2.ListRequest(user="star"), timeout=60)

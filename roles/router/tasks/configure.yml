@@ -1,4 +1,4 @@
-- name: The router is configured and has its unit
+- name: Write the settings and the unit of the router
   put_files:
     files:
       - path: "{{ tinysns_config }}/router.toml"

@@ -1,4 +1,4 @@
-- name: The router is restarted  # cuts off its course clients; returns when the router is ready
+- name: Restart the router  # cuts off its course clients; returns when the router is ready
   run_units:
     units: [tinysns-router]
     state: restarted

@@ -1,5 +1,5 @@
 # Compares file times on the host. A handler would be lost if a deploy was interrupted between a file and its restart.
-- name: What is newer than the running process is found
+- name: Find files that are newer than the running router
   ask:
     command: |
       unit=tinysns-router
@@ -12,7 +12,7 @@
   register: router_newer
   failed_when: router_newer.rc != 0 and not ansible_check_mode
 
-- name: The router is enabled and runs
+- name: Enable and start the router
   run_units:
     units: [tinysns-router]
     enabled: true

@@ -16,7 +16,7 @@ from tinysns.client.reasons import reason
 from tinysns.client.status import ClusterStatus, MasterState, cluster_status
 from tinysns.domain.membership import Part
 from tinysns.rpc.channels import Opener, open_channel
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.wire.v1 import master_pb2
 
 ANSWER_SECONDS = 10.0

@@ -21,7 +21,7 @@ from tinysns.client.links import cancelled_from_outside, spread
 from tinysns.client.reasons import NO_ANSWER, no_router_answers, reason
 from tinysns.domain.addresses import check_address
 from tinysns.rpc.channels import Opener
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2
 

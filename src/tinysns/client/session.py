@@ -31,7 +31,7 @@ from tinysns.client.writing import SessionStream
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
-from tinysns.rpc.errors import retry_seconds
+from tinysns.rpc.failures import retry_seconds
 from tinysns.runtime.tasks import Tasks
 
 # Idle time until a stream is closed. An open one takes some 30 KiB on each side. A new one opens in less than 1 ms.

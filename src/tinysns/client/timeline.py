@@ -11,7 +11,7 @@ from tinysns.client.links import Link, cancelled_from_outside
 from tinysns.client.masters import Backoff, Masters
 from tinysns.client.results import TimelinePost
 from tinysns.client.waits import Waiting
-from tinysns.rpc.errors import info
+from tinysns.rpc.failures import info
 from tinysns.wire.v1 import sns_pb2
 
 HEARTBEAT_MS = 200

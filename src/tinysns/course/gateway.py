@@ -1,7 +1,7 @@
 """The course gateway: serves the interfaces of the course, on the ports of routers and masters.
 
 Course clients have neither sessions nor cursors, and never repeat a call. The gateway translates their calls into
-writes, reads and timelines of the service (service.py). The service executes each write once, and keeps timelines
+writes, reads and timelines of the service (backend.py). The service executes each write once, and keeps timelines
 complete.
 """
 
@@ -11,13 +11,13 @@ from typing import Any, TypeAlias
 
 import grpc
 
+from tinysns.course.backend import Service, WriteSession
 from tinysns.course.interfaces import Interface, interfaces
-from tinysns.course.service import Service, Session
 from tinysns.course.streams import Streams
 from tinysns.course.texts import Dialect
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import Login, Outcome, Write, check_write
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.csce438.sns_pb2 import Reply
@@ -38,7 +38,7 @@ class Gateway:
     ) -> None:
         self._service, self._hold_seconds, self._single_login = service, hold_seconds, single_login
         self._interfaces = interfaces(dialect)
-        self._idle: list[Session] = []  # at most as many as there were concurrent calls
+        self._idle: list[WriteSession] = []  # at most as many as there were concurrent calls
         self.names = tuple(interface.service for interface in self._interfaces)
         """full names of the gRPC services, for reflection"""
         self.streams = Streams(service, tasks)
@@ -83,7 +83,9 @@ class Gateway:
         else:
             text = texts.reply(write, await self.write(write, context))
         if text is None:
-            raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_EXECUTED", "there was no room for this write; try again")
+            raise CallFailed(
+                grpc.StatusCode.UNAVAILABLE, "NOT_EXECUTED", "no room in the log for this write; try again"
+            )
         return Reply(msg=text).SerializeToString()
 
     async def _has_timeline(self, user: str, context: Context) -> bool:

@@ -6,7 +6,7 @@ A stream ends when its client hangs up. It ends earlier in three cases only:
     after a bad post     it is too long, empty or by another user; earlier posts are stored first
     with this process    an orderly stop first stores all received posts; a kill loses up to MAX_HELD_POSTS posts
 
-Posts are written through a session (room.py). The timeline is read from a cursor. Neither depends on the other.
+Posts are written through a session (held_posts.py). The timeline is read from a cursor. Neither depends on the other.
 """
 
 import asyncio
@@ -15,11 +15,11 @@ from typing import Any
 
 import grpc
 
+from tinysns.course.backend import Service
+from tinysns.course.held_posts import HeldPosts, Room
 from tinysns.course.interfaces import Interface
-from tinysns.course.room import HeldPosts, Room
-from tinysns.course.service import Service
 from tinysns.domain.names import Refused, check_name, check_texts
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, receive, receive_first
 from tinysns.rpc.refusals import unknown_user
 from tinysns.runtime.tasks import Tasks
@@ -107,7 +107,7 @@ async def _read(interface: Interface, user: str, posts: HeldPosts, context: Cont
 
 
 def _stopping() -> CallFailed:
-    sentence = "this server is stopping; open the timeline again, here in a moment or on another one"
+    sentence = "this server is stopping; open the timeline again in a moment, or on another server"
     return CallFailed(grpc.StatusCode.UNAVAILABLE, "STOPPING", sentence)
 
 

@@ -15,7 +15,7 @@ from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
 from tinysns.replication.replica import Replica
-from tinysns.rpc.errors import CallFailed, abort
+from tinysns.rpc.failures import CallFailed, abort
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.sns.counters import Counters

@@ -7,7 +7,7 @@ import raftnode
 
 from tinysns.domain.membership import Group, Part, missing, objection
 from tinysns.replication.replica import Replica
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.settings import MasterSettings
 
 CHANGE_SECONDS = 5.0

@@ -9,7 +9,7 @@ from tinysns.runtime.failed_starts import cannot_start, run_release
 
 
 def _serve(config: Path) -> int:
-    from tinysns.router.app import run_router
+    from tinysns.router.router_process import run_router
     from tinysns.runtime.process import Process, run
     from tinysns.runtime.settings import RouterSettings, SettingsError, load
 

@@ -13,8 +13,8 @@ from google.protobuf.message import Message
 
 from tinysns.domain.addresses import BadAddress, check_address
 from tinysns.routing.reports import ReportRejected
-from tinysns.routing.servicer import NOBODY_YET, Routing
-from tinysns.rpc.errors import CallFailed, abort
+from tinysns.routing.servicer import NO_MASTER_YET, Routing
+from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.raw import Context, parse_replacing, receive
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce662 import coordinator_pb2 as coordinator662_pb2
@@ -98,7 +98,7 @@ CALLS: dict[tuple[str, str], Where | Announce | Alive] = {
 
 
 class CourseRouting:
-    """The handlers of CALLS. Reports are checked and answered, but change nothing, because anybody can send them."""
+    """The handlers of CALLS. Reports are checked and answered, but change nothing, because anyone can send them."""
 
     names = tuple(dict.fromkeys(service for service, _ in CALLS))
     """full names of the gRPC services, for reflection"""
@@ -133,7 +133,7 @@ class CourseRouting:
                     if addresses := self.where():
                         return answer(*addresses).SerializeToString()
                     if nowhere is None:
-                        await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_MASTER", NOBODY_YET)
+                        await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_MASTER", NO_MASTER_YET)
                     return nowhere.SerializeToString()
 
                 return grpc.unary_unary_rpc_method_handler(ask)
@@ -155,7 +155,7 @@ class CourseRouting:
             while (raw := await receive(context)) is not None:
                 address = parse_replacing(tsnsr_pb2.Message, raw).text
                 if not self._is_master(address):
-                    sentence = f"{address} is none of this cluster's masters"
+                    sentence = f"{address} is not a master of this cluster"
                     raise CallFailed(grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER", sentence)
                 await context.write(tsnsr_pb2.Message(text=self._routing.available()).SerializeToString())
         except CallFailed as e:

@@ -1,7 +1,7 @@
 """Connect the course gateway of a router with the masters, through the client library.
 
-The proxy follows the routing table, and keeps links to all masters. It opens them at the first call. So if nobody uses
-the gateway, a failover has fewer connections to handle.
+The proxy follows the routing table, and keeps links to all masters. It opens them at the first call. So without course
+clients, a failover has fewer connections to handle.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
 from tinysns.routing.servicer import Routing
 from tinysns.rpc.channels import MANY_CALLS, Opener, open_channel
-from tinysns.rpc.errors import CallFailed, passed_on
+from tinysns.rpc.failures import CallFailed, passed_on
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineReply, HasTimelineRequest, TimelineRequest
 
@@ -45,7 +45,7 @@ _CONNECT_SECONDS = 0.2
 
 
 class Proxy:
-    """The implementation of course.service.Service for routers.
+    """The implementation of course.backend.Service for routers.
 
     `new_session`: returns random session ids. `to_master`: opens a channel to a master.
     """
@@ -75,10 +75,10 @@ class Proxy:
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     await self._connected.wait()
 
-    def session(self) -> "_Session":
+    def session(self) -> "_ProxySession":
         outbox = Outbox(self._new_session, insists=True)
         session = Session(self._masters, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
-        return _Session(self.connect, session)
+        return _ProxySession(self.connect, session)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         return await self._read(f"/{interface.service}/{method}", request, seconds)
@@ -105,7 +105,7 @@ class Proxy:
                     async for batch in batches:
                         yield map(message_of, batch)
         except Definite as e:
-            raise _as_said(e) from None
+            raise _error_of_master(e) from None
 
     async def _read(self, path: str, request: bytes, seconds: float) -> bytes:
         """Forward a call unchanged to one master after the other, until one answers. Raise CallFailed."""
@@ -119,7 +119,7 @@ class Proxy:
                 async with asyncio.timeout(seconds):
                     return await read(self._masters, waiting, method, request, _READ_SECONDS)
             except Definite as e:
-                raise _as_said(e) from None
+                raise _error_of_master(e) from None
             except TimeoutError:
                 why = waiting.reason or self._masters.problem
                 sentence = f"no master has answered within {seconds:.3g} s ({why}); try again"
@@ -146,8 +146,8 @@ class Proxy:
         return route.primary if route is not None else ""
 
 
-class _Session:
-    """The implementation of course.service.Session for routers. It closes its stream to a master while it is idle."""
+class _ProxySession:
+    """A course.backend.WriteSession for routers. It closes its stream to a master while it is idle."""
 
     def __init__(self, connect: Callable[[], Awaitable[None]], session: Session) -> None:
         self._connect, self._session = connect, session
@@ -157,16 +157,16 @@ class _Session:
         try:
             return await self._session.submit(write, seconds)
         except asyncio.CancelledError:
-            self._session.fail("nobody waits for the answer")
+            self._session.fail("the call of the course client has ended")
             raise
         except SnsError as e:
-            self._session.fail("nobody waits for the answer")
+            self._session.fail("the call of the course client has ended")
             if e.definite and seconds is None:  # a master has refused the write
                 raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(e)) from None
             raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", str(e), definite=e.definite) from None
 
 
-def _as_said(error: Definite) -> CallFailed:
+def _error_of_master(error: Definite) -> CallFailed:
     """Return the error of the master, for a call that every master would refuse."""
     assert isinstance(error.__cause__, grpc.aio.AioRpcError), error
     return passed_on(error.__cause__)

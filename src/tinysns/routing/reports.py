@@ -1,6 +1,6 @@
 """Check the reports of masters, and find the leader that they agree on.
 
-The settings list all members. A report from anybody else is rejected, and nothing of it is stored. Only the newest
+The settings list all members. A report from anyone else is rejected, and nothing of it is stored. Only the newest
 report of a member counts, so its next report corrects a wrong one.
 """
 
@@ -34,15 +34,15 @@ def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iter
         name = repr(state.name[:80]) if state.name else "a master"
         known = ", ".join(f"{m.name} at {m.address}" for m in members)
         raise ReportRejected(
-            f"{name} at {report.address} is none of the members in this router's settings, which are {known};"
-            " if it should be one, run deploy.yml for all hosts"
+            f"unknown master {name} at {report.address} (configured: {known});"
+            " if it belongs to this cluster, run deploy.yml on all hosts"
         )
     # Only a majority decides: one master that reports a wrong cluster id first must not exclude the others.
     for cluster_id, count in Counter(other.state.cluster_id for other in others if other.state.cluster_id).items():
         if 2 * count > len(members) and state.cluster_id not in ("", cluster_id):
             raise ReportRejected(
-                f"{report.address} is of cluster {state.cluster_id[:80]!r}, but this router routes for"
-                f" {cluster_id!r}, as most of its members say; rebuild the one that is wrong"
+                f"{report.address} belongs to cluster {state.cluster_id[:80]!r}, but most masters belong to"
+                f" {cluster_id!r}; rebuild the wrong one with replace.yml"
             )
     state.rank, state.open_streams = rank, min(state.open_streams, MOST_OPEN_STREAMS)
     del state.lost_peers[MOST_LOST_PEERS:]
@@ -51,11 +51,11 @@ def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iter
 def agreed_leader(reports: Iterable[pb.KnownMaster]) -> tuple[str, int]:
     """Return the leader of the newest reported term, and that term. The leader is empty if no master knows one, or if
     the leader itself reports that it does not lead."""
-    told = sorted((r for r in reports if r.state.term), key=lambda r: r.state.term, reverse=True)
-    if len(told) > 1 and told[0].state.term > told[1].state.term + MOST_TERMS_AHEAD:
-        told = told[1:]
-    newest = next((r.state for r in told if r.state.leader), None)
+    by_term = sorted((r for r in reports if r.state.term), key=lambda r: r.state.term, reverse=True)
+    if len(by_term) > 1 and by_term[0].state.term > by_term[1].state.term + MOST_TERMS_AHEAD:
+        by_term = by_term[1:]
+    newest = next((r.state for r in by_term if r.state.leader), None)
     if newest is None:
-        return "", told[0].state.term if told else 0
-    denied = any(r.address == newest.leader != r.state.leader and r.state.term >= newest.term for r in told)
+        return "", by_term[0].state.term if by_term else 0
+    denied = any(r.address == newest.leader != r.state.leader and r.state.term >= newest.term for r in by_term)
     return "" if denied else newest.leader, newest.term

@@ -21,7 +21,7 @@ from tinysns.routing import policy
 from tinysns.routing.reports import ReportRejected
 from tinysns.routing.table import Table
 from tinysns.routing.tls_addresses import TlsAddresses
-from tinysns.rpc.errors import abort
+from tinysns.rpc.failures import abort
 from tinysns.rpc.tls import holder
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import Member
@@ -33,8 +33,8 @@ log = logging.getLogger(__name__)
 # Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
 # report at once, while the processors are busy.
 ANSWER_EVERY_SECONDS = 0.5
-NOBODY_YET = "no master has reported yet; try again in a moment, or another router"
-NOBODY_LEFT = "no master is connected to this router; try another router, and see `sns status`"
+NO_MASTER_YET = "no master has reported yet; try again in a moment, or another router"
+NO_MASTER_LEFT = "no master is connected to this router; try another router, and see `sns status`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ class Routing:
         self._chance = chance
         self._sent = Counter[str]()  # see `route`
         self._watching: set[asyncio.Event] = set()
-        self._heard = asyncio.Event()
+        self._reported = asyncio.Event()
 
     def route(self, stay: str = "") -> pb.Route | None:
         """Return the route for one client, or None while no master is connected. `stay`: the master that it uses.
@@ -137,33 +137,33 @@ class Routing:
         finally:
             self._watching.discard(changed)
 
-    def heard(self, message: pb.Message, stream: int, speaker: str = "") -> None:
-        """Process a report. `speaker`: the host in the sender's certificate. Raise BadAddress or ReportRejected."""
+    def record(self, message: pb.Message, stream: int, sender: str = "") -> None:
+        """Process a report. `sender`: the host in the sender's certificate. Raise BadAddress or ReportRejected."""
         check_address(message.text)
         report = pb.KnownMaster(address=message.text, state=message.state)
         if not message.HasField("state"):  # a master that sends only its address serves
             report.state.serving = True
         try:
-            if self._certified and not speaker:
+            if self._certified and not sender:
                 self.table.check(report)  # answer as usual but store nothing: anybody can send this
                 return
-            if speaker not in ("", report.state.name):
+            if sender not in ("", report.state.name):
                 about = report.state.name[:80]
-                raise ReportRejected(f"{speaker} speaks of {about!r}, and each host can speak of itself only")
-            self.table.heard(report, stream, time.monotonic())
+                raise ReportRejected(f"{sender} sent a report for {about!r}; a host can report only for itself")
+            self.table.record(report, stream, time.monotonic())
         except ReportRejected as e:
             self._refused.warn(f"refused: {e}")  # the master may be unable to report it
             raise
         self._sent[message.text] //= 2
-        self._heard.set()
+        self._reported.set()
 
     async def watch_silence(self) -> None:
         """Disconnect silent masters from the table, without end."""
         while True:
-            self._heard.clear()
+            self._reported.clear()
             due = self.table.next_expiry()
             if due is None:
-                await self._heard.wait()
+                await self._reported.wait()
                 continue
             await asyncio.sleep(max(0.0, due - time.monotonic()) + 0.001)
             now = time.monotonic()
@@ -188,7 +188,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
         self, request: pb.Message, context: "grpc.aio.ServicerContext[pb.Message, pb.Response]"
     ) -> pb.Response:
         try:
-            self._routing.heard(request, next(self._streams))
+            self._routing.record(request, next(self._streams))
         except BadAddress as e:
             await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e))
         except ReportRejected as e:
@@ -200,18 +200,18 @@ class RouterService(router_pb2_grpc.RouterServicer):
     ) -> pb.Response:
         if address := self._routing.for_course_client():
             return pb.Response(result=pb.SUCCESS, msg=address)
-        return pb.Response(result=pb.NOT_FOUND, msg=NOBODY_LEFT if self._routing.table.known() else NOBODY_YET)
+        return pb.Response(result=pb.NOT_FOUND, msg=NO_MASTER_LEFT if self._routing.table.known() else NO_MASTER_YET)
 
     async def DualPing(
         self, request_iterator: AsyncIterator[pb.Message], context: "grpc.aio.ServicerContext[pb.Message, pb.Message]"
     ) -> None:
         # Not a generator: its `finally`, which reports a dead master, could wait for the garbage collector.
         stream, spoke, answered_at = next(self._streams), set[str](), 0.0
-        speaker, _ = holder(context)
+        sender, _ = holder(context)
         try:
             async for message in request_iterator:
                 try:
-                    self._routing.heard(message, stream, speaker)
+                    self._routing.record(message, stream, sender)
                 except BadAddress as e:
                     await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e))
                 except ReportRejected as e:
@@ -231,7 +231,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
     ) -> pb.Route:
         route = self._routing.route(self._addresses.plain(request.stay))
         if route is None:
-            sentence = NOBODY_LEFT if self._routing.table.known() else NOBODY_YET
+            sentence = NO_MASTER_LEFT if self._routing.table.known() else NO_MASTER_YET
             await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence)
         return self._addresses.route(self._routing.dated(route), context)
 

@@ -9,9 +9,9 @@ from random import Random
 from tinysns.course.gateway import Gateway
 from tinysns.course.texts import DIALECTS
 from tinysns.routing.course_routes import CourseRouting
-from tinysns.routing.metrics import figures
 from tinysns.routing.proxy import Proxy
 from tinysns.routing.servicer import RouterIdentity, RouterService, Routing
+from tinysns.routing.table import Table
 from tinysns.routing.tls_addresses import TlsAddresses
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
@@ -72,7 +72,7 @@ class RoutingServer:
 
     async def figures(self) -> Iterator[Figure]:
         """Return the Prometheus metrics."""
-        return figures(self._routing.table)
+        return _figures(self._routing.table)
 
     async def stop(self) -> None:
         """Store the received posts, then end all calls. The caller must stop the tasks."""
@@ -80,3 +80,12 @@ class RoutingServer:
             async with asyncio.timeout(_STORE_SECONDS):
                 await self._gateway.streams.close()
         await self._server.stop(_DRAIN_SECONDS)
+
+
+def _figures(table: Table) -> Iterator[Figure]:
+    masters = table.connected()
+    yield Figure("tinysns_router_masters", len(masters), "Masters that are connected to this router")
+    yield Figure(
+        "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Connected masters that serve"
+    )
+    yield Figure("tinysns_router_leader_known", table.leader != "", "1 if this router knows the leader")

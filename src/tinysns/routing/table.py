@@ -24,7 +24,7 @@ class Row:
     """One master."""
 
     report: pb.KnownMaster
-    heard_at: float
+    reported_at: float
     stream: int  # of its last report; the end of an older stream is ignored
 
 
@@ -37,7 +37,7 @@ class Table:
         self._on_change = on_change
         self._rows: dict[str, Row] = {}
 
-    def heard(self, report: pb.KnownMaster, stream: int, at: float) -> None:
+    def record(self, report: pb.KnownMaster, stream: int, at: float) -> None:
         """Store a report that came on this stream. Raise ReportRejected."""
         self.check(report)
         old, before = self._rows.get(report.address), self._shape()
@@ -48,7 +48,7 @@ class Table:
         self._tell(before)
 
     def check(self, report: pb.KnownMaster) -> None:
-        """Raise ReportRejected if `heard` would. Store nothing."""
+        """Raise ReportRejected if `record` would. Store nothing."""
         check_report(report, self._members, [r for r in self._reports() if r.address != report.address])
 
     def ended(self, address: str, stream: int) -> None:
@@ -59,16 +59,16 @@ class Table:
 
     def expire(self, at: float) -> None:
         """Disconnect the masters that were silent for too long."""
-        self._disconnect([row for row in self._connected_rows() if at - row.heard_at >= self._silence_seconds])
+        self._disconnect([row for row in self._connected_rows() if at - row.reported_at >= self._silence_seconds])
 
     def forgive(self, at: float) -> None:
         """Restart all silence timeouts, because the router itself was suspended."""
         for row in self._connected_rows():
-            row.heard_at = at
+            row.reported_at = at
 
     def next_expiry(self) -> float | None:
         """Return the next time at which `expire` may have something to do."""
-        return min((row.heard_at + self._silence_seconds for row in self._connected_rows()), default=None)
+        return min((row.reported_at + self._silence_seconds for row in self._connected_rows()), default=None)
 
     def connected(self) -> list[pb.KnownMaster]:
         """Return the masters that clients can be sent to."""

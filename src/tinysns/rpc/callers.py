@@ -17,7 +17,7 @@ import grpc
 from google.protobuf.message import Message
 
 from tinysns import wire
-from tinysns.rpc.errors import abort
+from tinysns.rpc.failures import abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
 
@@ -96,7 +96,7 @@ class Guard(grpc.aio.ServerInterceptor):
                 self._refused.warn(f"refused: {context.peer()} called {method}")
                 await abort(context, grpc.StatusCode.PERMISSION_DENIED, "STRANGER", self._sentence(method, caller))
             if is_kept and _size_bytes(request) > MAX_REQUEST_BYTES:
-                sentence = f"a request of {method} has {MAX_REQUEST_BYTES} bytes at most"
+                sentence = f"the request of {method} is longer than {MAX_REQUEST_BYTES} bytes"
                 await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "TOO_LONG", sentence)
 
         return _checked(handler, check)
@@ -112,7 +112,7 @@ class Guard(grpc.aio.ServerInterceptor):
 
     def _sentence(self, method: str, caller: str) -> str:
         if caller == NOBODY:
-            return f"{method} is for nobody"
+            return f"{method} is not available"
         if self._certified and caller != HOST:
             return f"{method} is for {caller}s of this cluster, on another port and with a certificate"
         return f"{method} is for hosts of the cluster only; call it from one of them"

@@ -9,7 +9,7 @@ from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 
 M = TypeVar("M", bound=Message)
 
@@ -30,7 +30,7 @@ async def receive_first(context: Context) -> bytes | None:
         async with asyncio.timeout(FIRST_MESSAGE_SECONDS):
             return await receive(context)
     except TimeoutError:
-        sentence = f"this stream said nothing for {FIRST_MESSAGE_SECONDS:g} s; open one when there is something to say"
+        sentence = f"no first message arrived within {FIRST_MESSAGE_SECONDS:g} s; send it when you open the stream"
         raise CallFailed(grpc.StatusCode.DEADLINE_EXCEEDED, "SILENT", sentence) from None
 
 

@@ -2,7 +2,7 @@
 
 import grpc
 
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 
 
 def unknown_user(user: str) -> CallFailed:
@@ -14,5 +14,5 @@ def unknown_user(user: str) -> CallFailed:
 
 def denied(user: str) -> CallFailed:
     """Return the error for the use of a registered name without its token."""
-    sentence = f"the name {user[:80]!r} is registered, and its token did not come with this; use another name"
+    sentence = f"the name {user[:80]!r} is registered; send its token, or use another name"
     return CallFailed(grpc.StatusCode.PERMISSION_DENIED, "DENIED", sentence)

@@ -177,7 +177,7 @@ class Server:
             number = port.add_secure_port(address, credentials) if credentials else port.add_insecure_port(address)
         except RuntimeError as e:
             raise PortInUse(
-                f"cannot listen on {address}: another process uses that port, or it is no address of this host;"
+                f"cannot listen on {address}: another process uses that port, or this host lacks that address;"
                 f" see `ss -ltnp` and the settings"
             ) from e
         self._ports.append(port)

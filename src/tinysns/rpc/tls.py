@@ -53,7 +53,7 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
     """
     if ca is None:
         if token:
-            raise ValueError("a token goes over TLS only: give the certificate of the service's authority, too")
+            raise ValueError("a token goes over TLS only: pass the CA certificate of the service")
         return open_channel
     believed = client_credentials(ca)
 

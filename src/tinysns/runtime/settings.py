@@ -139,9 +139,9 @@ class RoutingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
         _check_open(self.plaintext, self.tls)
         _check_dialect(self.dialect)
         if self.policy not in ("available", "balanced"):
-            raise ValueError(f"policy is 'available' or 'balanced', not {self.policy!r}")
+            raise ValueError(f"policy must be 'available' or 'balanced', not {self.policy!r}")
         if self.course_clients not in (PROXY, MASTER):
-            raise ValueError(f"course_clients is 'proxy' or 'master', not {self.course_clients!r}")
+            raise ValueError(f"course_clients must be 'proxy' or 'master', not {self.course_clients!r}")
 
 
 class SlaveSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -187,12 +187,12 @@ def _check_members(name: str, members: tuple[Member, ...]) -> None:
 
 def _check_dialect(dialect: str) -> None:
     if dialect not in DIALECTS:
-        raise ValueError(f"dialect is one of {', '.join(DIALECTS)}, not {dialect!r}")
+        raise ValueError(f"dialect must be one of {', '.join(DIALECTS)}, not {dialect!r}")
 
 
 def _check_open(plaintext: bool, tls: Tls | None) -> None:
     if not plaintext and tls is None:
-        raise ValueError("plaintext = false needs [tls], or no client could come in")
+        raise ValueError("plaintext = false needs [tls], or no client can connect")
 
 
 def certificate_name(host: str, role: str) -> str:

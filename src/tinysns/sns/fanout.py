@@ -212,7 +212,7 @@ class Hub:
         finally:
             self._refusals.discard(tell)
 
-    def hears_for(self, user: str) -> bool:
+    def has_subscriber(self, user: str) -> bool:
         """Return whether this user has an open subscription."""
         return user in self._by_user
 

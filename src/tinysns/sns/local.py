@@ -9,10 +9,10 @@ from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.sns.access import admit
-from tinysns.sns.calls import failed, held, held_for, joined_if_fitting
+from tinysns.sns.admission import admit
+from tinysns.sns.call_limits import failed, held, held_for, joined_if_fitting
 from tinysns.sns.counters import Counters
-from tinysns.sns.reads import Reads, in_pieces
+from tinysns.sns.queries import Queries, in_pieces
 from tinysns.sns.shared import Shared
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Lists, Neighbours
@@ -22,12 +22,12 @@ _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
 
 
 class LocalService:
-    """The implementation of course.service.Service for masters. `new_id` returns random session ids."""
+    """The implementation of course.backend.Service for masters. `new_id` returns random session ids."""
 
     def __init__(
         self,
         submitter: Submitter,
-        reads: Reads,
+        reads: Queries,
         timelines: Timelines,
         counters: Counters,
         new_id: Callable[[], int],
@@ -37,8 +37,8 @@ class LocalService:
         self._counters, self._new_id, self._hold_seconds = counters, new_id, hold_seconds
         self._neighbours = Shared(self._make_neighbours)
 
-    def session(self) -> "_Session":
-        return _Session(self._submitter, self._new_id)
+    def session(self) -> "_LocalSession":
+        return _LocalSession(self._submitter, self._new_id)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         user = interface.parse_request(request).username
@@ -101,8 +101,8 @@ def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:
     return in_pieces(lambda piece: MapReply(info=dict(piece)), info)
 
 
-class _Session:
-    """The implementation of course.service.Session for masters.
+class _LocalSession:
+    """The implementation of course.backend.WriteSession for masters.
 
     A write keeps its session and number until it is answered: after NotServing, it can still be in the log.
     """
@@ -139,7 +139,7 @@ class _Session:
                 self._last = command.number
                 return answer
             if answer.outcome is Outcome.SESSION_EXPIRED and in_doubt and not answer.expected:
-                raise NotServing("so many writes have passed since its last try that nobody knows what became of it")
+                raise NotServing("the outcome of this write is unknown: its session expired after the last try")
             self._id, self._last = self._new_id(), 0
             command, in_doubt = self._next(write), False
 

@@ -13,14 +13,14 @@ from tinysns.codec import command_from_wire
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
-from tinysns.sns.access import admit, proof_of
+from tinysns.sns.admission import admit, proof_of
 from tinysns.sns.batches import Batch
-from tinysns.sns.calls import errors_answered, held, held_for, joined_if_fitting, overloaded
+from tinysns.sns.call_limits import errors_answered, held, held_for, joined_if_fitting, overloaded
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
-from tinysns.sns.reads import Reads, in_pieces
+from tinysns.sns.queries import Queries, in_pieces
 from tinysns.sns.shared_stream import SharedStream
 from tinysns.sns.timelines import Timeline, Timelines
 from tinysns.storage.reader import Lists, StoredPost
@@ -43,7 +43,7 @@ class NativeService:
         self,
         submitter: Submitter,
         hub: Hub,
-        reads: Reads,
+        reads: Queries,
         timelines: Timelines,
         counters: Counters,
         hold_seconds: float,
@@ -247,7 +247,7 @@ class _WriteStream:
 async def _backlog(timeline: Timeline, request: sns_pb2.TimelineRequest) -> list[StoredPost]:
     """Return the newest posts that the request asks for, in log order. Raise CallFailed if it asks for too many."""
     if request.newest > MOST_BACKLOG_POSTS:
-        sentence = f"a backlog has {MOST_BACKLOG_POSTS} posts at most, not {request.newest}; more come without it"
+        sentence = f"a backlog has {MOST_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)
     return sorted(await timeline.newest(request.newest)) if request.newest else []
 
@@ -267,4 +267,4 @@ def _to_wire(number: int, answer: Answer) -> sns_pb2.Answer:
     )
 
 
-_NO_ROOM = "the log entry that was to hold this write had no room for it; send it again"
+_NO_ROOM = "the log entry had no room for this write; send it again"

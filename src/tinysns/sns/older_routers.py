@@ -9,15 +9,15 @@ from collections.abc import Mapping
 
 import grpc
 
+from tinysns.course.backend import Service
 from tinysns.course.gateway import Gateway
-from tinysns.course.service import Service
 from tinysns.course.texts import Dialect
 from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns.calls import failed, held
+from tinysns.sns.call_limits import failed, held
 
 SESSION_KEY, NUMBER_KEY = "tinysns-session", "tinysns-number"
 _MOST = (1 << 64) - 1

@@ -15,7 +15,7 @@ from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
 from tinysns.sns.local import LocalService
 from tinysns.sns.older_routers import MasterGateway
-from tinysns.sns.reads import Reads
+from tinysns.sns.queries import Queries
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Reader
 
@@ -27,7 +27,7 @@ class Services:
     names: tuple[str, ...]
     """full names of the gRPC services, for reflection"""
     counters: Counters
-    reads: Reads
+    reads: Queries
     gateway: Gateway
 
     async def stop_streams(self) -> None:
@@ -60,7 +60,7 @@ def add_services(
     `single_login`: reject logins over a course interface while the user has a timeline open here.
     """
     counters = Counters()
-    reads = Reads(reader, submitter, counters)
+    reads = Queries(reader, submitter, counters)
     timelines = Timelines(hub, reads, counters)
     submitter.add_listener(hub)
     own = native.NativeService(submitter, hub, reads, timelines, counters, hold_seconds)

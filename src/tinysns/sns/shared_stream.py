@@ -13,7 +13,7 @@ from typing import Any, cast
 import grpc
 
 from tinysns.rpc.callers import MAX_REQUEST_BYTES
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder
 

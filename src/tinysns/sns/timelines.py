@@ -14,12 +14,12 @@ import grpc
 
 from tinysns.domain.positions import end_of
 from tinysns.replication.interface import NotServing
-from tinysns.rpc.errors import CallFailed
-from tinysns.sns.access import admit
+from tinysns.rpc.failures import CallFailed
+from tinysns.sns.admission import admit
 from tinysns.sns.batches import Batch, split
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
-from tinysns.sns.reads import Reads
+from tinysns.sns.queries import Queries
 from tinysns.storage.reader import StoredPost
 
 MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
@@ -33,14 +33,14 @@ _LEAST_PAGE_POSTS = 8
 class Timelines:
     """The timelines of a master."""
 
-    def __init__(self, hub: Hub, reads: Reads, counters: Counters) -> None:
+    def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
         self._hub = hub
         self._reads = reads
         self._counters = counters
 
     def is_open(self, user: str) -> bool:
         """Return whether this user has a timeline open on this master."""
-        return self._hub.hears_for(user)
+        return self._hub.has_subscriber(user)
 
     @contextmanager
     def timeline(self, user: str, after_position: int = 0, proof: bytes = b"") -> Iterator["Timeline"]:
@@ -61,7 +61,7 @@ class Timelines:
 class Timeline:
     """A reader's timeline. If this master stops serving, its methods raise NotServing; `serve_again` reopens it."""
 
-    def __init__(self, hub: Hub, user: str, reads: Reads, cursor: int, proof: bytes) -> None:
+    def __init__(self, hub: Hub, user: str, reads: Queries, cursor: int, proof: bytes) -> None:
         self._hub = hub
         self._proof = proof
         self._subscription = hub.open(user)

@@ -9,7 +9,7 @@ import grpc
 from tinysns.domain.names import Refused
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 
 # A full master needs about this time to commit the writes that wait there.

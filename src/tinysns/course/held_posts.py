@@ -9,10 +9,10 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from tinysns.course.service import Session
+from tinysns.course.backend import WriteSession
 from tinysns.domain.names import MAX_BATCH_BYTES
 from tinysns.domain.writes import Outcome, Post
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.refusals import denied, unknown_user
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.tasks import Tasks
@@ -27,7 +27,7 @@ MOST_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
 class Room:
     """State that all streams of a process share."""
 
-    def __init__(self, new_session: Callable[[], Session], tasks: Tasks) -> None:
+    def __init__(self, new_session: Callable[[], WriteSession], tasks: Tasks) -> None:
         self.new_session, self.tasks = new_session, tasks
         self.held_bytes = 0
         self.writers = set[asyncio.Task[None]]()
@@ -47,7 +47,7 @@ class HeldPosts:
     def __init__(self, user: str, room: Room) -> None:
         self._user, self._room = user, room
         self._waiting: list[str] = []
-        self._session: Session | None = None
+        self._session: WriteSession | None = None
         self._writer: asyncio.Task[None] | None = None
         self._failure: CallFailed | None = None
         self.count = self.size_bytes = 0
@@ -115,7 +115,7 @@ class HeldPosts:
                 if outcome is not Outcome.DONE:
                     raise denied(self._user) if outcome is Outcome.DENIED else unknown_user(self._user)
             except asyncio.CancelledError:
-                self._room.lost.warn(f"{self.count} posts of {self._user} may be missing: no answer before the end")
+                self._room.lost.warn(f"{self.count} posts of {self._user} may be missing: the process has stopped")
                 raise
             except CallFailed as e:
                 self._room.lost.warn(f"{len(texts)} posts of {self._user} may be missing: {e}")

@@ -4,11 +4,11 @@ from hashlib import sha256
 
 import grpc
 
-from tinysns.rpc.errors import CallFailed
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 from tinysns.rpc.refusals import denied, unknown_user
 from tinysns.rpc.tls import came_over_tls
-from tinysns.sns.reads import Reads
+from tinysns.sns.queries import Queries
 
 _BEARER = "Bearer "
 
@@ -22,16 +22,16 @@ def proof_of(context: Context) -> bytes:
                 raise CallFailed(
                     grpc.StatusCode.PERMISSION_DENIED,
                     "TOKEN_WITHOUT_TLS",
-                    "a token came without TLS, so others may know it now: get a new one (sns register), and use TLS",
+                    "a token came without TLS, so others may have read it: get a new one (sns register), and use TLS",
                 )
             return sha256(value.removeprefix(_BEARER).encode()).digest()
     return b""
 
 
-async def admit(reads: Reads, user: str, proof: bytes) -> int:
+async def admit(reads: Queries, user: str, proof: bytes) -> int:
     """Check that `proof`, the hash of the reader's token, permits reading as `user`. Return the log index of the check.
 
-    Call Reads.barrier first. Raise CallFailed if the user is unknown or the token is wrong.
+    Call Queries.barrier first. Raise CallFailed if the user is unknown or the token is wrong.
     """
     index, token = await reads.token_of(user)
     if token is None:

@@ -7,7 +7,7 @@ from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
 
 
-class Session(Protocol):
+class WriteSession(Protocol):
     """A session of the service, for one write at a time."""
 
     async def write(self, write: Write, seconds: float | None = None) -> Answer:
@@ -21,7 +21,7 @@ class Session(Protocol):
 class Service(Protocol):
     """The part of the service that the gateway uses. All methods raise CallFailed."""
 
-    def session(self) -> Session:
+    def session(self) -> WriteSession:
         """Return a new session."""
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:

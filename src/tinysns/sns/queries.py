@@ -1,4 +1,4 @@
-"""Reads from this master's own state, in threads. After Reads.barrier, they are linearizable."""
+"""Reads from this master's own state, in threads. After Queries.barrier, they are linearizable."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -29,7 +29,7 @@ def in_pieces(make: Callable[[Sequence[T]], Message], items: Sequence[T]) -> byt
     return b"".join(make(piece).SerializeToString() for piece in pieces)
 
 
-class Reads:
+class Queries:
     """The methods of storage.reader.Reader, for coroutines."""
 
     def __init__(self, reader: Reader, submitter: Submitter, counters: Counters) -> None:
