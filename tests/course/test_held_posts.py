@@ -143,4 +143,4 @@ async def test_a_process_that_ends_reports_what_it_has_not_stored(
     for text in ("1", "2"):
         await typing(posts, text)
     await shared.tasks.stop()
-    assert "2 posts of ann may be missing: the process stopped before they were confirmed" in caplog.text
+    assert "2 posts of ann may be missing: the process has stopped" in caplog.text

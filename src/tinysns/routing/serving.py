@@ -84,8 +84,6 @@ class RoutingServer:
 
 def _figures(table: Table) -> Iterator[Figure]:
     masters = table.connected()
-    yield Figure("tinysns_router_masters", len(masters), "Masters that are connected to this router")
-    yield Figure(
-        "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Connected masters that serve"
-    )
-    yield Figure("tinysns_router_leader_known", table.leader != "", "1 if this router knows the leader")
+    yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
+    yield Figure("tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve")
+    yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
