@@ -18,7 +18,7 @@ all:
       children: {masters: {}}
   vars:
     ansible_user: admin  # your SSH user: root, or a user with sudo
-    # Examples of settings. roles/*/README.md lists all settings.
+    # Examples of settings. docs/settings.md lists all settings.
     # router_policy: balanced  # clients use the least loaded master, not the leader
     # master_dialect: fall2022  # the replies that your course clients expect; see docs/course.md
     # master_single_login: true  # reject a second login while a user has a timeline open

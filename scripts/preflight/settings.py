@@ -149,7 +149,7 @@ def _host(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
 
 def _unknown(name: str, specs: Mapping[str, Spec]) -> str:
     near = difflib.get_close_matches(name, specs, 1, 0.6)
-    meant = f"did you mean {near[0]}?" if near else "roles/*/README.md lists them."
+    meant = f"did you mean {near[0]}?" if near else "docs/settings.md lists them."
     return f"{name} is not a setting; {meant}"
 
 

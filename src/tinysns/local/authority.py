@@ -109,7 +109,7 @@ def _make_authority(folder: Path) -> None:
 
 def _new_authority(path: Path) -> x509.Certificate:
     key = ec.generate_private_key(ec.SECP256R1())
-    name = _name("Tiny SNS authority")
+    name = _name("Tiny SNS CA")
     _write(path, _pem(key))
     return _builder(name, name, key.public_key(), signs=True).sign(key, hashes.SHA256())
 
@@ -125,7 +125,7 @@ def _read_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 
 def _is_of(path: Path, authority: x509.Certificate) -> bool:
-    """Whether the key there is this authority's."""
+    """Whether the key in this file belongs to this CA."""
     return _read_key(path).public_key() == authority.public_key()
 
 
