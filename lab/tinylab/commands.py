@@ -181,7 +181,8 @@ def _remove_hosts(lab: Lab) -> None:
     network.remove(lab)
     if (lab.state / "hosts").exists():
         shutil.rmtree(lab.state / "hosts")
-    shutil.rmtree(lab.state / "pki", ignore_errors=True)  # the certificate authority that a deploy has created for them
+    for folder in (lab.state / "pki", *lab.state.glob("pki@*")):  # the CAs that playbooks have created for them
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 def _count_path(lab: Lab) -> Path:
