@@ -173,6 +173,9 @@ def _value(name: str, value: object, spec: Spec) -> str:
     elif kind == "path":
         if not _PATH.fullmatch(str(value)) or ".." in str(value):
             return f"{name} is '{value}'; it must be an absolute path of letters, digits and . _ - + @ only."
+    elif name == "router_zookeeper":
+        if value and not all(re.fullmatch(r"[\w.-]+(:\d{1,5})?", server) for server in str(value).split(",")):
+            return f"{name} is '{value}'; write it as host:port, with commas between servers."
     elif name == "tinysns_metrics_ip":
         if value != "" and not _is_ipv4(str(value)):
             return f"{name} is '{value}'; it must be a literal IPv4 address, or empty for no metrics."
@@ -203,6 +206,8 @@ def _together(values: Values) -> Iterator[str]:
         )
     if all(str(values[name]).lower() in _NO for name in ("tinysns_plaintext", "tinysns_mutual_tls")):
         yield "tinysns_plaintext and tinysns_mutual_tls are both false: no client could connect; set one to true."
+    if values["router_zookeeper"] and str(values["tinysns_plaintext"]).lower() in _NO:
+        yield "router_zookeeper is for course clients, which need tinysns_plaintext: true; change one of the two."
     delay, window = number("slave_restart_delay_seconds"), number("slave_kill_window_seconds")
     if delay > window - KILL_SPARE_SECONDS:
         yield (

@@ -56,7 +56,7 @@ def test_whatever_a_host_gets_is_in_the_id(
     monkeypatch.setattr(builder, "ROOT", tree)
     monkeypatch.setattr(builder, "PACKAGE", tree / "src/tinysns")
     monkeypatch.setattr(builder, "NATIVE", tree / "native")
-    monkeypatch.setattr(builder, "REQUIREMENTS", tree / "requirements/runtime.txt")
+    monkeypatch.setattr(builder, "REQUIREMENTS", (tree / "requirements/runtime.txt",))
     monkeypatch.setattr(builder, "__file__", str(tree / "requirements/runtime.txt"))
     hosts = builder.Hosts("3.11", "x86_64")
     before = builder.release_id(hosts)

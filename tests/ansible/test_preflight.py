@@ -84,6 +84,8 @@ def test_wrong_groups(groups: dict[str, str], sentence: str) -> None:
         ({"release_root": "/etc/tinysns/releases"}, "it must not be in tinysns_config, /etc/tinysns."),
         ({"tinysns_user": "a b"}, "tinysns_user is 'a b'; it must be a name"),
         ({"base_packages": "sqlite3"}, 'base_packages is sqlite3; it must be a list like ["sqlite3"]'),
+        ({"router_zookeeper": "zk://a b"}, "router_zookeeper is 'zk://a b'; write it as host:port"),
+        ({"router_zookeeper": "zk:2181", "tinysns_plaintext": False}, "need tinysns_plaintext: true"),
         ({"service_ip": "beta.example"}, "must be a literal IPv4 address, and is not for a, b, c, d."),
         ({"service_ip": "192.0.2.1"}, "Two hosts of the inventory have the same service_ip"),
     ],

@@ -25,6 +25,7 @@ release_root: /opt
 # For the router, and for the backup routers in the slaves.
 router_policy: available
 router_course_clients: proxy
+router_zookeeper: ""
 router_hold_seconds: 10
 
 # For masters and routers.

@@ -117,6 +117,11 @@ argument_specs:
         description: >-
           Address that course clients get: the router, which forwards their calls (`proxy`), or the leader (`master`)
         example: master
+      router_zookeeper:
+        type: str
+        default: ""
+        description: ZooKeeper servers in which routers register for course clients, as `host:port,host:port`
+        example: 127.0.0.1:2181
       router_hold_seconds:
         type: float
         default: 10

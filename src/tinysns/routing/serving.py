@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
 from tinysns.course.gateway import Gateway
@@ -18,6 +18,7 @@ from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.server import Server
 from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.metrics import Figure
+from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import PROXY, Member, RoutingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
@@ -47,7 +48,8 @@ class RoutingServer:
         settings: RoutingSettings,
         tasks: Tasks,
     ) -> None:
-        self._settings, self._tasks = settings, tasks
+        self._settings, self._tasks, self._routers = settings, tasks, routers
+        self._leave_zookeeper: Callable[[], None] | None = None
         proxy = settings.listen if settings.course_clients == PROXY else ""
         me = RouterIdentity(name, routers, settings.policy, time.time_ns(), proxy)
         chance, certified = Random(settings.seed), settings.tls is not None
@@ -64,11 +66,21 @@ class RoutingServer:
         self._server.handlers.add_generic_rpc_handlers((*self._course.handlers(), *self._gateway.handlers()))
 
     async def start(self) -> None:
-        """Return once the router accepts calls. Raise PortInUse."""
+        """Return once the router accepts calls. Raise PortInUse or CannotStart."""
         names = (_OWN_SERVICE, *self._course.names, *self._gateway.names)
         await self._server.start([self._settings.listen] if self._settings.plaintext else [], names, self._tls_address)
         self._tasks.start("silence", self._routing.watch_silence())
         await self._server.set_serving(True)
+        if self._settings.zookeeper:
+            self._join_zookeeper()
+
+    def _join_zookeeper(self) -> None:
+        try:
+            from tinysns.routing.zookeeper import ZooKeeperNodes
+        except ImportError as e:
+            raise CannotStart(f"cannot register in ZooKeeper: {e}; run `pip install kazoo`") from e
+        servers, address = self._settings.zookeeper, self._settings.listen
+        self._leave_zookeeper = ZooKeeperNodes(servers, self._routers.index(address) + 1, address).remove
 
     async def figures(self) -> Iterator[Figure]:
         """Return the Prometheus metrics."""
@@ -76,6 +88,8 @@ class RoutingServer:
 
     async def stop(self) -> None:
         """Store the received posts, then end all calls. The caller must stop the tasks."""
+        if self._leave_zookeeper:
+            await asyncio.to_thread(self._leave_zookeeper)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_STORE_SECONDS):
                 await self._gateway.streams.close()

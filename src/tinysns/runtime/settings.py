@@ -132,6 +132,7 @@ class RoutingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     dialect: str = "spring2019"  # the same value as in MasterSettings
     # the same value as in MasterSettings. It also ends the streams of vanished clients sooner.
     single_login: bool = False
+    zookeeper: str = ""  # "host:port,host:port" of the ZooKeeper in which the router registers; empty: none
     seed: int | None = None  # for the choice between equally loaded masters; None: random
     tls: Tls | None = None
 
