@@ -127,7 +127,7 @@ class OurClient:
 class RawClients:
     """The other ten, a process of their own."""
 
-    def __init__(self, process: asyncio.subprocess.ProcessIdentity) -> None:
+    def __init__(self, process: asyncio.subprocess.Process) -> None:
         self._process = process
 
     @classmethod

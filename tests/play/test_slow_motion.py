@@ -1,7 +1,7 @@
 """A failover is reconstructed from the logs of all masters."""
 
 from tinysns.domain.events import Elected, Event, FirstCommit
-from tinysns.play.slow_motion import Step, What, failover, logged_failover
+from tinysns.play.slow_motion import ReplayStep, What, failover, logged_failover
 from tinysns.play.users import Measured
 
 EVENTS: dict[str, list[Event]] = {
@@ -20,15 +20,15 @@ def test_all_instants_are_in_order_and_begin_with_the_kill() -> None:
     assert found is not None
     assert found.hosts == ["h1", "h2", "h3"]
     assert found.steps == [
-        Step(0.0, What.KILLED, "h1"),
-        Step(0.0, What.LOST, "h3"),
-        Step(1.0, What.LOST, "h2"),
-        Step(4.0, What.ASKED, "h2"),
-        Step(10.0, What.ELECTED, "h2"),
-        Step(11.0, What.FOLLOWED, "h3"),
-        Step(14.0, What.DURABLE),
-        Step(16.0, What.ANSWERED),
-        Step(950.0, What.BACK, "h1"),
+        ReplayStep(0.0, What.KILLED, "h1"),
+        ReplayStep(0.0, What.LOST, "h3"),
+        ReplayStep(1.0, What.LOST, "h2"),
+        ReplayStep(4.0, What.ASKED, "h2"),
+        ReplayStep(10.0, What.ELECTED, "h2"),
+        ReplayStep(11.0, What.FOLLOWED, "h3"),
+        ReplayStep(14.0, What.DURABLE),
+        ReplayStep(16.0, What.ANSWERED),
+        ReplayStep(950.0, What.BACK, "h1"),
     ]
 
 
@@ -47,6 +47,6 @@ def test_without_a_client_it_begins_with_the_first_loss_and_ends_with_the_first_
     restarted = Elected(leader="h2", term=3, at=200.0)
     found = logged_failover(EVENTS | {"h3": [*EVENTS["h3"], restarted]})
     assert found is not None
-    assert found.steps[0] == Step(0.0, What.FAILED, "h1")
-    assert found.steps[-1] == Step(14.0, What.DURABLE)
+    assert found.steps[0] == ReplayStep(0.0, What.FAILED, "h1")
+    assert found.steps[-1] == ReplayStep(14.0, What.DURABLE)
     assert logged_failover({"h1": [restarted], "h2": []}) is None

@@ -24,7 +24,7 @@ from tinysns.replication.replica import Replica
 from tinysns.sns.call_limits import CallFailed
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
-from tinysns.sns.queries import Reads
+from tinysns.sns.queries import Queries
 from tinysns.sns.timelines import Timelines
 from tinysns.storage.reader import Reader
 
@@ -146,7 +146,7 @@ class Session:
 
 
 async def read(world: World) -> None:
-    """Reads at any member, each time not older than what was answered or shown before."""
+    """Queries at any member, each time not older than what was answered or shown before."""
     chance = world.chance("reader")
     while not world.over.is_set():
         await asyncio.sleep(chance.uniform(0, 0.02))
@@ -193,7 +193,7 @@ class Follower:
             await asyncio.sleep(0.005)
 
     async def follow(self, member: Member, replica: Replica) -> None:
-        reads = Reads(Reader(member.state), replica, Counters())
+        reads = Queries(Reader(member.state), replica, Counters())
         timelines = Timelines(self.world.hub(replica), reads, Counters())
         try:
             with timelines.timeline(AUDIENCE, self.got[-1][0] if self.got else 0) as timeline:

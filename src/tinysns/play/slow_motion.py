@@ -25,7 +25,7 @@ class What(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class ReplayStep:
     """`ms`: since the first step. `host` is empty for the client."""
 
     ms: float
@@ -39,7 +39,7 @@ class Failover:
 
     at: float
     hosts: Sequence[str]
-    steps: Sequence[Step]
+    steps: Sequence[ReplayStep]
 
 
 _Moment: TypeAlias = tuple[float, What, str]  # Unix time, and the host or ""
@@ -97,8 +97,8 @@ def _in_order(at: float, what: What, lost: str, hosts: Iterable[str], found: Ite
     """Build the failover. `at` and `what` describe its first step, unless another moment is earlier."""
     moments = sorted(found)
     began = min(at, *(moment for moment, _, _ in moments))
-    steps = [Step(round((moment - began) * 1000, 1), step, host) for moment, step, host in moments]
-    return Failover(began, [*hosts], [Step(0.0, what, lost), *steps])
+    steps = [ReplayStep(round((moment - began) * 1000, 1), step, host) for moment, step, host in moments]
+    return Failover(began, [*hosts], [ReplayStep(0.0, what, lost), *steps])
 
 
 def _term(event: Elected) -> int:

@@ -51,13 +51,13 @@ class SharedStream:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def send(self, news: TimelineNews) -> None:
-        """Send a message after those of earlier calls. Raise _Ended if the client has disconnected."""
+        """Send a message after those of earlier calls. Raise _TimelineEnded if the client has disconnected."""
         message = news.SerializeToString()
         async with self._writing:
             try:
                 await self.context.write(message)
             except Exception as e:  # gRPC has no common class for this; `carry` notices the end as well
-                raise _Ended from e
+                raise _TimelineEnded from e
 
     async def _start(self, number: int, request: bytes) -> None:
         if number in self._open or len(request) > MAX_REQUEST_BYTES:
@@ -65,7 +65,7 @@ class SharedStream:
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
         call = _Call(self, number)
         if len(self._open) >= MOST_SHARED_TIMELINES:  # awaited, so that a client must read this before we read on
-            with contextlib.suppress(_Ended):
+            with contextlib.suppress(_TimelineEnded):
                 await call.end(grpc.StatusCode.RESOURCE_EXHAUSTED, "this stream has too many timelines; open another")
             return
         self._open[number] = call
@@ -76,15 +76,15 @@ class SharedStream:
         try:
             await self._serve(request, cast(Context, call))
             await call.end(grpc.StatusCode.OK)
-        except _Ended:
+        except _TimelineEnded:
             pass
         except Exception:  # gRPC does the same for a call
             log.exception("a timeline failed")
-            with contextlib.suppress(_Ended):
+            with contextlib.suppress(_TimelineEnded):
                 await call.end(grpc.StatusCode.UNKNOWN, "this timeline failed; open it again")
 
 
-class _Ended(Exception):
+class _TimelineEnded(Exception):
     """The timeline is over: its status was sent, or the client has disconnected."""
 
 
@@ -126,7 +126,7 @@ class _Call:
     async def abort_with_status(self, status: grpc.Status) -> None:
         details = dict(status.trailing_metadata or ()).get("grpc-status-details-bin", b"")
         await self.end(status.code, status.details, cast(bytes, details))
-        raise _Ended
+        raise _TimelineEnded
 
     async def end(self, code: grpc.StatusCode, sentence: str = "", status: bytes = b"") -> None:
         end = TimelineEnd(code=code.value[0], sentence=sentence, status=status)
