@@ -1,23 +1,53 @@
 """What pip installs works outside a checkout: the client, the commands and all server processes."""
 
 import os
+import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from tests.play.running import Playground
+
 ROOT = Path(__file__).parents[1]
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with this package alone, as `pip install` builds it. Its dependencies come from this Python."""
-    folder = tmp_path_factory.mktemp("site")
+    """A folder with this package alone, installed from a git URL. Its dependencies come from this Python."""
+    folder, repository, target = map(tmp_path_factory.mktemp, ("site", "repository", "target"))
+    subprocess.run(("git", "init", "--quiet", repository), check=True)
+    git = ("git", f"--git-dir={repository}/.git", f"--work-tree={ROOT}", "-c", "user.name=a", "-c", "user.email=a@a")
+    subprocess.run((*git, "add", "--all"), cwd=ROOT, check=True)  # including changes that are not committed
+    subprocess.run((*git, "commit", "--quiet", "--no-gpg-sign", "--message", "Test"), check=True)
+    # Saves minutes. Cargo compiles whatever is missing from the copy.
+    subprocess.run(("cp", "--archive", ROOT / "native/target/release", target), check=False)
     pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
     options = ("--no-deps", "--no-build-isolation", "--target", str(folder))
-    subprocess.run((*pip, "install", *options, str(ROOT)), check=True, timeout=1800)
+    environment = os.environ | {"CARGO_TARGET_DIR": str(target)}
+    try:
+        subprocess.run((*pip, "install", *options, f"git+{repository.as_uri()}"), env=environment, check=True)
+    finally:
+        shutil.rmtree(target)
     return folder
+
+
+def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(
+    site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PYTHONPATH", str(site))
+    monkeypatch.chdir(tmp_path)
+    with Playground("--hosts", "3") as playground:
+        timeline, post, kill = playground.commands
+        playground.type(post)
+        playground.type(kill)
+        playground.type(post)
+        assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
+        playground.process.send_signal(signal.SIGTERM)
+        assert playground.process.wait() == 0
+        assert not playground.left()
 
 
 @pytest.mark.parametrize(

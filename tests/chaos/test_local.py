@@ -24,7 +24,7 @@ _DAEMON = 1  # other tests find the playground of their own user
 
 def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() == 0:
-        monkeypatch.setattr(running, "_USER", {"user": _DAEMON, "group": _DAEMON, "extra_groups": []})
+        monkeypatch.setattr(running, "USER_ID", _DAEMON)
     with running.Playground("--hosts", "3", "--no-page") as playground:
         monkeypatch.setenv("SNS_CONFIG", str(playground.folder / "h1/client.toml"))
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))

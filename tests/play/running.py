@@ -12,16 +12,22 @@ from typing import Self
 
 from tinysns.local import keeper
 
-_NOBODY = 65534
-_USER = {"user": _NOBODY, "group": _NOBODY, "extra_groups": []} if os.getuid() == 0 else {}
+USER_ID = 65534  # nobody
+
+
+def as_user(*command: str) -> tuple[str, ...]:
+    """Make root run a command as USER_ID. That user may read all files, because the checkout can be in /root."""
+    may_read = "--inh-caps +dac_read_search --ambient-caps +dac_read_search"
+    setpriv = f"setpriv --reuid {USER_ID} --regid {USER_ID} --clear-groups {may_read}"
+    return (*setpriv.split(), *command) if os.getuid() == 0 else command
 
 
 class Playground:
     """Runs from `with` on, and is killed at the end of the block. `commands`: what it tells its user to type."""
 
     def __init__(self, *options: str) -> None:
-        command = (sys.executable, "-m", "tinysns.cli", "play", *options)
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, **_USER)
+        command = as_user(sys.executable, "-m", "tinysns.cli", "play", *options)
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout is not None
         self.output = ""
         for line in self.process.stdout:
@@ -45,7 +51,7 @@ class Playground:
     def type(self, command: str) -> str:
         """In another terminal of the same user."""
         environment = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-        done = subprocess.run(command, shell=True, capture_output=True, text=True, env=environment, **_USER)
+        done = subprocess.run(as_user("sh", "-c", command), capture_output=True, text=True, env=environment)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -63,9 +69,9 @@ class Playground:
 @contextmanager
 def watch(playground: Playground) -> Iterator[str]:
     """Run `sns watch` for this playground. Yields the address of its page."""
-    command = (sys.executable, "-m", "tinysns.cli", "watch")
+    command = as_user(sys.executable, "-m", "tinysns.cli", "watch")
     environment = os.environ | {"SNS_CONFIG": str(playground.folder / "h1/client.toml")}
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment, **_USER) as process:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment) as process:
         assert process.stdout is not None
         try:
             yield next(line.strip() for line in process.stdout if "http://" in line)

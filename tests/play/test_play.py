@@ -1,24 +1,11 @@
-"""`sns play` starts a cluster for any user, which survives kills and leaves nothing behind."""
+"""`sns play` leaves nothing behind, and `sns` finds it. tests/test_package.py runs the commands that it prints."""
 
-import signal
 from pathlib import Path
 
 import pytest
 
 from tests.play.running import Playground
 from tinysns.play import registration
-
-
-def test_the_printed_commands_kill_the_leader_and_posts_still_arrive() -> None:
-    with Playground("--hosts", "3") as playground:
-        timeline, post, kill = playground.commands
-        playground.type(post)
-        playground.type(kill)
-        playground.type(post)
-        assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
-        playground.process.send_signal(signal.SIGTERM)
-        assert playground.process.wait() == 0
-        assert not playground.left()
 
 
 def test_nothing_is_left_if_it_is_killed() -> None:

@@ -202,7 +202,7 @@ def test_a_wrong_cluster_id_that_is_spoken_first_locks_nobody_out() -> None:
     for host in (1, 2, 3):
         router.hear(host, leader=1, term=5)
     assert router.table.leader == "a1"
-    with pytest.raises(ReportRejected, match="most of its members"):
+    with pytest.raises(ReportRejected, match="most masters belong to 'c'"):
         router.hear(4, cluster_id="other")
 
 
