@@ -1,5 +1,6 @@
 """Rules for all tests."""
 
+import logging
 import os
 import signal
 from collections.abc import Generator
@@ -26,3 +27,12 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
         report.outcome = "failed"
         report.longrepr = f"CI=true, and no test of the lab may be skipped there: {why}"
     return report
+
+
+def _is_from_this_test(record: logging.LogRecord) -> bool:
+    """gRPC finishes the calls of an earlier test on the event loop of a later one, and logs that theirs is closed."""
+    loop_is_closed = record.exc_info is not None and str(record.exc_info[1]) == "Event loop is closed"
+    return not (loop_is_closed and "PollerCompletionQueue" in record.getMessage())
+
+
+logging.getLogger("asyncio").addFilter(_is_from_this_test)

@@ -246,7 +246,7 @@ async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: Loca
             sns_pb2.ListRequest(user="kim"), metadata=(("authorization", "Bearer token"),), timeout=60
         )
         assert await call.code() is grpc.StatusCode.PERMISSION_DENIED
-        assert "others may know it now" in await call.details()
+        assert "others may have read it" in await call.details()
 
 
 async def test_a_proof_that_a_client_brings_along_is_none(guarded: LocalCluster) -> None:
