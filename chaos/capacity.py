@@ -15,9 +15,9 @@ _SAMPLE_SECONDS = 1.0
 # The cores that a whole run takes with each load, including a cluster on the same machine. Writers get fewer before
 # they get slower, because their pace is the resolution of all measured waits.
 _LOADS = (
-    (2.2, Load(writers=3, followers=3)),
-    (1.6, Load(writers=2, followers=2)),
-    (1.0, Load(writers=1, followers=1)),
+    (2.6, Load(writers=3, followers=3)),
+    (2.0, Load(writers=2, followers=2)),
+    (1.4, Load(writers=1, followers=1)),
 )
 _LIGHTEST = Load(writers=1, followers=1, pace=Pace(every_ms=10))
 

@@ -19,7 +19,7 @@ from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import sns_pb2
 
 _SESSIONS = 2
-_EVERY_SECONDS = 0.05  # between the calls of each session, and between lists
+_EVERY_SECONDS = 0.2  # between the calls of each session, and between lists
 _LIST_SECONDS = 2.0
 
 

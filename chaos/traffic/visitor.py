@@ -8,7 +8,7 @@ from chaos.history import Recorder
 from chaos.traffic.orders import CLIENT_LIMITS, Orders
 from tinysns.client import Client, SnsError
 
-_READ_EVERY_SECONDS = 0.02
+_READ_EVERY_SECONDS = 0.05
 _LOGIN_EVERY_SECONDS = 1.0
 
 
