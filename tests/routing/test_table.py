@@ -22,7 +22,7 @@ class Router:
     def _changed(self) -> None:
         self.changes += 1
 
-    def hear(
+    def receive(
         self, host: int, *, leader: int = 0, term: int = 0, at: float = 0.0, stream: int = 0, lost: str = "",
         address: str = "", **more: object,
     ) -> None:  # fmt: skip
@@ -44,37 +44,37 @@ def router() -> Router:
     """Three masters are connected, the first leads in term 5."""
     router = Router()
     for host in (1, 2, 3):
-        router.hear(host, leader=1, term=5)
+        router.receive(host, leader=1, term=5)
     return router
 
 
 def test_it_learns_the_leader_only_from_somebody_and_only_if_that_one_is_connected() -> None:
     router = Router()
-    router.hear(2, leader=1, term=5)
+    router.receive(2, leader=1, term=5)
     assert router.table.leader == ""
-    router.hear(1, leader=1, term=5)
+    router.receive(1, leader=1, term=5)
     assert router.table.leader == "a1"
 
 
 def test_the_newest_term_wins_and_an_older_one_changes_nothing(router: Router) -> None:
-    router.hear(3, leader=2, term=6)
+    router.receive(3, leader=2, term=6)
     assert (router.table.leader, router.table.term) == ("a2", 6)
-    router.hear(1, leader=1, term=5)
+    router.receive(1, leader=1, term=5)
     assert (router.table.leader, router.table.term) == ("a2", 6)
 
 
 def test_a_new_leader_whose_own_news_is_late_stays_leader(router: Router) -> None:
-    router.hear(3, leader=2, term=6)
-    router.hear(2, leader=1, term=5)
+    router.receive(3, leader=2, term=6)
+    router.receive(2, leader=1, term=5)
     assert router.table.leader == "a2"
 
 
 def test_a_leader_that_resigns_is_believed_and_others_cannot_bring_it_back(router: Router) -> None:
-    router.hear(1, term=5)
+    router.receive(1, term=5)
     assert router.table.leader == ""
-    router.hear(2, leader=1, term=5)
+    router.receive(2, leader=1, term=5)
     assert router.table.leader == ""
-    router.hear(1, leader=1, term=5)
+    router.receive(1, leader=1, term=5)
     assert router.table.leader == "a1"
 
 
@@ -82,19 +82,19 @@ def test_the_end_of_a_stream_takes_a_master_off_until_it_speaks_again(router: Ro
     router.table.ended("a1", 1)
     assert router.connected == ["a2", "a3"]
     assert router.table.leader == ""
-    router.hear(1, leader=1, term=5, stream=9)
+    router.receive(1, leader=1, term=5, stream=9)
     assert router.table.leader == "a1"
 
 
 def test_the_end_of_an_old_stream_means_nothing(router: Router) -> None:
-    router.hear(1, leader=1, term=5, stream=9)
+    router.receive(1, leader=1, term=5, stream=9)
     router.table.ended("a1", 1)
     assert router.table.leader == "a1"
 
 
 def test_silence_takes_a_master_off_but_is_no_death(router: Router) -> None:
     assert router.table.next_expiry() == SILENCE_SECONDS
-    router.hear(2, leader=1, term=5, at=0.5)
+    router.receive(2, leader=1, term=5, at=0.5)
     router.table.expire(1.0)
     assert router.connected == ["a2"]
     assert list(router.table.dead()) == []
@@ -108,54 +108,54 @@ def test_a_router_that_slept_does_not_blame_the_masters(router: Router) -> None:
 
 
 def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(router: Router) -> None:
-    router.hear(2, leader=1, term=5, lost="h1")
+    router.receive(2, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1", "one link may break"
-    router.hear(3, leader=1, term=5, lost="h1")
+    router.receive(3, leader=1, term=5, lost="h1")
     assert router.connected == ["a2", "a3"]
     assert list(router.table.dead()) == ["a1"]
     assert router.table.leader == ""
-    router.hear(1, leader=1, term=5)
+    router.receive(1, leader=1, term=5)
     assert router.connected == ["a2", "a3"], "whatever it says itself"
-    router.hear(3, leader=1, term=5)
+    router.receive(3, leader=1, term=5)
     assert router.connected == ["a1", "a2", "a3"]
     assert router.table.leader == "a1"
 
 
 def test_that_others_lost_an_earlier_life_means_nothing(router: Router) -> None:
-    router.hear(1, leader=1, term=5, stream=9, incarnation=2)
+    router.receive(1, leader=1, term=5, stream=9, incarnation=2)
     for host in (2, 3):
-        router.hear(host, leader=1, term=5, lost="h1")
+        router.receive(host, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1"
 
 
 def test_those_who_are_lost_themselves_have_no_word(router: Router) -> None:
     """Two of four are cut off from the other two, and the router hears all."""
-    router.hear(4)
+    router.receive(4)
     for host, lost in ((1, "h2 h3 h4"), (2, "h1"), (3, "h1"), (4, "h1")):
-        router.hear(host, lost=lost)
+        router.receive(host, lost=lost)
     assert router.connected == ["a2", "a3", "a4"]
 
 
 def test_when_all_have_lost_most_nobody_is_off(router: Router) -> None:
     """Two and two: none has a quorum, and there is nobody better."""
-    router.hear(4)
+    router.receive(4)
     for host, lost in ((1, "h3 h4"), (2, "h3 h4"), (3, "h1 h2"), (4, "h1 h2")):
-        router.hear(host, lost=lost)
+        router.receive(host, lost=lost)
     assert router.connected == ["a1", "a2", "a3", "a4"]
     assert list(router.table.dead()) == []
 
 
 def test_only_what_clients_care_about_is_a_change(router: Router) -> None:
     changes = router.changes
-    router.hear(2, leader=1, term=5, open_streams=40)
+    router.receive(2, leader=1, term=5, open_streams=40)
     assert router.changes == changes
-    router.hear(2, leader=1, term=5, serving=False)
+    router.receive(2, leader=1, term=5, serving=False)
     assert router.changes == changes + 1
 
 
 def test_masters_of_another_cluster_are_refused_with_a_reason(router: Router) -> None:
     with pytest.raises(ReportRejected, match="a4 belongs to cluster 'other', but most masters belong to 'c'"):
-        router.hear(4, cluster_id="other")
+        router.receive(4, cluster_id="other")
     assert router.connected == ["a1", "a2", "a3"]
 
 
@@ -172,38 +172,38 @@ def test_a_bare_address_neither_erases_what_is_known_nor_is_lost(router: Router)
 def test_a_stranger_is_refused_with_a_reason_and_nothing_of_it_is_kept(router: Router, lie: dict[str, str]) -> None:
     changes = router.changes
     with pytest.raises(ReportRejected, match=r"unknown master .*h1 at a1, .* run deploy\.yml"):
-        router.hear(1, **lie)  # type: ignore[arg-type]
+        router.receive(1, **lie)  # type: ignore[arg-type]
     assert [row.report.address for row in router.table.known()] == ["a1", "a2", "a3"]
     assert (router.table.leader, router.table.term, router.changes) == ("a1", 5, changes)
 
 
 def test_a_term_that_only_one_speaks_of_and_that_is_far_ahead_is_not_believed(router: Router) -> None:
     for host in (1, 2, 3):
-        router.hear(host, leader=2, term=1 << 63, stream=9)
+        router.receive(host, leader=2, term=1 << 63, stream=9)
         assert (router.table.leader, router.table.term) == ("a1", 5)
-        router.hear(host, leader=1, term=5)
+        router.receive(host, leader=1, term=5)
 
 
 def test_what_was_said_in_a_masters_name_is_over_when_it_speaks_itself() -> None:
     """Before the others have spoken there is nothing to hold it against."""
     router = Router()
-    router.hear(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
+    router.receive(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
     assert router.table.leader == "a3"
     (row,) = router.table.known()
     assert row.report.state.open_streams == MOST_OPEN_STREAMS
     for host in (1, 2, 3):
-        router.hear(host, leader=1, term=5)
+        router.receive(host, leader=1, term=5)
     assert (router.table.leader, router.table.term) == ("a1", 5)
 
 
 def test_a_wrong_cluster_id_that_is_spoken_first_locks_nobody_out() -> None:
     router = Router()
-    router.hear(4, cluster_id="other")
+    router.receive(4, cluster_id="other")
     for host in (1, 2, 3):
-        router.hear(host, leader=1, term=5)
+        router.receive(host, leader=1, term=5)
     assert router.table.leader == "a1"
     with pytest.raises(ReportRejected, match="most masters belong to 'c'"):
-        router.hear(4, cluster_id="other")
+        router.receive(4, cluster_id="other")
 
 
 @pytest.mark.parametrize("text", ["10.0.0.1:3011", "127.0.0.1:1", "[fd00::1]:65535"])

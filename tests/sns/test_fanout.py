@@ -71,7 +71,7 @@ class World:
         self.unheard: list[Effect] = []
 
     def apply(self, *writes: Write) -> None:
-        """Commits; the hub does not hear of it yet."""
+        """Commits; the hub is not notified yet."""
         for write in writes:
             self.number += 1
             self.apply_command(Command(1, self.number, write))
@@ -80,13 +80,13 @@ class World:
         index = self.state.applied_index + 1
         self.unheard += self.state.apply([entry(index, command, time_unix_ns=index)], index)
 
-    def hear(self) -> None:
+    def notify(self) -> None:
         unheard, self.unheard = self.unheard, []
         self.hub.applied(unheard, self.state.applied_index)
 
     def do(self, *writes: Write) -> None:
         self.apply(*writes)
-        self.hear()
+        self.notify()
 
     def close(self) -> None:
         self.reads.close()
@@ -161,7 +161,7 @@ async def test_a_post_from_before_the_follow_is_not_shown_though_the_view_has_th
     world.apply(Post("bob", ("before",)), Follow("reader", "bob"))
     shown.start()
     await live(world)
-    world.hear()
+    world.notify()
     world.do(Post("bob", ("end",)))
     assert await shown.ends_with("end") == ["end"]
 
@@ -172,7 +172,7 @@ async def test_a_post_from_before_the_unfollow_is_shown_once_though_the_view_has
     world.apply(Post("ann", ("before",)), Unfollow("reader", "ann"), Post("ann", ("after",)), Follow("reader", "bob"))
     shown.start()
     await shown.ends_with("before")
-    world.hear()
+    world.notify()
     world.do(Post("ann", ("not followed",)), Post("bob", ("end",)))
     assert await shown.ends_with("end") == ["before", "end"]
 
@@ -204,7 +204,7 @@ async def test_a_view_from_before_the_state_was_replaced_does_not_count(world: W
 def register(world: World, by: str) -> None:
     world.apply(Register("reader", b"\1" * 32))
     if by == "the log":
-        world.hear()
+        world.notify()
     else:
         world.unheard.clear()
         world.hub.installed(world.state.applied_index)
@@ -253,7 +253,7 @@ async def test_a_retried_follow_does_not_follow_again(world: World, shown: Shown
     follow = Command(1, world.number, Follow("reader", "bob"))
     world.do(Unfollow("reader", "bob"))
     world.apply_command(follow)
-    world.hear()
+    world.notify()
     world.do(Post("bob", ("no",)), Post("ann", ("end",)))
     assert await shown.ends_with("end") == ["end"]
 
@@ -263,7 +263,7 @@ async def test_a_retried_post_is_shown_once(world: World, shown: Shown) -> None:
     await live(world)
     world.do(Post("ann", ("once",)))
     world.apply_command(Command(1, world.number, Post("ann", ("once",))))
-    world.hear()
+    world.notify()
     world.do(Post("ann", ("end",)))
     assert await shown.ends_with("end") == ["once", "end"]
 
@@ -324,7 +324,7 @@ def test_who_follows_thousands_is_never_gone_through_on_the_event_loop(monkeypat
     readers.learn(reader, 1, Many(f"u{n}" for n in range(2_001)))
     assert list(readers.of("u7")) == [reader]
     for kind in (Unfollow, Follow):
-        readers.hear(reader, Effect(2, Command(1, 1, kind("reader", "u7")), Answer(Outcome.DONE), True, 0))
+        readers.apply_follow(reader, Effect(2, Command(1, 1, kind("reader", "u7")), Answer(Outcome.DONE), True, 0))
         assert list(readers.of("u7")) == [reader] * (kind is Follow)
     readers.forget(reader)
     assert list(readers.of("u7")) == []
@@ -335,7 +335,7 @@ def test_who_comes_to_follow_thousands_leaves_the_index(monkeypatch: pytest.Monk
     readers, reader = audience.Audience(), audience.Following("reader", 0)
     readers.learn(reader, 1, {"u1", "u2"})
     for n in range(3, 6):
-        readers.hear(reader, Effect(n, Command(1, n, Follow("reader", f"u{n}")), Answer(Outcome.DONE), True, 0))
+        readers.apply_follow(reader, Effect(n, Command(1, n, Follow("reader", f"u{n}")), Answer(Outcome.DONE), True, 0))
         assert [list(readers.of(f"u{i}")) for i in range(1, 7)] == [[reader]] * n + [[]] * (6 - n)
     readers.forget(reader)
     assert not readers._by_author

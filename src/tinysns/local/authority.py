@@ -103,7 +103,7 @@ def _fits(name: str, authority: x509.Certificate, path: Path) -> bool:
 
 
 def _make_authority(folder: Path) -> None:
-    (folder / "ca.pem").unlink(missing_ok=True)  # it comes last: without it, the next run makes both anew
+    (folder / "ca.pem").unlink(missing_ok=True)  # it comes last: without it, the next run creates both again
     _write_authorities(folder, [_new_authority(folder / "ca.key")])
 
 

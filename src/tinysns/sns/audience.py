@@ -22,7 +22,7 @@ class Following:
     """The authors that one user follows. `authors` is complete and up to date once `known` is true."""
 
     user: str
-    since_index: int  # `hear` gets all later follows, so `authors` must not be read at an older index
+    since_index: int  # `apply_follow` gets all later follows, so `authors` must not be read at an older index
     known: bool = False
     authors: set[str] = field(default_factory=set)
     index: int = 0  # log index at which `authors` was read
@@ -54,7 +54,7 @@ class Audience:
                 self._by_author.setdefault(author, set()).add(following)
         early, following.early = following.early, []
         for effect in early:
-            self.hear(following, effect)
+            self.apply_follow(following, effect)
 
     def forget(self, following: Following) -> None:
         """Remove a user whose last timeline has closed."""
@@ -63,7 +63,7 @@ class Audience:
         else:
             self._leave_index(following)
 
-    def hear(self, following: Following, effect: Effect) -> None:
+    def apply_follow(self, following: Following, effect: Effect) -> None:
         """Apply a follow or unfollow of this user."""
         if not following.known:
             following.early.append(effect)

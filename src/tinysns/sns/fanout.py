@@ -160,7 +160,7 @@ class Hub:
                         _hand_out(split(_posts(effect, author, texts)), subscriptions)
                 case Follow(user) | Unfollow(user):
                     for subscription in islice(self._by_user.get(user, ()), 1):  # all of them share one `following`
-                        self._audience.hear(subscription.following, effect)
+                        self._audience.apply_follow(subscription.following, effect)
                 case Register(user, token_sha256):
                     for subscription in self._by_user.get(user, ()):
                         subscription.registered(token_sha256, effect.entry_index)
