@@ -37,12 +37,12 @@ class BaseFault(ABC):
         return targets.why_no_standby(self.target, remotes.inventory)
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
-        """Choose the target process. `choice` (0 to 1) selects one of several. Raises NotNow."""
+        """Choose the target process. `choice` (0 to 1) selects one of several. Raises CannotInject."""
         return targets.choose(self.target, cluster, choice)
 
     @abstractmethod
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
-        """Check that the process still belongs to the service, and inject the fault. Raises NotNow, RemoteError.
+        """Check that the process still belongs to the service, and inject the fault. Raises CannotInject, RemoteError.
 
         `undo_seconds`: after this time, the host undoes a lasting fault itself, whatever happens to the runner.
         """
@@ -50,7 +50,7 @@ class BaseFault(ABC):
     def revert(self, remotes: Remotes, victim: Victim) -> str:
         """Undo the fault, and return the host's evidence. May be called again.
 
-        Raises RemoteError, or NotNow if the fault did not last.
+        Raises RemoteError, or CannotInject if the fault did not last.
         """
         return ""
 

@@ -90,10 +90,10 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses) as client:
         first, second = cluster.routers
         cluster.elect()
-        await _heard_of(client, 2)
+        await _note_log_index(client, 2)
         first.term = 1
         cluster.elect()
-        await _heard_of(client, 3)
+        await _note_log_index(client, 3)
         assert second.stays
 
 
@@ -102,14 +102,14 @@ async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monke
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
         async with Client(cluster.router_addresses) as client:
-            await _heard_of(client, 70)
+            await _note_log_index(client, 70)
             cluster.term = 1  # founded again
             cluster.elect()
             told = sum(len(router.stays) for router in cluster.routers)
             await until(lambda: sum(len(router.stays) for router in cluster.routers) >= told + 4)
             assert client.route.term == 70, "it looked for a router that tells something else"
             monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 0.5)
-            await _heard_of(client, 2)
+            await _note_log_index(client, 2)
             assert client.route.leader == cluster.leader.address
 
 
@@ -126,7 +126,7 @@ async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_whi
                 await anext(batches)
                 cluster.primary = other  # the router would send a new client there
                 cluster.tell_routers()
-                await _heard_of(client, 1, other.address)
+                await _note_log_index(client, 1, other.address)
                 await session.login("ada")
                 await anext(batches)
             assert session.master == primary.address
@@ -203,5 +203,5 @@ async def _enter(router: str) -> None:
         pass
 
 
-async def _heard_of(client: Client, term: int, primary: str = "") -> None:
+async def _note_log_index(client: Client, term: int, primary: str = "") -> None:
     await until(lambda: client.route.term == term and primary in ("", client.route.primary))

@@ -472,7 +472,7 @@ def test_bad_settings_are_one_sentence(tmp_path: Path) -> None:
     assert "policy must be 'available' or 'balanced'" in refused.stderr
 
 
-async def test_a_bug_in_what_a_master_tells_is_heard_of() -> None:
+async def test_a_bug_in_what_a_master_tells_is_note_log_index() -> None:
     def tell() -> pb.Message:
         raise AssertionError("a bug")
 

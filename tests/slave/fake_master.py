@@ -47,7 +47,7 @@ async def main() -> None:
     with hold_lock(folder / "master.lock"):
         if behaviour != "silent":
             heartbeats = Heartbeats(folder / "slave.sock")
-            heartbeats.say(incarnation, "")
+            heartbeats.set_state(incarnation, "")
             heartbeats.start()
         if behaviour == "busy":
             await asyncio.sleep(0.5)

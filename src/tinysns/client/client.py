@@ -65,7 +65,7 @@ class Client:
         self._tasks = Tasks(self._crashed)
         self._masters = Masters(self._tasks, self._limits.try_seconds, opener_for_clients(ca, MASTER, token))
         to_router = opener_for_clients(ca, ROUTER)
-        self._routes = Routes(routers, self._tasks, self._masters.set_route, self._masters.heard_of, to_router)
+        self._routes = Routes(routers, self._tasks, self._masters.set_route, self._masters.note_log_index, to_router)
         self._waits = Waits(on_wait, self._limits.notice_seconds)
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._entered = False

@@ -51,7 +51,7 @@ class Masters:
         """Use this route. End the streams to masters that it reports as dead, and connect to all that it names."""
         died = set(route.dead) - set(self.route.dead)
         self.route = route
-        self.heard_of(route.log_index)
+        self.note_log_index(route.log_index)
         for address in died & self._links.keys():
             self._links[address].lost()
         for address in route.order:
@@ -68,7 +68,7 @@ class Masters:
         self._left = sentence
         self._notify()
 
-    def heard_of(self, log_index: int) -> None:
+    def note_log_index(self, log_index: int) -> None:
         """Record that the log has reached this index."""
         self.log_index = max(self.log_index, log_index)
 

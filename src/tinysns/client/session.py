@@ -239,7 +239,7 @@ class Session:
                 stream.note_progress()
                 self._backoff.answered()
                 for a in answers.answers:
-                    self._masters.heard_of(entry_of(a.position))
+                    self._masters.note_log_index(entry_of(a.position))
                     if self._outbox.answered(a.number, results.decode_answer(a), a.detail) is Next.NEW_STREAM:
                         return _End.AGAIN
                 self._waiting.begin()

@@ -31,7 +31,7 @@ class Heartbeats:
     def start(self) -> None:
         threading.Thread(target=self._beat, name="heartbeats", daemon=True).start()
 
-    def say(self, incarnation: int, problem: str) -> None:
+    def set_state(self, incarnation: int, problem: str) -> None:
         """Send this state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
         self._last = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
         self._news.set()

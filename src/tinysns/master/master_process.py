@@ -61,7 +61,7 @@ class Master:
         settings = self._settings
         with hold_lock(settings.runtime / "master.lock"):
             recent_log.keep(settings.runtime, "master")
-            self._heartbeats.say(0, "starting")
+            self._heartbeats.set_state(0, "starting")
             self._heartbeats.start()
             self._cluster_id = founding.membership(settings).cluster_id
             if not await self._wait_for_room():
@@ -85,7 +85,7 @@ class Master:
             if problem != logged:
                 log.error("%s", problem)
             logged = problem
-            self._heartbeats.say(0, problem)
+            self._heartbeats.set_state(0, problem)
             await asyncio.sleep(ROOM_SECONDS)
         return not self._process.stopping.is_set()
 
@@ -150,7 +150,7 @@ class Master:
             if urgent != reported:
                 reported = urgent
                 self._router_links.changed()
-                self._heartbeats.say(self._incarnation, replica.problem)
+                self._heartbeats.set_state(self._incarnation, replica.problem)
             else:
                 self._router_links.changed_soon()
             await server.set_serving(not replica.problem)

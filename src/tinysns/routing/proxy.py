@@ -129,7 +129,7 @@ class Proxy:
         """Probe all masters with timelines, without end. A silent timeline proves nothing: it may have no posts."""
         while True:
             await self._masters.changed(_PROBE_SECONDS)
-            self._masters.heard_of(self._routing.table.log_index)
+            self._masters.note_log_index(self._routing.table.log_index)
             self._masters.probe_timelines()
 
     async def _follow_route(self) -> None:

@@ -45,7 +45,7 @@ class Table:
             report = old.report  # a report with only an address replaces nothing
         report.connected = True
         self._rows[report.address] = Row(report, at, stream)
-        self._tell(before)
+        self._notify_if_changed(before)
 
     def check(self, report: pb.KnownMaster) -> None:
         """Raise ReportRejected if `record` would. Store nothing."""
@@ -126,14 +126,14 @@ class Table:
         before = self._shape()
         for row in rows:
             row.report.connected = False
-        self._tell(before)
+        self._notify_if_changed(before)
 
     def _shape(self) -> object:
         """Return what routes depend on, without the load: clients do not move because of a new load."""
         connected = self.connected()
         return self._leadership(connected), sorted((r.address, r.state.serving) for r in connected)
 
-    def _tell(self, before: object) -> None:
+    def _notify_if_changed(self, before: object) -> None:
         if self._shape() != before:
             self._on_change()
 

@@ -92,7 +92,7 @@ fn a_log_that_was_used_is_never_founded_again() {
 }
 
 #[test]
-fn what_was_heard_of_peers_outlives_a_restart_and_a_new_log() {
+fn what_was_note_log_index_peers_outlives_a_restart_and_a_new_log() {
     let folder = Folder::new();
     let log = log_in(&folder);
     log.found(&[1, 2, 3]).expect("it is new");
