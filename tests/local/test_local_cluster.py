@@ -17,7 +17,7 @@ from tinysns.local.local_settings import to_toml
 from tinysns.runtime.process import CannotStart
 
 PLAY = """
-import asyncio, sys
+import asyncio, select, sys
 from pathlib import Path
 from tinysns.local.local_cluster import LocalCluster
 with LocalCluster(Path(sys.argv[1]), 1) as cluster:
@@ -25,7 +25,8 @@ with LocalCluster(Path(sys.argv[1]), 1) as cluster:
     asyncio.run(cluster.ready())
     cluster.kill("h1")  # its master goes on
     print("ready", flush=True)
-    sys.stdin.read()
+    while not select.select([sys.stdin], [], [], 0.1)[0]:  # a read would miss a SIGINT that comes just before it
+        pass
 """
 
 
@@ -42,7 +43,7 @@ def test_no_process_outlives_the_one_that_started_the_cluster(tmp_path: Path, nu
         assert player.stdout.readline()
         assert len(processes(tmp_path)) == 2  # the router and the master
         player.send_signal(number)
-        player.wait()
+        player.wait(120)
     deadline = time.monotonic() + 60
     while processes(tmp_path):
         assert time.monotonic() < deadline
