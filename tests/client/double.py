@@ -17,9 +17,11 @@ import grpc
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
+from tinysns.codec import command_to_wire
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import Outcome
+from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.local.ports import free_ports
+from tinysns.rpc.call_id import random_session
 from tinysns.rpc.failures import abort
 from tinysns.rpc.server import Server
 from tinysns.sns.shared_stream import SharedStream
@@ -85,13 +87,12 @@ class Process:
 
 
 class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
-    """`faults` decides per command what goes wrong: see `_one`."""
+    """`faults` decides per command what goes wrong: see `Write`."""
 
     def __init__(self, address: str, name: str, cluster: "Cluster") -> None:
         super().__init__(address)
         self.name, self.cluster, self.model = name, cluster, cluster.model
-        self.writes = 0
-        self.since = 0  # of the last one
+        self.since = 0  # of the last write
         self.streams = 0
         self.timelines = 0
         self.sent = 0  # posts to readers
@@ -100,7 +101,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.turned_away = 0  # because of that
         self.reading = set[str]()  # users whose timelines count for a single login
         self.course_reads = 0
-        self.course_error: tuple[grpc.StatusCode, str, str] | None = None
         self.answers_reads = asyncio.Event()  # cleared: it computes
         self.answers_reads.set()
 
@@ -109,7 +109,8 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         raw = grpc.stream_stream_rpc_method_handler(self._share)
         server.add_registered_method_handlers("tinysns.v1.Sns", {"Timelines": raw})  # instead of the generated one
         master_pb2_grpc.add_MasterServicer_to_server(self, server)
-        server.add_generic_rpc_handlers((CourseReads(self),))
+        course = {"List": grpc.unary_unary_rpc_method_handler(self._course_list)}
+        server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("csce438.SNSService", course),))
 
     async def Write(self, requests: Commands, context: Context) -> AsyncIterator[sns_pb2.Answers]:
         self.streams += 1
@@ -120,9 +121,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 self.cluster.lost += 1
                 continue
             if fault == "refuse":
-                await abort(
-                    context, grpc.StatusCode.UNAVAILABLE, "NO_LEADER", "no contact with a leader", definite=True
-                )
+                await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_LEADER", "no contact with a leader")
             if fault == "be full":
                 code = grpc.StatusCode.RESOURCE_EXHAUSTED
                 await abort(context, code, "OVERLOADED", "too much waits", retry_seconds=FULL_SECONDS)
@@ -134,7 +133,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             yield sns_pb2.Answers(answers=[answer])
 
     def _apply(self, command: sns_pb2.Command) -> sns_pb2.Answer:
-        self.writes += 1
         self.since = command.since
         if command.session in self.cluster.forgotten:
             never_executed = command.number > self.model.sessions[command.session].last
@@ -209,6 +207,12 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
         return self.model.listing(request.user)
 
+    async def _course_list(self, _: bytes, context: Context) -> bytes:
+        self.course_reads += 1
+        await self._may_serve(context)
+        await self.answers_reads.wait()
+        return b""
+
     async def HasTimeline(self, request: sns_pb2.HasTimelineRequest, context: Context) -> sns_pb2.HasTimelineReply:
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
@@ -234,12 +238,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
     async def GetDigest(self, request: master_pb2.DigestRequest, context: Context) -> master_pb2.StateDigest:
         return master_pb2.StateDigest(applied_index=self.model.index, sha256="d1")
 
-    async def TransferLeadership(
-        self, request: master_pb2.TransferLeadershipRequest, context: Context
-    ) -> master_pb2.TransferLeadershipReply:
-        self.cluster.elect()
-        return master_pb2.TransferLeadershipReply(leader=int(self.cluster.leader.name[1:]), term=self.cluster.term)
-
     async def ChangeMember(
         self, request: master_pb2.ChangeMemberRequest, context: Context
     ) -> master_pb2.ChangeMemberReply:
@@ -252,27 +250,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 if request.part == part:
                     members.add(request.node)
         return master_pb2.ChangeMemberReply()
-
-
-class CourseReads(grpc.GenericRpcHandler):
-    """Of a master: its answers to the course's calls that change nothing."""
-
-    def __init__(self, master: Master) -> None:
-        self._master = master
-
-    def service(self, details: grpc.HandlerCallDetails) -> "grpc.RpcMethodHandler[Any, Any] | None":
-        if not details.method.startswith(("/csce438.", "/hw2.")):
-            return None
-
-        async def answer(raw: bytes, context: Context) -> bytes:
-            self._master.course_reads += 1
-            await self._master._may_serve(context)
-            await self._master.answers_reads.wait()
-            if self._master.course_error:
-                await abort(context, *self._master.course_error)
-            return b""
-
-        return grpc.unary_unary_rpc_method_handler(answer)
 
 
 class Router(Process, router_pb2_grpc.RouterServicer):
@@ -381,6 +358,29 @@ class Cluster:
     async def met_by(self, client: Client) -> None:
         """Returns once it is connected to all masters: then it goes where it wants to, and not to who was faster."""
         await until(lambda: len(client.connected) == len(self.masters))
+
+    @property
+    def posted(self) -> list[str]:
+        return [post.text for post in self.model.posts]
+
+    def write(self, *writes: Write) -> None:
+        """Apply writes of other clients."""
+        for write in writes:
+            self.model.apply(command_to_wire(Command(random_session(), 1, write)))
+
+    def hang_masters(self) -> None:
+        for master in self.masters:
+            master.hang()
+
+    def resume_masters(self) -> None:
+        for master in self.masters:
+            master.resume()
+
+    async def kill_masters(self) -> None:
+        await asyncio.gather(*(master.kill() for master in self.masters))
+
+    async def start_masters(self) -> None:
+        await asyncio.gather(*(master.start() for master in self.masters))
 
     def elect(self) -> None:
         """Make the next healthy master the leader."""

@@ -51,7 +51,7 @@ def test_the_routing_calls() -> None:
     listed = [
         line.split("`")[1] for line in DOCUMENT.splitlines() if line.startswith("| `") and "/" in line.split("`")[1]
     ]
-    assert sorted(listed) == sorted(f"{service}/{method}" for service, method in CALLS)
+    assert sorted(listed) == sorted(f"{service}/{method}" for service in CALLS for method in CALLS[service])
 
 
 def test_every_service_and_method_is_named() -> None:

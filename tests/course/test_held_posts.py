@@ -8,8 +8,7 @@ import pytest
 from tinysns.course import held_posts
 from tinysns.course.held_posts import MAX_HELD_BYTES, MAX_HELD_POSTS, HeldPosts, Room
 from tinysns.domain.writes import Answer, Outcome, Post, check_write
-from tinysns.rpc.failures import CallFailed
-from tinysns.rpc.refusals import denied
+from tinysns.rpc.failures import CallFailed, denied
 from tinysns.runtime.tasks import Tasks
 
 

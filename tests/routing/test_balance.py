@@ -5,9 +5,7 @@ from random import Random
 
 import pytest
 
-from tests.routing.members import members
-from tinysns.routing.servicer import RouterIdentity, Routing
-from tinysns.wire.v1 import router_pb2 as pb
+from tests.routing.support import new_routing, report
 
 MASTERS = [f"10.0.0.{rank}:3011" for rank in (1, 2, 3, 4)]
 
@@ -16,18 +14,15 @@ class Cluster:
     """Four masters as their reports tell of them, and as many routers as wanted, which hear the same."""
 
     def __init__(self, routers: int = 1, policy: str = "balanced", seed: int = 1) -> None:
-        me = RouterIdentity("h1", tuple(f"10.0.0.{n}:3010" for n in range(1, routers + 1)), policy, 0)
-        self.routers = [Routing(me, members(4), 60.0, Random(seed + i)) for i in range(routers)]
+        addresses = tuple(f"10.0.0.{n}:3010" for n in range(1, routers + 1))
+        self.routers = [new_routing(4, seed + i, routers=addresses, policy=policy) for i in range(routers)]
         self.streams = Counter[str]()
         self.report()
 
-    def report(self, *, without: str = "") -> None:
-        for rank, address in enumerate(MASTERS, start=1):
-            if address != without:
-                state = pb.MasterState(name=f"h{rank}", incarnation=1, serving=True, rank=rank, term=1)
-                state.leader, state.open_streams = MASTERS[2], self.streams[address]
-                for router in self.routers:
-                    router.record(pb.Message(text=address, state=state), rank)
+    def report(self) -> None:
+        for router in self.routers:
+            for rank, address in enumerate(MASTERS, start=1):
+                report(router, rank, leader=3, streams=self.streams[address])
 
     def ask(self, router: int = 0, stay: str = "") -> str:
         route = self.routers[router].route(stay)

@@ -2,16 +2,15 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from random import Random
 
 import grpc
 import pytest
 
-from tests.routing.members import members
-from tests.sns.support import failure
-from tinysns.routing.course_routes import CALLS, CourseRouting
-from tinysns.routing.servicer import RouterIdentity, Routing
-from tinysns.rpc.failures import info
+from tests.routing.support import new_routing, report
+from tests.sns.support import fails
+from tinysns.routing import course_routes
+from tinysns.routing.course_routes import CALLS
+from tinysns.routing.policy import Routing
 from tinysns.runtime.settings import MASTER, PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
@@ -36,15 +35,11 @@ class Served:
 
 @asynccontextmanager
 async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) -> AsyncIterator[Served]:
-    routing = Routing(
-        RouterIdentity("h2", ROUTERS, "available", 0, listen if to == PROXY else ""), members(3), 60.0, Random(1)
-    )
+    routing = new_routing(3, listen=listen, routers=ROUTERS, course_clients=to)
     for rank in range(1, masters + 1):
-        state = router_pb2.MasterState(name=f"h{rank}", incarnation=1, serving=True, rank=rank, term=1)
-        state.leader = "10.0.0.2:3011"
-        routing.record(router_pb2.Message(text=f"10.0.0.{rank}:3011", state=state), rank)
+        report(routing, rank, leader=2)
     server = grpc.aio.server()
-    server.add_generic_rpc_handlers(CourseRouting(routing).handlers())
+    server.add_generic_rpc_handlers([*course_routes.handlers(routing)])
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
@@ -93,9 +88,11 @@ async def test_before_the_first_master_a_client_is_told(to: str) -> None:
     async with served(masters=0, to=to) as router:
         found = tsnsr_pb2.Response.FromString(await router.ask("/tsnsr.snsRoute/GetAvailable"))
         assert (found.result, found.msg) == (tsnsr_pb2.Response.FAILURE, "")
-        error = await failure(router.channel.unary_unary("/csce438.CoordService/GetServer")(b"", timeout=60))
-        assert (error.code(), info(error)) == (grpc.StatusCode.UNAVAILABLE, ("NO_MASTER", True))
-        assert "no master has reported yet" in error.details()
+        assert await fails(
+            router.channel.unary_unary("/csce438.CoordService/GetServer")(b"", timeout=60),
+            "UNAVAILABLE",
+            "no master has reported yet",
+        ) == ("NO_MASTER", True)
 
 
 async def test_without_a_master_that_is_connected_a_client_waits_at_the_proxy() -> None:
@@ -141,8 +138,7 @@ async def test_a_heartbeat_is_answered_and_changes_nothing(service: str) -> None
 )
 async def test_who_gives_no_address_is_refused_in_words(path: str, raw: bytes, reason: str) -> None:
     async with served() as router:
-        error = await failure(router.channel.unary_unary(path)(raw, timeout=60))
-        assert (error.code(), info(error)) == (grpc.StatusCode.INVALID_ARGUMENT, (reason, True))
+        assert await fails(router.channel.unary_unary(path)(raw, timeout=60), "INVALID_ARGUMENT") == (reason, True)
 
 
 async def test_a_ping_stream_is_told_the_available_master_whatever_it_says() -> None:
@@ -166,11 +162,11 @@ async def test_a_ping_stream_of_a_stranger_is_refused_in_words() -> None:
     async with served() as router:
         call = router.channel.stream_stream("/tsnsr.snsRoute/DualPing")(timeout=60)
         await call.write(tsnsr_pb2.Message(text="10.0.0.9:3011").SerializeToString())
-        error = await failure(call)
-        assert (error.code(), info(error)[0]) == (grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER")
+        assert (await fails(call, "FAILED_PRECONDITION"))[0] == "FOREIGN_MASTER"
 
 
 def test_the_table_has_all_calls_of_the_proto_files() -> None:
     files = (tsnsr_pb2, csce438_router_pb2, coordinator_pb2, coordinator662_pb2, master_pb2)
     services = [service for file in files for service in file.DESCRIPTOR.services_by_name.values()]
-    assert set(CALLS) == {(service.full_name, method.name) for service in services for method in service.methods}
+    served = {(service, method) for service in CALLS for method in CALLS[service]}
+    assert served == {(service.full_name, method.name) for service in services for method in service.methods}

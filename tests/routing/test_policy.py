@@ -1,9 +1,18 @@
-"""Which master comes first."""
+"""The routes that clients get, without a network."""
 
+import asyncio
+import contextlib
 from collections import Counter
+from pathlib import Path
 from random import Random
 
+import pytest
+
+from tests.routing.support import new_routing, report
 from tinysns.routing.policy import available, balanced
+from tinysns.routing.reports import MOST_LOST_PEERS, ReportRejected
+from tinysns.runtime.settings import Tls
+from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1.router_pb2 import KnownMaster, MasterState
 
 NONE = Counter[str]()
@@ -47,3 +56,60 @@ def test_balanced_is_the_same_for_the_same_seed_whatever_the_order_of_input() ->
 def test_balanced_does_not_send_a_client_away_from_where_it_is() -> None:
     assert balanced(masters(9, 1, 2), NONE, Random(1), stay="h1") == ("h1", "h2", "h3")
     assert balanced(masters(9, 1, 2, unwell=(1,)), NONE, Random(1), stay="h1") == ("h2", "h3", "h1")
+
+
+async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None:
+    routing = new_routing(3)
+    async with contextlib.aclosing(routing.routes()) as routes:
+        first = asyncio.create_task(anext(routes))
+        await asyncio.sleep(0)
+        assert not first.done(), "nothing is said while no master is known"
+        report(routing, 1, leader=1, term=1)
+        assert (await first).term == 1
+        for term in range(2, 50):
+            report(routing, 1 + term % 3, leader=1, term=term)
+        newest = await anext(routes)
+        assert (newest.term, newest.primary, len(newest.backups)) == (49, "10.0.0.1:3011", 2)
+        waiting = asyncio.create_task(anext(routes))
+        report(routing, 2, leader=1, term=49)
+        await asyncio.sleep(0)
+        assert not waiting.done(), "no change, no push"
+        for rank in (2, 3):
+            report(routing, rank, leader=1, term=49, lost="h1")
+        told = await waiting
+        assert (told.primary, list(told.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
+    assert not routing._watching
+
+
+def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master() -> None:
+    for proxy, named in (("10.0.0.1:3010", "10.0.0.1:3010"), ("", "10.0.0.2:3011")):
+        routing = new_routing(2, listen=proxy, course_clients="proxy" if proxy else "master")
+        assert routing.for_course_client() == "", "no master has ever been heard of"
+        report(routing, 1, leader=2, term=1)
+        report(routing, 2, leader=2, term=1)
+        assert routing.for_course_client() == named
+        assert routing.available() == "10.0.0.2:3011"
+        routing.table.expire(float("inf"))
+        assert routing.for_course_client() == proxy, "a proxy waits for masters"
+
+
+def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believed() -> None:
+    routing = new_routing(2, tls=Tls(Path("ca.pem"), Path("own.pem"), Path("own.pem")))
+    report(routing, 1, leader=1, term=1)
+    assert not routing.table.known()
+    with pytest.raises(ReportRejected, match="unknown master"):
+        routing.record(pb.Message(text="10.0.0.3:3011"), 3)
+    word = pb.Message(text="10.0.0.1:3011", state=pb.MasterState(name="h1"))
+    with pytest.raises(ReportRejected, match="h2 sent a report for 'h1'"):
+        routing.record(word, 1, "h2")
+    assert not routing.table.known()
+    routing.record(word, 1, "h1")
+    assert routing.table.known()
+
+
+def test_of_peers_without_number_a_few_are_read() -> None:
+    routing = new_routing(2)
+    state = pb.MasterState(name="h1", lost_peers=[pb.LostPeer()] * 1000)
+    routing.record(pb.Message(text="10.0.0.1:3011", state=state), 1)
+    (row,) = routing.table.known()
+    assert len(row.report.state.lost_peers) == MOST_LOST_PEERS

@@ -15,7 +15,7 @@ from tinysns.runtime import metrics, scrapes
 
 
 async def test_one_thread_answers_despite_many_idle_connections() -> None:
-    async def read() -> Iterable[metrics.Figure]:
+    def read() -> Iterable[metrics.Figure]:
         return [metrics.Figure("tinysns_threads", len({*threading.enumerate()} - before), "How many are new")]
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
@@ -37,7 +37,7 @@ async def test_one_thread_answers_despite_many_idle_connections() -> None:
 async def test_an_early_disconnect_leaves_no_traceback(
     capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def read() -> Iterable[metrics.Figure]:
+    def read() -> Iterable[metrics.Figure]:
         return ()
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
@@ -61,7 +61,7 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
     assert scraped
     assert int(scraped[1]) > 2 * scrapes._READ_SECONDS, "Prometheus waits for no longer than the interval"
 
-    async def read() -> Iterable[metrics.Figure]:
+    def read() -> Iterable[metrics.Figure]:
         return [metrics.Figure("tinysns_figure", 1, "Of the event loop")]
 
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 0.01)

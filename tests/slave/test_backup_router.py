@@ -10,10 +10,9 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.routing.members import members
+from tests.routing.support import free_address, members
 from tests.slave.support import until
-from tinysns.local.ports import free_ports
-from tinysns.routing.servicer import Routing
+from tinysns.routing.policy import Routing
 from tinysns.routing.serving import RoutingServer
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.settings import RoutingSettings, SlaveSettings
@@ -50,12 +49,8 @@ async def ask(address: str) -> pb.Masters:
                     return await router_pb2_grpc.RouterStub(channel).GetMasters(pb.MastersRequest(), timeout=1)
 
 
-def address() -> str:
-    return f"127.0.0.1:{free_ports(1)[0]}"
-
-
 async def test_it_answers_as_a_router_does() -> None:
-    at = address()
+    at = free_address()
     async with running(at):
         masters = await ask(at)
         assert (masters.router_name, list(masters.routers)) == ("h2", ["127.0.0.1:1", at])
@@ -64,7 +59,7 @@ async def test_it_answers_as_a_router_does() -> None:
 async def test_it_takes_its_port_once_that_is_free_and_has_complained_once(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    at, attempts, start = address(), list[str](), RoutingServer.start
+    at, attempts, start = free_address(), list[str](), RoutingServer.start
 
     async def counted(self: RoutingServer) -> None:
         attempts.append(at)
@@ -82,7 +77,7 @@ async def test_it_takes_its_port_once_that_is_free_and_has_complained_once(
 
 
 async def test_a_bug_in_it_closes_it_and_opens_it_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    at, crashes, watch_silence = address(), list[str](), Routing.watch_silence
+    at, crashes, watch_silence = free_address(), list[str](), Routing.watch_silence
 
     async def watch_silence_once_badly(self: Routing) -> None:
         if not crashes:
@@ -100,7 +95,7 @@ async def test_a_bug_in_it_closes_it_and_opens_it_again(monkeypatch: pytest.Monk
 async def test_a_bug_while_it_opens_or_closes_does_not_affect_the_slave(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, step: str
 ) -> None:
-    at, crashes, right = address(), list[str](), getattr(RoutingServer, step)
+    at, crashes, right = free_address(), list[str](), getattr(RoutingServer, step)
 
     async def once_badly(self: RoutingServer) -> None:
         await right(self)

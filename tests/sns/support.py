@@ -7,37 +7,32 @@ SQLite is ahead of what the hub has heard, and one member ahead of another, as i
 import asyncio
 import contextlib
 import random
-import time
+import threading
 from collections.abc import AsyncIterator, Callable, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Self
+from typing import Any
 
 import grpc
 
+from tests.client.double import Process
+from tests.course.clients import CourseClient
+from tests.routing.support import free_address
 from tests.storage.making import entry
-from tinysns.course.texts import SPRING2019, Dialect
-from tinysns.domain.writes import Answer, Command
+from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
+from tinysns.rpc.channels import open_channel
+from tinysns.rpc.failures import info
+from tinysns.rpc.server import Handlers
+from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns.fanout import Hub
-from tinysns.sns.services import add_services
+from tinysns.sns.services import Services
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
-from tinysns.wire.csce438 import sns_pb2 as course_pb2
-from tinysns.wire.csce438 import sns_pb2_grpc as course_grpc
-from tinysns.wire.hw2 import messenger_pb2, messenger_pb2_grpc
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
 
 CLUSTER_ID = "test"
 START_NS = 1_700_000_000_000_000_000
-
-
-async def until(condition: Callable[[], object], what: str, seconds: float = 60.0) -> None:
-    """There is no event to wait for in the middle of somebody else's work: look often, with a deadline."""
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"not within {seconds} s: {what}"
-        await asyncio.sleep(0.002)
 
 
 class Log:
@@ -196,131 +191,66 @@ class LocalSubmitter:
             raise NotServing(self.refusal)
 
 
-class Member:
-    """A master as far as the service goes, and stubs that are connected to it."""
+class Member(Process):
+    """A master as far as the service goes, with clients. Its own writes go straight into the log."""
 
-    def __init__(self, log: Log, folder: Path, seed: int) -> None:
-        self.rng = random.Random(seed)
+    def __init__(self, log: Log, folder: Path, seed: int, settings: ServingSettings) -> None:
+        super().__init__(free_address())
+        self._rng = random.Random(seed)
         self.state = StateMachine.create(folder, CLUSTER_ID)
         self.reader = Reader(self.state)
-        self.submitter = LocalSubmitter(log, self.state, self.rng)
-        self.hub = Hub()
-        self.crashes: list[BaseException] = []
-        self.tasks = Tasks(self.crashes.append)
+        self.submitter = LocalSubmitter(log, self.state, self._rng)
+        self._crashes: list[BaseException] = []
+        self._tasks, self._handlers = Tasks(self._crashes.append), Handlers()
+        self._tasks.start("apply", self.submitter.run())
+        self.services = Services(self._handlers, self.submitter, self.reader, self._tasks, settings)
+        self.hub, self.counters = self.services.hub, self.services.counters
+        self.channel = open_channel(self.address)
+        self.sns, self.course = sns_pb2_grpc.SnsStub(self.channel), CourseClient(self.channel)
 
-    async def start(self, hold_seconds: float, dialect: Dialect, single_login: bool) -> None:
-        server = self.server = grpc.aio.server(options=(("grpc.so_reuseport", 0),))
-        self.services = add_services(
-            server,
-            self.submitter,
-            self.reader,
-            self.hub,
-            self.tasks,
-            lambda: self.rng.getrandbits(64) | 1,
-            hold_seconds=hold_seconds,
-            dialect=dialect,
-            single_login=single_login,
-        )
-        self.counters = self.services.counters
-        port = server.add_insecure_port("127.0.0.1:0")
-        await server.start()
-        self.tasks.start("apply", self.submitter.run())
-        self.channel = grpc.aio.insecure_channel(f"127.0.0.1:{port}", options=(("grpc.use_local_subchannel_pool", 1),))
-        self.course = course_grpc.SNSServiceStub(self.channel)
-        self.messenger = messenger_pb2_grpc.MessengerServerStub(self.channel)
-        self.sns = sns_pb2_grpc.SnsStub(self.channel)
+    def add_services(self, server: grpc.aio.Server) -> None:
+        self._handlers.add_to(server)
 
-    async def stop(self) -> None:
+    async def close(self) -> None:
         await self.channel.close()
-        await self.server.stop(0)
+        await self.kill()
         self.submitter.stop_applying()
         async with self.submitter.applying:  # a thread that writes cannot be cancelled, and the state is closed next
-            await self.tasks.stop()
-        self.services.close()
+            await self._tasks.stop()
+        self.services.reads.close()
         self.reader.close()
         self.state.close()
-        assert not self.crashes
-
-    # -- course clients ------------------------------------------------------------------------------------------------
+        assert not self._crashes
 
     async def login(self, *users: str) -> None:
-        for user in users:
-            await self.course.Login(course_pb2.Request(username=user), timeout=60)
+        await self._write([Login(user) for user in users])
 
     async def follow(self, user: str, *targets: str) -> None:
-        for target in targets:
-            await self.course.Follow(course_pb2.Request(username=user, arguments=[target]), timeout=60)
+        await self._write([Follow(user, target) for target in targets])
 
     async def unfollow(self, user: str, *targets: str) -> None:
-        for target in targets:
-            await self.course.UnFollow(course_pb2.Request(username=user, arguments=[target]), timeout=60)
+        await self._write([Unfollow(user, target) for target in targets])
 
     async def post(self, user: str, *texts: str) -> None:
-        """Returns when all are stored, which a client of the course cannot know: by our own interface."""
-        writer = Writer(self, self.rng.getrandbits(64) | 1)
-        for text in texts:
-            await writer.post(user, [text])
-        await writer.answers(len(texts))
-        await writer.end()
+        await self._write([Post(user, (text,)) for text in texts])
+
+    async def _write(self, writes: Sequence[Write]) -> None:
+        session = self._rng.getrandbits(64) | 1
+        await asyncio.gather(*(self.submitter.submit(Command(session, n, write)) for n, write in enumerate(writes, 1)))
 
 
 @contextlib.asynccontextmanager
-async def members(
-    folder: Path,
-    count: int = 1,
-    seed: int = 0,
-    hold_seconds: float = 60.0,
-    dialect: Dialect = SPRING2019,
-    single_login: bool = False,
-) -> AsyncIterator[list[Member]]:
-    """Running members with one log."""
-    log = Log(random.Random(seed))
-    made = [Member(log, folder / f"member{i}", seed + i + 1) for i in range(count)]
-    started: list[Member] = []
+async def members(folder: Path, count: int = 1, seed: int = 0, **changes: Any) -> AsyncIterator[list[Member]]:
+    """Run members with one log. `changes`: of their settings."""
+    log, settings = Log(random.Random(seed)), ServingSettings(**{"hold_seconds": 60.0} | changes)
+    made = [Member(log, folder / f"member{i}", seed + i + 1, settings) for i in range(count)]
     try:
         for member in made:
-            await member.start(hold_seconds, dialect, single_login)
-            started.append(member)
+            await member.start()
         yield made
     finally:
-        for member in started:
-            await member.stop()
-
-
-class CourseTimeline:
-    """A client of csce438 in timeline mode."""
-
-    _message: type[course_pb2.Message | messenger_pb2.Message] = course_pb2.Message
-
-    def __init__(self, member: Member, user: str, timeout: float | None = 60) -> None:
-        self.user = user
-        self.call = self._open(member)(timeout=timeout)
-
-    async def __aenter__(self) -> Self:
-        await self.say("Set Stream")
-        await self.call.initial_metadata()  # comes once the timeline is open
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        self.call.cancel()
-
-    async def say(self, text: str, user: str | None = None) -> None:
-        await self.call.write(self._message(username=self.user if user is None else user, msg=text))
-
-    async def read(self, count: int) -> list[str]:
-        return [(await asyncio.wait_for(self.call.read(), 60)).msg for _ in range(count)]
-
-    def _open(self, member: Member) -> grpc.aio.StreamStreamMultiCallable:
-        return member.course.Timeline
-
-
-class Chat(CourseTimeline):
-    """A client of hw2 in chat mode."""
-
-    _message = messenger_pb2.Message
-
-    def _open(self, member: Member) -> grpc.aio.StreamStreamMultiCallable:
-        return member.messenger.Chat
+        for member in made:
+            await member.close()
 
 
 class NativeTimeline:
@@ -364,9 +294,9 @@ class NativeTimeline:
 class Writer:
     """A session of tinysns.v1 on one Write stream."""
 
-    def __init__(self, member: Member, session: int, last: int = 0) -> None:
+    def __init__(self, member: Member, session: int) -> None:
         self.session = session
-        self.number = last
+        self.number = 0
         self.call = member.sns.Write(timeout=60)
 
     def command(self, **write: object) -> sns_pb2.Command:
@@ -394,8 +324,8 @@ class Writer:
         assert await asyncio.wait_for(self.call.read(), 60) is grpc.aio.EOF
 
 
-async def failure(call: "grpc.aio.Call") -> grpc.aio.AioRpcError:
-    """The error with which a call ends."""
+async def fails(call: grpc.aio.Call, code: str, details: str = "") -> tuple[str, bool]:
+    """Check the final status of a call, and a part of its text. Return its reason, and whether it is definite."""
     try:
         if hasattr(call, "read"):
             while await asyncio.wait_for(call.read(), 60) is not grpc.aio.EOF:
@@ -403,5 +333,22 @@ async def failure(call: "grpc.aio.Call") -> grpc.aio.AioRpcError:
         else:
             await asyncio.wait_for(call, 60)
     except grpc.aio.AioRpcError as e:
-        return e
-    raise AssertionError("the call did not fail")
+        error = e
+    else:
+        raise AssertionError("the call did not fail")
+    assert error.code().name == code, error
+    assert details in error.details(), error
+    return info(error)
+
+
+def delay_backlogs(master: Member) -> threading.Event:
+    """Let each read of the newest posts wait for a moment, or until the returned event is set."""
+    over = threading.Event()
+
+    def late(read: Callable[[str, int], object], user: str, count: int) -> object:
+        over.wait(0.3)
+        return read(user, count)
+
+    master.reader.newest = partial(late, master.reader.newest)
+    master.reader.start_of_newest = partial(late, master.reader.start_of_newest)
+    return over

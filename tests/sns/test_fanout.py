@@ -8,8 +8,9 @@ from typing import TypeVar
 import pytest
 import pytest_asyncio
 
-from tests.sns.support import CLUSTER_ID, until
+from tests.sns.support import CLUSTER_ID
 from tests.storage.making import entry
+from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcome, Post, Register, Unfollow, Write
 from tinysns.sns import audience, fanout
 from tinysns.sns.counters import Counters
@@ -124,7 +125,7 @@ class Shown:
             self.texts += [post.text for batch in group for post in batch.posts]
 
     async def ends_with(self, text: str) -> list[str]:
-        await until(lambda: self._task.done() or text in self.texts, f"{text} is shown")
+        await until(lambda: self._task.done() or text in self.texts)
         assert not self._task.done(), self._task.exception()
         return self.texts
 
@@ -152,7 +153,7 @@ async def shown(timeline: Timeline) -> AsyncIterator[Shown]:
 async def live(world: World) -> None:
     """Returns when the only timeline is live."""
     (subscription,) = world.hub._by_user["reader"]
-    await until(lambda: subscription.collecting and not world.reads.under_way, "it reads from its queue")
+    await until(lambda: subscription.collecting and not world.reads.under_way)
 
 
 async def test_a_post_from_before_the_follow_is_not_shown_though_the_view_has_the_follow(
@@ -180,7 +181,7 @@ async def test_a_post_from_before_the_unfollow_is_shown_once_though_the_view_has
 async def test_changes_that_are_heard_while_the_view_is_on_its_way_count(world: World, shown: Shown) -> None:
     world.reads.open.clear()
     shown.start()
-    await until(lambda: world.reads.held_back, "the followed are being read")
+    await until(lambda: world.reads.held_back)
     world.do(Follow("reader", "bob"), Unfollow("reader", "ann"))
     world.reads.open.set()
     await live(world)
@@ -191,7 +192,7 @@ async def test_changes_that_are_heard_while_the_view_is_on_its_way_count(world: 
 async def test_a_view_from_before_the_state_was_replaced_does_not_count(world: World, shown: Shown) -> None:
     world.reads.open.clear()
     shown.start()
-    await until(lambda: world.reads.held_back, "the followed are being read")
+    await until(lambda: world.reads.held_back)
     world.apply(Follow("reader", "bob"), Unfollow("reader", "ann"), Post("bob", ("in between",)))
     world.unheard.clear()
     world.hub.installed(world.state.applied_index)
@@ -220,7 +221,7 @@ async def test_all_timelines_of_a_name_end_when_somebody_registers_it(world: Wor
         for one in both:
             await one.ends_with("hello")
         register(world, by)
-        await until(lambda: all(one.ended() for one in both), "both end")
+        await until(lambda: all(one.ended() for one in both))
 
 
 @pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
@@ -231,10 +232,10 @@ async def test_who_was_let_in_by_a_view_from_before_the_registration_is_let_go(
     world.reads.token_of = lambda user: world.reads._gate(token_of(user))  # type: ignore[method-assign]
     world.reads.open.clear()
     shown.start()
-    await until(lambda: world.reads.held_back, "it is read whose name it is")
+    await until(lambda: world.reads.held_back)
     register(world, by)
     world.reads.open.set()
-    await until(shown.ended, "it ends")
+    await until(shown.ended)
 
 
 async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(world: World, shown: Shown) -> None:
@@ -281,7 +282,7 @@ async def test_a_queue_that_runs_over_while_the_history_is_read(
         expected += texts
         world.do(Post("ann", texts))
         if i == 12:  # it has fallen behind by now, and what it pages is older than what comes
-            await until(lambda: world.reads.held_back, "it pages")
+            await until(lambda: world.reads.held_back)
     world.reads.open.set()
     assert await shown.ends_with(expected[-1]) == expected
     world.do(Post("ann", ("end",)))

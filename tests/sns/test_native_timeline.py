@@ -7,14 +7,15 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.sns.support import Member, NativeTimeline, Writer, failure, members, until
+from tests.sns.support import Member, NativeTimeline, Writer, delay_backlogs, fails, members
+from tests.waiting import until
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
-from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.failures import info
-from tinysns.sns import fanout, timelines
+from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
+from tinysns.sns import fanout, shared_stream, timelines
 from tinysns.sns.native import MOST_BACKLOG_POSTS
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Follow, Post, Unfollow
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 
 async def readers(master: Member) -> None:
@@ -22,8 +23,13 @@ async def readers(master: Member) -> None:
     await master.follow("reader", "ann", "bob")
 
 
-async def test_history_then_live(master: Member) -> None:
+@pytest.fixture
+async def master(master: Member) -> Member:
     await readers(master)
+    return master
+
+
+async def test_history_then_live(master: Member) -> None:
     await master.post("ann", "1", "2")
     await master.post("bob", "3")
     async with NativeTimeline(master, "reader") as timeline:
@@ -37,7 +43,6 @@ async def test_history_then_live(master: Member) -> None:
 
 
 async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
-    await readers(master)
     before = [str(i) for i in range(300)]  # several pages
     await master.post("ann", *before)
 
@@ -61,12 +66,10 @@ async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
 async def test_a_backlog_is_what_clients_of_the_course_get_and_its_cursor_is_behind_all_there_was(
     master: Member,
 ) -> None:
-    await master.login("ann", "left", "reader")
-    await master.follow("reader", "ann", "left")
-    await master.post("left", "not followed any more")
+    await master.post("bob", "not followed any more")
     await master.post("ann", *(f"p{i}" for i in range(5)))
-    await master.post("left", "newest, and not followed any more")
-    await master.unfollow("reader", "left")
+    await master.post("bob", "newest, and not followed any more")
+    await master.unfollow("reader", "bob")
     async with NativeTimeline(master, "reader", newest=3, backlog=True) as timeline:
         first = await asyncio.wait_for(timeline.call.read(), 60)
         assert [post.text for post in first.posts] == ["p2", "p3", "p4"]
@@ -81,15 +84,12 @@ async def test_a_backlog_is_what_clients_of_the_course_get_and_its_cursor_is_beh
 
 
 async def test_a_backlog_that_no_message_could_hold_is_refused_and_not_read(master: Member) -> None:
-    await readers(master)
     request = sns_pb2.TimelineRequest(user="reader", newest=MOST_BACKLOG_POSTS + 1, backlog=True)
-    refused = await failure(master.sns.Timeline(request, timeout=60))
-    assert (refused.code(), info(refused)) == (grpc.StatusCode.INVALID_ARGUMENT, ("LONG_BACKLOG", True))
+    assert await fails(master.sns.Timeline(request, timeout=60), "INVALID_ARGUMENT") == ("LONG_BACKLOG", True)
     assert MOST_BACKLOG_POSTS * (MAX_TEXT_BYTES + MAX_NAME_CHARACTERS + 32) < MAX_MESSAGE_BYTES
 
 
 async def test_newest_begins_with_the_last_posts_of_those_followed(master: Member) -> None:
-    await readers(master)
     await master.post("ann", *(f"a{i}" for i in range(30)))
     await master.post("bob", "b0", "b1")
     await master.post("ann", "a30")
@@ -107,23 +107,18 @@ async def test_newest_begins_with_the_last_posts_of_those_followed(master: Membe
 
 
 async def test_newest_counts_only_authors_followed_now(master: Member) -> None:
-    await readers(master)
     await master.post("ann", "a0", "a1")
     await master.post("bob", "b0")
     await master.post("ann", "a2")
-    writer = Writer(master, 7)
-    await writer.send(writer.command(unfollow=Unfollow(user="reader", target="bob")))
-    await writer.answers(1)
+    await master.unfollow("reader", "bob")
     async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
         assert await timeline.rest() == ["a1", "b0", "a2"]  # what lies between comes along
-    await writer.send(writer.command(unfollow=Unfollow(user="reader", target="ann")))
-    await writer.answers(1)
+    await master.unfollow("reader", "ann")
     async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
         assert await timeline.rest() == []
 
 
 async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Member) -> None:
-    await readers(master)
     writer = Writer(master, 7)
     async with NativeTimeline(master, "reader") as live:
         for i in range(30):  # pipelined: most share an entry with their neighbours
@@ -191,7 +186,6 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
 async def test_a_slow_reader_is_bounded_and_catches_up(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     limit = 64 * 1024
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)
-    await readers(master)
     writer = Writer(master, 7)
     async with NativeTimeline(master, "reader") as slow:
         (subscription,) = master.hub._by_user["reader"]
@@ -203,7 +197,7 @@ async def test_a_slow_reader_is_bounded_and_catches_up(master: Member, monkeypat
         assert most <= limit
         texts = await slow.read(6000)
         assert [text.split()[0] for text in texts] == [f"{i}.{j}" for i in range(200) for j in range(30)]
-        await until(lambda: subscription.collecting, "the reader is live again")
+        await until(lambda: subscription.collecting)
         await master.post("ann", "live")
         assert (await slow.read(6001))[-1] == "live"
 
@@ -247,7 +241,7 @@ async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path
     async with members(tmp_path, 2) as (one, two):
         await readers(one)
         await one.post("ann", "1", "2", "3")
-        await until(lambda: two.submitter.applied_index == one.submitter.applied_index, "both have applied all")
+        await until(lambda: two.submitter.applied_index == one.submitter.applied_index)
         two.submitter.stop_applying()
         await one.post("ann", "4", "5")
         async with NativeTimeline(one, "reader") as fresh:
@@ -262,19 +256,15 @@ async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path
 
 @pytest.mark.parametrize("ahead", [1, 1 << 16, 1 << 40, 1 << 62, (1 << 64) - 1])
 async def test_a_cursor_ahead_of_the_cluster_is_refused_and_0_begins_again(master: Member, ahead: int) -> None:
-    await readers(master)
     await master.post("ann", "1")
     end = (master.submitter.applied_index << 16) + 0xFFFF
     refused = NativeTimeline(master, "reader", min(end + ahead, 2**64 - 1))
-    error = await failure(refused.call)
-    assert (error.code(), info(error)) == (grpc.StatusCode.OUT_OF_RANGE, ("CURSOR_AHEAD", True))
-    assert "begin again from 0" in error.details()
+    assert await fails(refused.call, "OUT_OF_RANGE", "begin again from 0") == ("CURSOR_AHEAD", True)
     async with NativeTimeline(master, "reader") as timeline:
         assert await timeline.read(1) == ["1"]
 
 
 async def test_a_cursor_within_the_last_entry_is_not_ahead(master: Member) -> None:
-    await readers(master)
     end = (master.submitter.applied_index << 16) + 0xFFFF
     async with NativeTimeline(master, "reader", end) as timeline:
         await master.post("ann", "next")
@@ -282,7 +272,6 @@ async def test_a_cursor_within_the_last_entry_is_not_ahead(master: Member) -> No
 
 
 async def test_silence_brings_heartbeats(master: Member) -> None:
-    await readers(master)
     async with NativeTimeline(master, "reader", heartbeat_ms=10) as timeline:
         for _ in range(3):
             message = await asyncio.wait_for(timeline.call.read(), 60)
@@ -292,7 +281,6 @@ async def test_silence_brings_heartbeats(master: Member) -> None:
 
 
 async def test_large_history_comes_in_messages_of_bounded_size(master: Member) -> None:
-    await readers(master)
     writer = Writer(master, 7)
     for i in range(20):
         await writer.post("ann", [f"{i}.{j} ".ljust(60_000) for j in range(16)])
@@ -309,34 +297,84 @@ async def test_large_history_comes_in_messages_of_bounded_size(master: Member) -
 
 
 async def test_an_unknown_user_is_not_found(master: Member) -> None:
-    await readers(master)
-    unknown = await failure(master.sns.Timeline(sns_pb2.TimelineRequest(user="nobody"), timeout=60))
-    assert (unknown.code(), "nobody" in unknown.details()) == (grpc.StatusCode.NOT_FOUND, True)
+    await fails(NativeTimeline(master, "nobody").call, "NOT_FOUND", "nobody")
 
 
 async def test_a_reader_who_went_away_leaves_nothing_behind(master: Member) -> None:
-    await readers(master)
     async with NativeTimeline(master, "reader") as timeline:
         assert master.hub.subscriptions == 1
     timeline.call.cancel()
-    await until(lambda: master.hub.subscriptions == 0, "the stream is closed")
+    await until(lambda: master.hub.subscriptions == 0)
     assert master.hub._audience._by_author == {}
     assert master.counters.open_streams == 0
 
 
 async def test_one_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    await readers(master)
     monkeypatch.setattr(timelines, "MOST_TIMELINES", 1)
     async with NativeTimeline(master, "reader"):
-        refused = await failure(master.sns.Timeline(sns_pb2.TimelineRequest(user="reader"), timeout=60))
-        assert (refused.code(), info(refused)) == (grpc.StatusCode.RESOURCE_EXHAUSTED, ("TOO_MANY_TIMELINES", True))
+        assert await fails(NativeTimeline(master, "reader").call, "RESOURCE_EXHAUSTED") == ("TOO_MANY_TIMELINES", True)
+
+
+@pytest.mark.parametrize("backlog", [True, False])
+async def test_a_post_after_the_opening_is_live_however_slow_the_disk(master: Member, backlog: bool) -> None:
+    await master.post("ann", "1", "2")
+    posted = delay_backlogs(master)
+    async with NativeTimeline(master, "reader", newest=1, backlog=backlog) as reader:
+        await master.post("ann", "3")
+        posted.set()
+        assert await reader.read(2) == ["2", "3"]
+
+
+LONG_TEXTS = [f"{n}".ljust(32 * 1024, "x") for n in range(60)]  # far more than a small window lets through
+
+
+def opening(number: int) -> sns_pb2.TimelineOrder:
+    return sns_pb2.TimelineOrder(timeline=number, open=sns_pb2.TimelineRequest(user="reader").SerializeToString())
 
 
 async def test_a_shared_timeline_cannot_be_opened_over_one_that_is_open(master: Member) -> None:
-    await readers(master)
-    request = sns_pb2.TimelineRequest(user="reader").SerializeToString()
     stream = master.sns.Timelines(timeout=60)
     for _ in range(2):
-        await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request))
-    assert info(await failure(stream)) == ("BAD_ORDER", True)
-    await until(lambda: master.hub.subscriptions == 0, "nothing is left")
+        await stream.write(opening(1))
+    assert await fails(stream, "INVALID_ARGUMENT") == ("BAD_ORDER", True)
+    await until(lambda: master.hub.subscriptions == 0)
+
+
+async def test_one_shared_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shared_stream, "MOST_SHARED_TIMELINES", 0)
+    await master.post("ann", "one")
+    stream = master.sns.Timelines(timeout=60)
+    await stream.write(opening(1))
+    assert (await stream.read()).end.code == grpc.StatusCode.RESOURCE_EXHAUSTED.value[0]
+    await stream.done_writing()
+    assert await stream.read() is grpc.aio.EOF
+    assert master.counters.local_reads == 0
+
+
+async def test_closing_a_shared_timeline_in_the_middle_of_a_message_ends_no_other_one(master: Member) -> None:
+    await master.post("ann", *LONG_TEXTS)
+    async with open_channel(master.address, SMALL_WINDOWS) as channel:
+        stream = SnsStub(channel).Timelines(timeout=60)
+        await stream.write(opening(1))
+        await stream.initial_metadata()  # it comes with the beginning of the first message
+        await stream.write(sns_pb2.TimelineOrder(timeline=1))
+        await stream.write(opening(2))
+        seen: list[str] = []
+        while len(seen) < len(LONG_TEXTS):
+            news = await stream.read()
+            seen += [post.text for post in sns_pb2.Posts.FromString(news.posts).posts if news.timeline == 2]
+    assert seen == LONG_TEXTS
+
+
+async def test_a_client_that_leaves_in_the_middle_of_a_message_is_no_failure(
+    master: Member, caplog: pytest.LogCaptureFixture
+) -> None:
+    await master.post("ann", *LONG_TEXTS)
+    async with open_channel(master.address, SMALL_WINDOWS) as channel:
+        stream = SnsStub(channel).Timelines(timeout=60)
+        for number in range(1, 20):
+            await stream.write(opening(number))
+        await stream.initial_metadata()
+        await until(lambda: master.counters.open_streams == 19)
+    await until(lambda: not any(task.get_name() == "shared timeline" for task in asyncio.all_tasks()))
+    assert "a timeline failed" not in caplog.text

@@ -3,15 +3,14 @@
 import asyncio
 from pathlib import Path
 
-import grpc
 import pytest
 from google.rpc import error_details_pb2, status_pb2
 
-from tests.sns.support import Member, NativeTimeline, Writer, failure, members, until
+from tests.sns.support import Member, NativeTimeline, Writer, fails, members
+from tests.waiting import until
 from tinysns.domain import writes
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc import raw
-from tinysns.rpc.failures import info
 from tinysns.sns import call_limits, native
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Command, Follow, Login, Post, Unfollow
@@ -105,15 +104,6 @@ async def test_after_a_broken_stream_the_same_numbers_take_effect_once(tmp_path:
 
 async def test_no_more_than_the_window_is_in_flight(master: Member) -> None:
     await master.login("ann")
-    submitted = 0
-    submit = master.submitter.submit
-
-    def counting(command):
-        nonlocal submitted
-        submitted += 1
-        return submit(command)
-
-    master.submitter.submit = counting
     master.submitter.stop_applying()
     writer = Writer(master, 7)
 
@@ -122,9 +112,9 @@ async def test_no_more_than_the_window_is_in_flight(master: Member) -> None:
             await writer.post("ann", ["x"])
 
     sending = asyncio.create_task(send())
-    await until(lambda: submitted >= SESSION_WINDOW, "the window is full")
+    await until(lambda: master.submitter.waits >= SESSION_WINDOW)
     await asyncio.wait((sending,), timeout=0.1)
-    assert submitted == SESSION_WINDOW
+    assert master.submitter.waits == SESSION_WINDOW
     master.submitter.go_on()
     answers = await writer.answers(3 * SESSION_WINDOW)
     await sending
@@ -140,16 +130,14 @@ async def test_a_broken_message_ends_the_stream_after_the_answers_before_it(mast
     await call.write(Command(session=7, number=1, login=Login(user="ann")).SerializeToString())
     await call.write(b"\xff\xff")
     assert [a.outcome for a in (await call.read()).answers] == [sns_pb2.DONE]
-    error = await failure(call)
-    assert error.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert "tinysns.v1.Command" in error.details()
+    await fails(call, "INVALID_ARGUMENT", "tinysns.v1.Command")
 
 
 async def test_a_second_session_on_a_stream_is_refused(master: Member) -> None:
     writer = Writer(master, 7)
     await writer.send(Command(session=7, number=1, login=Login(user="ann")))
     await writer.send(Command(session=8, number=1, login=Login(user="bob")))
-    assert (await failure(writer.call)).code() is grpc.StatusCode.INVALID_ARGUMENT
+    await fails(writer.call, "INVALID_ARGUMENT")
 
 
 @pytest.mark.parametrize("in_flight", [True, False])
@@ -162,9 +150,8 @@ async def test_a_master_that_stops_serving_ends_the_stream_indefinite(master: Me
         await writer.post("ann", ["x"])
         await asyncio.sleep(0.02)
     master.submitter.refuse("the disk is full")
-    error = await failure(writer.call)
-    assert (error.code(), error.details()) == (grpc.StatusCode.UNAVAILABLE, "the disk is full")
-    assert info(error) == ("NOT_SERVING", False)
+    assert await fails(writer.call, "UNAVAILABLE") == ("NOT_SERVING", False)
+    assert await writer.call.details() == "the disk is full"
 
 
 async def test_a_write_that_is_too_much_is_refused_for_certain(master: Member) -> None:
@@ -173,10 +160,9 @@ async def test_a_write_that_is_too_much_is_refused_for_certain(master: Member) -
     await writer.answers(1)
     master.submitter.overload = "too much waits"
     await writer.post("ann", ["x"])
-    error = await failure(writer.call)
-    assert (error.code(), error.details()) == (grpc.StatusCode.RESOURCE_EXHAUSTED, "too much waits")
-    assert info(error) == ("OVERLOADED", True)
-    status = status_pb2.Status.FromString(dict(error.trailing_metadata())["grpc-status-details-bin"])
+    assert await fails(writer.call, "RESOURCE_EXHAUSTED") == ("OVERLOADED", True)
+    assert await writer.call.details() == "too much waits"
+    status = status_pb2.Status.FromString(dict(await writer.call.trailing_metadata())["grpc-status-details-bin"])
     retry = error_details_pb2.RetryInfo()
     assert status.details[1].Unpack(retry)
     assert retry.retry_delay.ToMilliseconds() == 1000 * call_limits.OVERLOADED_RETRY_SECONDS
@@ -197,11 +183,10 @@ async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite
     master.submitter.submit = refusing_the_third
     for text in ("taken", "too much", "taken, too"):
         await writer.post("ann", [text])
-    await until(lambda: submitted == [2, 3, 4], "all are submitted")
+    await until(lambda: submitted == [2, 3, 4])
     master.submitter.go_on()
     assert [answer.number for answer in await writer.answers(1)] == [2]
-    error = await failure(writer.call)
-    assert (error.code(), info(error)) == (grpc.StatusCode.RESOURCE_EXHAUSTED, ("OVERLOADED", False))
+    assert await fails(writer.call, "RESOURCE_EXHAUSTED") == ("OVERLOADED", False)
 
 
 async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
@@ -214,7 +199,7 @@ async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
     master.submitter.stop_applying()
     for _ in range(10):
         await writer.post("ann", ["x" * 600])
-    await until(lambda: master.submitter.waits == 2, "two of them are submitted")
+    await until(lambda: master.submitter.waits == 2)
     for _ in range(20):
         await asyncio.sleep(0.001)
         assert master.submitter.waits == 2
@@ -225,9 +210,13 @@ async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
 async def test_who_opens_a_stream_and_says_nothing_is_let_go(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(raw, "FIRST_MESSAGE_SECONDS", 0.05)
     for method in ("/tinysns.v1.Sns/Write", "/tinysns.v1.Sns/Timelines", "/csce438.SNSService/Timeline"):
-        error = await failure(master.channel.stream_stream(method)(timeout=60))
-        assert (error.code(), info(error)[0]) == (grpc.StatusCode.DEADLINE_EXCEEDED, "SILENT")
-        assert "no first message arrived within 0.05 s" in error.details()
+        assert (
+            await fails(
+                master.channel.stream_stream(method)(timeout=60),
+                "DEADLINE_EXCEEDED",
+                "no first message arrived within 0.05 s",
+            )
+        )[0] == "SILENT"
 
 
 async def test_without_a_deadline_a_write_and_a_read_are_held_for_a_while_only(tmp_path: Path) -> None:
@@ -242,9 +231,7 @@ async def test_without_a_deadline_a_write_and_a_read_are_held_for_a_while_only(t
             master.sns.List(sns_pb2.ListRequest(user="ann")),
             master.sns.Timeline(sns_pb2.TimelineRequest(user="ann")),
         ):
-            error = await failure(call)
-            assert error.code() is grpc.StatusCode.UNAVAILABLE
-            assert "0.1 s" in error.details()
+            await fails(call, "UNAVAILABLE", "0.1 s")
 
 
 async def test_list(master: Member) -> None:
@@ -257,8 +244,7 @@ async def test_list(master: Member) -> None:
     assert list(reply.followers) == ["ann", "bob"]
     assert list(reply.following) == ["bob", "cem"]
     assert master.counters.local_reads == before + 1
-    error = await failure(master.sns.List(sns_pb2.ListRequest(user="nobody"), timeout=60))
-    assert error.code() is grpc.StatusCode.NOT_FOUND
+    await fails(master.sns.List(sns_pb2.ListRequest(user="nobody"), timeout=60), "NOT_FOUND")
 
 
 async def test_list_on_a_member_that_lags_waits_for_what_was_answered_elsewhere(tmp_path: Path) -> None:

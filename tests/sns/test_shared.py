@@ -7,13 +7,12 @@ from collections.abc import Callable, Sequence
 import pytest
 from google.protobuf.message import Message
 
-from tests.sns.support import Member, until
+from tests.sns.support import Member
+from tests.waiting import until
 from tinysns.sns import local, native, queries
 from tinysns.sns.queries import in_pieces
 from tinysns.sns.shared import Shared
 from tinysns.storage.reader import Reader
-from tinysns.wire.csce438 import sns_pb2
-from tinysns.wire.hw2 import messenger_pb2
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 
 
@@ -29,7 +28,7 @@ async def test_who_asks_while_one_is_made_gets_the_next_one_with_all_others() ->
 
     shared = Shared(make)
     first = asyncio.create_task(shared.get())
-    await until(lambda: made, "it is being made")
+    await until(lambda: made)
     later = [asyncio.create_task(shared.get()) for _ in range(50)]
     await asyncio.sleep(0)
     later.pop().cancel()
@@ -60,8 +59,7 @@ async def test_many_who_list_many_users_at_once_cost_two_lists(master: Member, m
 
     monkeypatch.setattr(Reader, "users", counted)
     await master.login("ann", "bob")
-    request = sns_pb2.Request(username="ann")
-    replies = await asyncio.gather(*(master.course.List(request, timeout=60) for _ in range(40)))
+    replies = await asyncio.gather(*(master.course.call("List", "ann") for _ in range(40)))
     assert all(list(reply.all_users) == ["ann", "bob"] for reply in replies)
     assert len(read) < 40
 
@@ -89,9 +87,9 @@ async def test_who_has_to_do_with_a_star_is_written_in_pieces_and_never_on_the_e
         monkeypatch.setattr(module, "in_pieces", watched)
     listed = await master.sns.List(v1_pb2.ListRequest(user="star"), timeout=60)
     assert (list(listed.followers), list(listed.following)) == ([*fans, "star"], fans)
-    assert list((await master.course.List(sns_pb2.Request(username="star"), timeout=60)).followers) == [*fans, "star"]
-    rooms = await master.messenger.List(messenger_pb2.Request(username="star"), timeout=60)
-    assert list(rooms.joined_rooms) == [*fans, "star"]
-    info = (await master.course.GetFollowerInfo(sns_pb2.Request(), timeout=60)).info
+    assert list((await master.course.call("List", "star")).followers) == [*fans, "star"]
+    rooms = await master.course.call("hw2.MessengerServer/List", "star")
+    assert list(rooms.followers) == [*fans, "star"]
+    info = (await master.course.call("GetFollowerInfo")).info
     assert info.keys() == {"star", *fans}
     assert [len(piece) for piece in pieces] == [2, 2, 2] + [2, 2, 1] + [2, 2, 2] * 3

@@ -7,7 +7,7 @@ would then take effect twice. The two terms come from jepsen-io/maelstrom.
 from typing import ClassVar
 
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Register, Unfollow, Write, user_of
-from tinysns.rpc.refusals import denied
+from tinysns.rpc.failures import denied
 
 
 class SnsError(Exception):

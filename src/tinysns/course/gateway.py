@@ -14,11 +14,12 @@ import grpc
 from tinysns.course.backend import Service, WriteSession
 from tinysns.course.interfaces import Interface, interfaces
 from tinysns.course.streams import Streams
-from tinysns.course.texts import Dialect
+from tinysns.course.texts import DIALECTS, Dialect
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import Login, Outcome, Write, check_write
-from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.failures import CallFailed, sends_errors
 from tinysns.rpc.raw import Context
+from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.csce438.sns_pb2 import Reply
 
@@ -26,18 +27,11 @@ Unary: TypeAlias = Callable[[bytes, Context], Awaitable[bytes]]
 
 
 class Gateway:
-    """The handlers of all course interfaces.
+    """The handlers of all course interfaces."""
 
-    `dialect`: the reply texts of csce438.SNSService.
-    `hold_seconds`: the time limit for a unary call without a deadline.
-    `single_login`: reject logins while the user has a timeline open.
-    """
-
-    def __init__(
-        self, service: Service, tasks: Tasks, dialect: Dialect, hold_seconds: float, *, single_login: bool
-    ) -> None:
-        self._service, self._hold_seconds, self._single_login = service, hold_seconds, single_login
-        self._interfaces = interfaces(dialect)
+    def __init__(self, service: Service, tasks: Tasks, settings: ServingSettings) -> None:
+        self._service, self._settings = service, settings
+        self._interfaces = interfaces(DIALECTS[settings.dialect])
         self._idle: list[WriteSession] = []  # at most as many as there were concurrent calls
         self.names = tuple(interface.service for interface in self._interfaces)
         """full names of the gRPC services, for reflection"""
@@ -64,7 +58,7 @@ class Gateway:
         unary |= {name: partial(self._answer_write, interface, *what) for name, what in interface.writes.items()}
         unary |= dict.fromkeys(interface.ignored, _answer_empty)
         return {
-            **{name: grpc.unary_unary_rpc_method_handler(_errors_answered(serve)) for name, serve in unary.items()},
+            **{name: grpc.unary_unary_rpc_method_handler(sends_errors(serve)) for name, serve in unary.items()},
             interface.timeline: grpc.stream_stream_rpc_method_handler(partial(self.streams.serve, interface)),
         }
 
@@ -78,7 +72,7 @@ class Gateway:
         write = make(request.username, next(iter(request.arguments), ""))
         if not _is_valid(write):
             text = texts.reply(write, Outcome.DENIED)  # such a name cannot exist
-        elif self._single_login and isinstance(write, Login) and await self._has_timeline(write.user, context):
+        elif isinstance(write, Login) and await self._is_second_login(write.user, context):
             text = texts.already_in
         else:
             text = texts.reply(write, await self.write(write, context))
@@ -88,11 +82,11 @@ class Gateway:
             )
         return Reply(msg=text).SerializeToString()
 
-    async def _has_timeline(self, user: str, context: Context) -> bool:
-        return await self._service.has_timeline(user, self._seconds(context))
+    async def _is_second_login(self, user: str, context: Context) -> bool:
+        return self._settings.single_login and await self._service.has_timeline(user, self._seconds(context))
 
     def _seconds(self, context: Context) -> float:
-        return context.time_remaining() or self._hold_seconds
+        return context.time_remaining() or self._settings.hold_seconds
 
 
 async def _answer_empty(_: bytes, __: Context) -> bytes:
@@ -105,13 +99,3 @@ def _is_valid(write: Write) -> bool:
     except Refused:
         return False
     return True
-
-
-def _errors_answered(serve: Unary) -> Unary:
-    async def answered(raw: bytes, context: Context) -> bytes:
-        try:
-            return await serve(raw, context)
-        except CallFailed as e:
-            await e.end(context, definite=True)
-
-    return answered

@@ -12,8 +12,7 @@ from collections.abc import Callable
 from tinysns.course.backend import WriteSession
 from tinysns.domain.names import MAX_BATCH_BYTES
 from tinysns.domain.writes import Outcome, Post
-from tinysns.rpc.failures import CallFailed
-from tinysns.rpc.refusals import denied, unknown_user
+from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.tasks import Tasks
 

@@ -19,9 +19,8 @@ from tinysns.course.backend import Service
 from tinysns.course.held_posts import HeldPosts, Room
 from tinysns.course.interfaces import Interface
 from tinysns.domain.names import Refused, check_name, check_texts
-from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import Context, receive, receive_first
-from tinysns.rpc.refusals import unknown_user
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.csce438.sns_pb2 import Message
 

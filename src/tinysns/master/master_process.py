@@ -10,7 +10,6 @@ import logging
 
 import raftnode
 
-from tinysns.course.texts import DIALECTS
 from tinysns.master import founding
 from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
@@ -19,15 +18,13 @@ from tinysns.master.member_changes import Members
 from tinysns.master.member_data import mark_damage, open_member, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
-from tinysns.rpc.call_id import random_session
 from tinysns.rpc.server import PortInUse, Server
 from tinysns.rpc.tls import ROUTER, opener
 from tinysns.runtime import metrics, recent_log
 from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns.fanout import Hub
-from tinysns.sns.services import Services, add_services
+from tinysns.sns.services import Services
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
@@ -96,17 +93,7 @@ class Master:
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
         reader = Reader(state)
-        services = self._services = add_services(
-            server.handlers,
-            replica,
-            reader,
-            Hub(),
-            self._tasks,
-            random_session,
-            hold_seconds=settings.hold_seconds,
-            dialect=DIALECTS[settings.dialect],
-            single_login=settings.single_login,
-        )
+        services = self._services = Services(server.handlers, replica, reader, self._tasks, settings)
         service = MasterService(
             settings,
             self._cluster_id,

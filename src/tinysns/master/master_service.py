@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-import grpc
+from grpc import StatusCode
 
 from tinysns import __version__
 from tinysns.domain.membership import Part
@@ -15,7 +15,7 @@ from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
 from tinysns.replication.replica import Replica
-from tinysns.rpc.failures import CallFailed, abort
+from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.sns.counters import Counters
@@ -53,52 +53,35 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
-    async def FetchState(
-        self,
-        request: pb.FetchStateRequest,
-        context: "grpc.aio.ServicerContext[pb.FetchStateRequest, pb.StateChunk]",
-    ) -> None:
+    @sends_errors
+    async def FetchState(self, request: pb.FetchStateRequest, context: AnyContext) -> None:
         name = self._settings.name
         if request.cluster_id != self._cluster_id:
-            await abort(
-                context,
-                grpc.StatusCode.FAILED_PRECONDITION,
-                "FOREIGN_MEMBER",
-                f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}",
-            )
+            sentence = f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}"
+            raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
         if self._replica.applied_index < request.at_least_index:
-            await abort(
-                context,
-                grpc.StatusCode.UNAVAILABLE,
-                "BEHIND",
-                f"{name} is at {self._replica.applied_index}, behind {request.at_least_index}",
-            )
+            sentence = f"{name} is at {self._replica.applied_index}, behind {request.at_least_index}"
+            raise CallFailed(StatusCode.UNAVAILABLE, "BEHIND", sentence)
         if not self._copies.is_there and not self._has_room_for_a_copy():
-            await abort(
-                context,
-                grpc.StatusCode.UNAVAILABLE,
-                "NO_ROOM",
-                f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}",
-            )
+            sentence = f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}"
+            raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
         try:
             await self._copies.send(request.at_least_index, context.write)
         except TooManyReaders as e:
             sentence = f"{name}: {e}; try another master, or try again later"
-            await abort(context, grpc.StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence)
+            raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence) from None
         except TimeoutError:
             sentence = f"{name}: the snapshot was not read for {snapshot_sender.STILL_SECONDS:g} s; try again"
-            await abort(context, grpc.StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence)
+            raise CallFailed(StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence) from None
 
     def _has_room_for_a_copy(self) -> bool:
         copy_bytes = self._state.database().stat().st_size
         return self._replica.status().free_bytes - copy_bytes >= self._settings.reserve_mb << 20
 
-    async def GetStatus(
-        self, request: pb.StatusRequest, context: "grpc.aio.ServicerContext[pb.StatusRequest, pb.MasterStatus]"
-    ) -> pb.MasterStatus:
+    async def GetStatus(self, request: pb.StatusRequest, context: AnyContext) -> pb.MasterStatus:
         return self._status()
 
-    async def figures(self) -> Iterator[Figure]:
+    def figures(self) -> Iterator[Figure]:
         """Return the Prometheus metrics."""
         return _figures(self._status())
 
@@ -146,42 +129,29 @@ class MasterService(master_pb2_grpc.MasterServicer):
             router_problems=self._router_links.problems,
         )
 
-    async def GetDigest(
-        self, request: pb.DigestRequest, context: "grpc.aio.ServicerContext[pb.DigestRequest, pb.StateDigest]"
-    ) -> pb.StateDigest:
+    async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:
         applied_index, sha256 = await self._digest.get()
         return pb.StateDigest(applied_index=applied_index, sha256=sha256)
 
+    @sends_errors
     async def TransferLeadership(
-        self,
-        request: pb.TransferLeadershipRequest,
-        context: "grpc.aio.ServicerContext[pb.TransferLeadershipRequest, pb.TransferLeadershipReply]",
+        self, request: pb.TransferLeadershipRequest, context: AnyContext
     ) -> pb.TransferLeadershipReply:
         await asyncio.sleep(LEAST_LEADING_SECONDS - self._replica.leading_seconds)
         try:
             view = await self._replica.transfer_leadership(TRANSFER_SECONDS)
         except TimeoutError:
-            await abort(
-                context,
-                grpc.StatusCode.UNAVAILABLE,
-                "NO_SUCCESSOR",
-                f"no other master took leadership over within {TRANSFER_SECONDS:.0f} s; see `sns status`",
-                definite=False,
-            )
+            sentence = f"no other master took leadership over within {TRANSFER_SECONDS:.0f} s; see `sns status`"
+            raise CallFailed(StatusCode.UNAVAILABLE, "NO_SUCCESSOR", sentence, definite=False) from None
         return pb.TransferLeadershipReply(leader=view.leader, term=view.term)
 
-    async def ChangeMember(
-        self,
-        request: pb.ChangeMemberRequest,
-        context: "grpc.aio.ServicerContext[pb.ChangeMemberRequest, pb.ChangeMemberReply]",
-    ) -> pb.ChangeMemberReply:
+    @sends_errors
+    async def ChangeMember(self, request: pb.ChangeMemberRequest, context: AnyContext) -> pb.ChangeMemberReply:
         try:
             group = await self._members.change(request.node, Part(request.part))
-        except CallFailed as e:
-            await abort(context, e.code, e.reason, str(e))
         except TimeoutError:
             sentence = f"{self._settings.name} has not applied the change yet; try again"
-            await abort(context, grpc.StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False)
+            raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
         return pb.ChangeMemberReply(voters=sorted(group.voters), learners=sorted(group.learners))
 
 

@@ -5,30 +5,35 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from tinysns.runtime.failed_starts import cannot_start, run_release
+from tinysns.runtime import failed_starts, metrics, systemd
 
 
 def _serve(config: Path) -> int:
-    from tinysns.router.router_process import run_router
+    # Imported here, so that `run_release` can explain a failed import.
+    from tinysns.routing.serving import RoutingServer
     from tinysns.runtime.process import Process, run
-    from tinysns.runtime.settings import RouterSettings, SettingsError, load
+    from tinysns.runtime.settings import RouterSettings, load
 
-    try:
+    async def route(process: Process) -> None:
         settings = load(config, RouterSettings)
-    except SettingsError as e:
-        return cannot_start("router", e)
+        server = RoutingServer(settings, process.crash)
+        await server.start()
+        try:
+            metrics.serve(settings.metrics, server.figures)
+            failed_starts.started()
+            await process.stopping.wait()
+            systemd.notify("STOPPING=1")
+        finally:
+            await server.stop()
 
-    async def work(process: Process) -> None:
-        await run_router(settings, process)
-
-    return run("router", work)
+    return run("router", route)
 
 
 def main() -> int:
     """Run the router, and return the exit status."""
     parser = argparse.ArgumentParser(prog="python -m tinysns.router", description=__doc__)
     parser.add_argument("config", type=Path)
-    return run_release("router", partial(_serve, parser.parse_args().config))
+    return failed_starts.run_release("router", partial(_serve, parser.parse_args().config))
 
 
 if __name__ == "__main__":

@@ -1,15 +1,25 @@
-"""The order in which a client tries the masters, computed from their reports. Pure functions.
+"""Choose the masters for a client: the order in which it tries them, computed from their reports.
 
 A master that does not serve comes last, but stays in the list: there may be no other.
 """
 
+import asyncio
+import logging
+import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import AsyncGenerator, Iterable
 from random import Random
 
+import grpc
+
+from tinysns.routing.reports import ReportRejected, report_of
+from tinysns.routing.table import Table
+from tinysns.rpc.failures import CallFailed
+from tinysns.runtime.log_limit import LogLimit
+from tinysns.runtime.settings import PROXY, RouterSettings
 from tinysns.wire.v1 import router_pb2 as pb
 
-AVAILABLE, BALANCED = "available", "balanced"
+log = logging.getLogger(__name__)
 
 
 def available(masters: Iterable[pb.KnownMaster], leader: str) -> tuple[str, ...]:
@@ -28,3 +38,126 @@ def balanced(masters: Iterable[pb.KnownMaster], sent: Counter[str], chance: Rand
     chance.shuffle(order)
     order.sort(key=lambda m: (not m.state.serving, m.address != stay, m.state.open_streams + sent[m.address]))
     return tuple(master.address for master in order)
+
+
+class Routing:
+    """The table of masters, the policy, and the clients that wait for a new route.
+
+    `chance` decides between equally loaded masters.
+    """
+
+    def __init__(self, settings: RouterSettings, chance: Random) -> None:
+        self.settings = settings
+        self.table = Table(settings.members, settings.silence_seconds, self._changed)
+        self._refused = LogLimit(log)
+        self._chance = chance
+        self._sent = Counter[str]()  # see `route`
+        self._watching: set[asyncio.Event] = set()
+        self._reported = asyncio.Event()
+
+    def route(self, stay: str = "") -> pb.Route | None:
+        """Return the route for one client, or None while no master is connected. `stay`: the master that it uses.
+
+        Under `balanced`, a client that is sent to a master counts as a stream there, once for each router, because the
+        others probably send as many. Each report of that master halves this number, because some clients are still on
+        their way.
+        """
+        masters = self.table.connected()
+        if not masters:
+            return None
+        if self.settings.policy == "balanced":
+            order = balanced(masters, self._sent, self._chance, stay)
+            if order[0] != stay:
+                self._sent[order[0]] += max(1, len(self.settings.routers))
+        else:
+            order = available(masters, self.table.leader)
+        return pb.Route(
+            primary=order[0],
+            backups=order[1:],
+            leader=self.table.leader,
+            term=self.table.term,
+            routers=self.settings.routers,
+            policy=self.settings.policy,
+            dead=self.table.dead(),
+        )
+
+    def dated(self, route: pb.Route) -> pb.Route:
+        """Return a copy of the route with the log index. `route` leaves it out, because it changes all the time."""
+        copy = pb.Route(log_index=self.table.log_index)
+        copy.MergeFrom(route)
+        return copy
+
+    def line(self) -> tuple[str, ...]:
+        """Return all connected masters: the leader first, then the others in order of succession."""
+        return available(self.table.connected(), self.table.leader)
+
+    def available(self) -> str:
+        """Return the leader, or else the master that is next in line. Empty while none is connected."""
+        return next(iter(self.line()), "")
+
+    def for_course_client(self) -> str:
+        """Return the address for a course client, which asks once and then stays there. Empty while there is none."""
+        is_proxy = self.settings.course_clients == PROXY
+        return self.settings.listen if is_proxy and self.table.known() else self.available()
+
+    def no_master(self) -> CallFailed:
+        """Return the error for a client that cannot be sent anywhere."""
+        sentence = "no master has reported yet; try again in a moment, or another router"
+        if self.table.known():
+            sentence = "no master is connected to this router; try another router, and see `sns status`"
+        return CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence)
+
+    async def routes(self, stay: str = "") -> AsyncGenerator[pb.Route, None]:
+        """Yield the route, and a new one after each change. A slow reader skips all but the newest.
+
+        While no master is connected, yield nothing: the last route is more useful to clients.
+        """
+        changed = asyncio.Event()
+        self._watching.add(changed)
+        last: pb.Route | None = None
+        try:
+            while True:
+                changed.clear()
+                route = self.route(stay)
+                if route is not None and route != last:
+                    last, stay = route, route.primary
+                    yield self.dated(route)
+                else:
+                    await changed.wait()
+        finally:
+            self._watching.discard(changed)
+
+    def record(self, message: pb.Message, stream: int, sender: str = "") -> None:
+        """Process a report. `sender`: the host in the sender's certificate. Raise CallFailed."""
+        report = report_of(message)
+        try:
+            if self.settings.tls and not sender:
+                self.table.check(report)  # answer as usual but store nothing: anybody can send this
+                return
+            if sender not in ("", report.state.name):
+                about = report.state.name[:80]
+                raise ReportRejected(f"{sender} sent a report for {about!r}; a host can report only for itself")
+            self.table.record(report, stream, time.monotonic())
+        except ReportRejected as e:
+            self._refused.warn(f"refused: {e}")  # the master may be unable to report it
+            raise
+        self._sent[message.text] //= 2
+        self._reported.set()
+
+    async def watch_silence(self) -> None:
+        """Disconnect silent masters from the table, without end."""
+        while True:
+            self._reported.clear()
+            due = self.table.next_expiry()
+            if due is None:
+                await self._reported.wait()
+                continue
+            await asyncio.sleep(max(0.0, due - time.monotonic()) + 0.001)
+            now = time.monotonic()
+            if now - due > self.settings.silence_seconds / 2:
+                self.table.forgive(now)
+            self.table.expire(now)
+
+    def _changed(self) -> None:
+        for event in self._watching:
+            event.set()

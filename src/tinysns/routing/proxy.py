@@ -9,7 +9,6 @@ import contextlib
 import math
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from contextlib import aclosing
-from functools import partial
 
 import grpc
 
@@ -24,13 +23,13 @@ from tinysns.client.timeline import batches_of
 from tinysns.client.waits import Waits
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
-from tinysns.routing.servicer import Routing
-from tinysns.rpc.channels import MANY_CALLS, Opener, open_channel
+from tinysns.routing.policy import Routing
+from tinysns.rpc.call_id import random_session
+from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
+from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineReply, HasTimelineRequest, TimelineRequest
-
-PLAIN: Opener = partial(open_channel, options=MANY_CALLS)
 
 # Limit for a health check. A link that exceeds it is closed with all its calls, so it is longer than any busy master
 # needs. Calls try another master long before. A master that hangs is soon killed by its slave.
@@ -45,15 +44,11 @@ _CONNECT_SECONDS = 0.2
 
 
 class Proxy:
-    """The implementation of course.backend.Service for routers.
+    """The implementation of course.backend.Service for routers."""
 
-    `new_session`: returns random session ids. `to_master`: opens a channel to a master.
-    """
-
-    def __init__(
-        self, routing: Routing, tasks: Tasks, new_session: Callable[[], int], to_master: Opener = PLAIN
-    ) -> None:
-        self._routing, self._tasks, self._new_session = routing, tasks, new_session
+    def __init__(self, routing: Routing, tasks: Tasks) -> None:
+        self._routing, self._tasks = routing, tasks
+        to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
         self._limits = Limits(deadline_seconds=math.inf, try_seconds=_TRY_SECONDS)
         self._waits = Waits(None, self._limits.notice_seconds)
         self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary, shares=True)
@@ -76,7 +71,7 @@ class Proxy:
                     await self._connected.wait()
 
     def session(self) -> "_ProxySession":
-        outbox = Outbox(self._new_session, insists=True)
+        outbox = Outbox(random_session, insists=True)
         session = Session(self._masters, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
         return _ProxySession(self.connect, session)
 

@@ -7,6 +7,10 @@ report of a member counts, so its next report corrects a wrong one.
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+import grpc
+
+from tinysns.domain.addresses import BadAddress, check_address
+from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
@@ -18,8 +22,23 @@ MOST_LOST_PEERS = 100
 MOST_TERMS_AHEAD = 1_000
 
 
-class ReportRejected(Exception):
+class ReportRejected(CallFailed):
     """The router ignores this report; the message says why."""
+
+    def __init__(self, sentence: str) -> None:
+        super().__init__(grpc.StatusCode.FAILED_PRECONDITION, "FOREIGN_MASTER", sentence)
+
+
+def report_of(message: pb.Message) -> pb.KnownMaster:
+    """Return the report in a message. Raise CallFailed if its address is not valid."""
+    try:
+        check_address(message.text)
+    except BadAddress as e:
+        raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ADDRESS", str(e)) from None
+    report = pb.KnownMaster(address=message.text, state=message.state)
+    if not message.HasField("state"):  # a master that sends only its address serves
+        report.state.serving = True
+    return report
 
 
 def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iterable[pb.KnownMaster]) -> None:

@@ -2,24 +2,18 @@
 
 import asyncio
 import contextlib
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from random import Random
 
 from tinysns.course.gateway import Gateway
-from tinysns.course.texts import DIALECTS
-from tinysns.routing.course_routes import CourseRouting
+from tinysns.routing import course_routes
+from tinysns.routing.policy import Routing
 from tinysns.routing.proxy import Proxy
-from tinysns.routing.servicer import RouterIdentity, RouterService, Routing
-from tinysns.routing.table import Table
-from tinysns.routing.tls_addresses import TlsAddresses
-from tinysns.rpc.call_id import random_session
-from tinysns.rpc.channels import MANY_CALLS
-from tinysns.rpc.server import Server
-from tinysns.rpc.tls import opener_to_members
+from tinysns.routing.servicer import RouterService
+from tinysns.rpc.server import PortInUse, Server
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
-from tinysns.runtime.settings import PROXY, Member, RoutingSettings
+from tinysns.runtime.settings import RouterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
@@ -31,45 +25,30 @@ _OWN_SERVICE = router_pb2.DESCRIPTOR.services_by_name["Router"].full_name
 class RoutingServer:
     """A router. It stores nothing: after a restart, the masters report to it again.
 
-    `name`: the name of its host.
-    `members`: all configured masters.
-    `routers`: the addresses of the router and then of all backup routers, including this one.
-    `tls_routers`: their addresses for clients over TLS, in the same order; empty without TLS.
-
     Raise CannotStart if the certificates cannot be used.
     """
 
-    def __init__(
-        self,
-        name: str,
-        members: Sequence[Member],
-        routers: tuple[str, ...],
-        tls_routers: tuple[str, ...],
-        settings: RoutingSettings,
-        tasks: Tasks,
-    ) -> None:
-        self._settings, self._tasks, self._routers = settings, tasks, routers
+    def __init__(self, settings: RouterSettings, on_crash: Callable[[BaseException], None]) -> None:
+        self._settings, self._tasks = settings, Tasks(on_crash)
         self._leave_zookeeper: Callable[[], None] | None = None
-        proxy = settings.listen if settings.course_clients == PROXY else ""
-        me = RouterIdentity(name, routers, settings.policy, time.time_ns(), proxy)
-        chance, certified = Random(settings.seed), settings.tls is not None
-        self._routing = Routing(me, members, settings.silence_seconds, chance, certified=certified)
-        hosts = (*(m.address for m in members), *routers)
+        self.routing = Routing(settings, Random())
+        self.proxy = Proxy(self.routing, self._tasks)
+        self.gateway = Gateway(self.proxy, self._tasks, settings)
+        hosts = (*(m.address for m in settings.members), *settings.routers)
         self._server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
-        self._tls_address = dict(zip(routers, tls_routers, strict=False)).get(settings.listen, "")
-        own = RouterService(self._routing, TlsAddresses(members, routers, tls_routers))
-        router_pb2_grpc.add_RouterServicer_to_server(own, self._server.handlers)
-        self._course = CourseRouting(self._routing)
-        to_master = opener_to_members(settings.tls, members, MANY_CALLS)
-        service, dialect = Proxy(self._routing, tasks, random_session, to_master), DIALECTS[settings.dialect]
-        self._gateway = Gateway(service, tasks, dialect, settings.hold_seconds, single_login=settings.single_login)
-        self._server.handlers.add_generic_rpc_handlers((*self._course.handlers(), *self._gateway.handlers()))
 
     async def start(self) -> None:
-        """Return once the router accepts calls. Raise PortInUse or CannotStart."""
-        names = (_OWN_SERVICE, *self._course.names, *self._gateway.names)
-        await self._server.start([self._settings.listen] if self._settings.plaintext else [], names, self._tls_address)
-        self._tasks.start("silence", self._routing.watch_silence())
+        """Return once the router accepts calls. Raise CannotStart."""
+        own, handlers, address = RouterService(self.routing), self._server.handlers, self._settings.listen
+        router_pb2_grpc.add_RouterServicer_to_server(own, handlers)
+        handlers.add_generic_rpc_handlers((*course_routes.handlers(self.routing), *self.gateway.handlers()))
+        names = (_OWN_SERVICE, *course_routes.CALLS, *self.gateway.names)
+        plain = [address] if self._settings.plaintext else []
+        try:
+            await self._server.start(plain, names, own.tls_addresses.get(address, ""))
+        except PortInUse as e:
+            raise CannotStart(str(e)) from e
+        self._tasks.start("silence", self.routing.watch_silence())
         await self._server.set_serving(True)
         if self._settings.zookeeper:
             self._join_zookeeper()
@@ -80,24 +59,26 @@ class RoutingServer:
         except ImportError as e:
             raise CannotStart(f"cannot register in ZooKeeper: {e}; run `pip install kazoo`") from e
         servers, address = self._settings.zookeeper, self._settings.listen
-        self._leave_zookeeper = ZooKeeperNodes(servers, self._routers.index(address) + 1, address).remove
+        self._leave_zookeeper = ZooKeeperNodes(servers, self._settings.routers.index(address) + 1, address).remove
 
-    async def figures(self) -> Iterator[Figure]:
+    def figures(self) -> Iterator[Figure]:
         """Return the Prometheus metrics."""
-        return _figures(self._routing.table)
+        table = self.routing.table
+        masters = table.connected()
+        yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
+        yield Figure(
+            "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve"
+        )
+        yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
 
     async def stop(self) -> None:
-        """Store the received posts, then end all calls. The caller must stop the tasks."""
-        if self._leave_zookeeper:
-            await asyncio.to_thread(self._leave_zookeeper)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_STORE_SECONDS):
-                await self._gateway.streams.close()
-        await self._server.stop(_DRAIN_SECONDS)
-
-
-def _figures(table: Table) -> Iterator[Figure]:
-    masters = table.connected()
-    yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
-    yield Figure("tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve")
-    yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
+        """Store the received posts, then end all calls."""
+        try:
+            if self._leave_zookeeper:
+                await asyncio.to_thread(self._leave_zookeeper)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_STORE_SECONDS):
+                    await self.gateway.streams.close()
+            await self._server.stop(_DRAIN_SECONDS)
+        finally:
+            await self._tasks.stop()

@@ -17,7 +17,7 @@ import grpc
 from google.protobuf.message import Message
 
 from tinysns import wire
-from tinysns.rpc.failures import abort
+from tinysns.rpc.failures import AnyContext, abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
 
@@ -62,7 +62,6 @@ CALLERS: Mapping[str, str] = dict.fromkeys(_course_methods(), ANYBODY) | {
 }
 """The permitted callers of each method, by its path, such as "/tinysns.v1.Sns/Write"."""
 
-Context: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 
 
@@ -91,7 +90,7 @@ class Guard(grpc.aio.ServerInterceptor):
         if caller == ANYBODY and not is_kept:
             return handler
 
-        async def check(request: Any, context: Context) -> None:
+        async def check(request: Any, context: AnyContext) -> None:
             if not self._is(caller, context):
                 self._refused.warn(f"refused: {context.peer()} called {method}")
                 await abort(context, grpc.StatusCode.PERMISSION_DENIED, "STRANGER", self._sentence(method, caller))
@@ -101,7 +100,7 @@ class Guard(grpc.aio.ServerInterceptor):
 
         return _checked(handler, check)
 
-    def _is(self, caller: str, context: Context) -> bool:
+    def _is(self, caller: str, context: AnyContext) -> bool:
         if caller in (ANYBODY, NOBODY):
             return caller == ANYBODY
         if self._certified and caller != HOST:
@@ -118,7 +117,7 @@ class Guard(grpc.aio.ServerInterceptor):
         return f"{method} is for hosts of the cluster only; call it from one of them"
 
 
-def _checked(handler: Handler, check: Callable[[Any, Context], Awaitable[None]]) -> Handler:
+def _checked(handler: Handler, check: Callable[[Any, AnyContext], Awaitable[None]]) -> Handler:
     """Return `handler` with a check before each call.
 
     The handler must be a coroutine function. An asynchronous generator cannot be closed while it waits.
@@ -127,7 +126,7 @@ def _checked(handler: Handler, check: Callable[[Any, Context], Awaitable[None]])
     kind = f"{asked}_{'stream' if handler.response_streaming else 'unary'}"
     serve = getattr(handler, kind)
 
-    async def checked(request: Any, context: Context) -> Any:
+    async def checked(request: Any, context: AnyContext) -> Any:
         await check(request, context)
         return await serve(request, context)
 

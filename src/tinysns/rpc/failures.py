@@ -4,8 +4,8 @@ A definite failure had no effect. An indefinite one may have had an effect. Clie
 same session and number.
 """
 
-from collections.abc import Iterator
-from typing import Any, NoReturn
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, NoReturn, TypeAlias, TypeVar, cast
 
 import grpc
 from google.protobuf import any_pb2
@@ -14,6 +14,9 @@ from grpc_status import rpc_status
 
 DOMAIN = "tinysns"
 DEFINITE, INDEFINITE = "definite", "indefinite"
+
+AnyContext: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
+_Handler = TypeVar("_Handler", bound=Callable[..., Awaitable[object]])
 
 
 class CallFailed(Exception):
@@ -38,10 +41,35 @@ class CallFailed(Exception):
         self.retry_seconds = retry_seconds
         self.definite = definite
 
-    async def end(self, context: "grpc.aio.ServicerContext[Any, Any]", *, definite: bool) -> NoReturn:
+    async def end(self, context: AnyContext, *, definite: bool) -> NoReturn:
         """End the call. `definite` applies only if the error does not have this value itself."""
         definite = definite if self.definite is None else self.definite
         await abort(context, self.code, self.reason, str(self), definite=definite, retry_seconds=self.retry_seconds)
+
+
+def sends_errors(handler: _Handler) -> _Handler:
+    """Let a handler end its call by raising CallFailed, which is definite by default. The context must come last."""
+
+    async def serve(*arguments: Any) -> object:
+        try:
+            return await handler(*arguments)
+        except CallFailed as e:
+            await e.end(arguments[-1], definite=True)
+
+    return cast(_Handler, serve)
+
+
+def unknown_user(user: str) -> CallFailed:
+    """Return the error for a user that has never logged in."""
+    return CallFailed(
+        grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"there is no user {user[:80]!r}; log in with that name first"
+    )
+
+
+def denied(user: str) -> CallFailed:
+    """Return the error for the use of a registered name without its token."""
+    sentence = f"the name {user[:80]!r} is registered; send its token, or use another name"
+    return CallFailed(grpc.StatusCode.PERMISSION_DENIED, "DENIED", sentence)
 
 
 def passed_on(error: grpc.aio.AioRpcError) -> CallFailed:
@@ -51,7 +79,7 @@ def passed_on(error: grpc.aio.AioRpcError) -> CallFailed:
 
 
 async def abort(
-    context: "grpc.aio.ServicerContext[Any, Any]",
+    context: AnyContext,
     code: grpc.StatusCode,
     reason: str,
     sentence: str,

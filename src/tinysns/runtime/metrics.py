@@ -1,6 +1,6 @@
 """Metrics for Prometheus. Their values are read at each request, and at no other time."""
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 
@@ -12,7 +12,7 @@ class Figure(NamedTuple):
     meaning: str
 
 
-Read = Callable[[], Awaitable[Iterable[Figure]]]
+Read = Callable[[], Iterable[Figure]]
 
 
 def serve(address: str, read: Read) -> None:

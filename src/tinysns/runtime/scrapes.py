@@ -71,7 +71,7 @@ class _Collector:
 
     def collect(self) -> Iterator[Metric]:
         async def read() -> tuple[Figure, ...]:
-            return tuple(await self._read())  # runs a generator here, on the event loop
+            return tuple(self._read())  # runs a generator here, on the event loop
 
         reading = asyncio.run_coroutine_threadsafe(read(), self._loop)
         try:

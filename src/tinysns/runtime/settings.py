@@ -9,6 +9,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from tinysns.runtime.process import CannotStart
+
 T = TypeVar("T")
 
 DIALECTS = ("spring2019", "spring2020", "fall2022", "fall2023", "hw2")
@@ -20,7 +22,7 @@ PROXY, MASTER = "proxy", "master"
 _NATIVE_ELECTION_MS = 400.0  # the default in native/member/src/timing.rs; a test compares the two
 
 
-class SettingsError(Exception):
+class SettingsError(CannotStart):
     """The file cannot be used. str() is a sentence that says what to change."""
 
 
@@ -71,7 +73,24 @@ class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     routers: tuple[str, ...] = ()  # the `listen` address of each router, to which masters report
 
 
-class MasterSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ServingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+    """Settings of all processes that serve clients: masters, routers and backup routers."""
+
+    tls: Tls | None = None  # None: the processes of the cluster do not encrypt their messages
+    plaintext: bool = True  # whether to listen on `listen`; if not, clients must use TLS
+    hold_seconds: float = 10.0  # how long a call without a deadline waits for the service
+    dialect: str = "spring2019"  # one of DIALECTS: the reply texts for clients of csce438.SNSService
+    # Refuse the login of a course client whose user has a timeline open. Streams of vanished clients also end sooner.
+    single_login: bool = False
+
+    def __post_init__(self) -> None:
+        if not self.plaintext and self.tls is None:
+            raise ValueError("plaintext = false needs [tls], or no client can connect")
+        if self.dialect not in DIALECTS:
+            raise ValueError(f"dialect must be one of {', '.join(DIALECTS)}, not {self.dialect!r}")
+
+
+class MasterSettings(ServingSettings, frozen=True):
     """/etc/tinysns/master.toml"""
 
     name: str
@@ -81,17 +100,12 @@ class MasterSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     members: tuple[Member, ...]
     routers: tuple[str, ...]
     tls_routers: tuple[str, ...] = ()  # the same routers in the same order, for clients over TLS; empty: none
-    plaintext: bool = True  # whether to listen on `listen`; if not, clients must use TLS
-    hold_seconds: float = 10.0  # how long a call without a deadline waits for a leader
     reserve_mb: int = 64  # a leader with less free disk space hands over
     retention_posts: int = 0  # keep so many of the newest posts, and at most twice as many; 0: all
     # If Python has not run for so long, a leader hands over. This is longer than any garbage collection or call. The
     # slave kills the process after the same time (SlaveSettings).
     stuck_seconds: float = 30.0
-    dialect: str = "spring2019"  # one of DIALECTS: the reply texts for clients of csce438.SNSService
-    single_login: bool = False  # refuse the login of a course client's user who has a timeline open here
     consensus: Consensus = Consensus()
-    tls: Tls | None = None  # None: the processes of the cluster do not encrypt their messages
     metrics: str = ""  # the address for Prometheus; empty: no metrics
 
     @property
@@ -106,18 +120,16 @@ class MasterSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def __post_init__(self) -> None:
         _check_members(self.name, self.members)
-        _check_open(self.plaintext, self.tls)
-        _check_dialect(self.dialect)
+        super().__post_init__()
 
 
-class RoutingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class RoutingSettings(ServingSettings, frozen=True, kw_only=True):
     """Settings of the router, and of the backup routers in the slaves.
 
     All hosts have the same values, except for addresses and certificates.
     """
 
     listen: str
-    plaintext: bool = True  # see MasterSettings
     # "available": clients go to the leader. "balanced": clients go to the master with the fewest streams.
     policy: str = "available"
     # A master that has not reported for so long is not offered to clients. Masters report each second
@@ -128,17 +140,10 @@ class RoutingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     # the same router, whose streams stay open when a master fails. "master": to the leader, which saves a hop, until
     # the leader fails.
     course_clients: str = PROXY
-    hold_seconds: float = 10.0  # how long a call without a deadline waits for a master
-    dialect: str = "spring2019"  # the same value as in MasterSettings
-    # the same value as in MasterSettings. It also ends the streams of vanished clients sooner.
-    single_login: bool = False
     zookeeper: str = ""  # "host:port,host:port" of the ZooKeeper in which the router registers; empty: none
-    seed: int | None = None  # for the choice between equally loaded masters; None: random
-    tls: Tls | None = None
 
     def __post_init__(self) -> None:
-        _check_open(self.plaintext, self.tls)
-        _check_dialect(self.dialect)
+        super().__post_init__()
         if self.policy not in ("available", "balanced"):
             raise ValueError(f"policy must be 'available' or 'balanced', not {self.policy!r}")
         if self.course_clients not in (PROXY, MASTER):
@@ -184,16 +189,6 @@ def _check_members(name: str, members: tuple[Member, ...]) -> None:
         raise ValueError("members need different names and different node ids from 1 on")
     if name not in names:
         raise ValueError(f"members must hold {name!r}, the name of this host; they are {', '.join(names) or 'empty'}")
-
-
-def _check_dialect(dialect: str) -> None:
-    if dialect not in DIALECTS:
-        raise ValueError(f"dialect must be one of {', '.join(DIALECTS)}, not {dialect!r}")
-
-
-def _check_open(plaintext: bool, tls: Tls | None) -> None:
-    if not plaintext and tls is None:
-        raise ValueError("plaintext = false needs [tls], or no client can connect")
 
 
 def certificate_name(host: str, role: str) -> str:

@@ -19,20 +19,10 @@ def _serve(config: Path) -> int:
 
 
 def _watch(config: Path) -> int:
-    from tinysns.runtime.failed_starts import cannot_start
-    from tinysns.runtime.process import Process, run
-    from tinysns.runtime.settings import SettingsError, SlaveSettings, load
+    from tinysns.runtime.process import run
     from tinysns.slave.slave_process import run_slave
 
-    try:
-        settings = load(config, SlaveSettings)
-    except SettingsError as e:
-        return cannot_start("slave", e)
-
-    async def work(process: Process) -> None:
-        await run_slave(settings, process)
-
-    return run("slave", work)
+    return run("slave", partial(run_slave, config))
 
 
 def main() -> int:

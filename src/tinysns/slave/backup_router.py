@@ -13,12 +13,12 @@ import contextlib
 import logging
 from collections.abc import Iterable
 
+from msgspec.structs import asdict
+
 from tinysns.routing.serving import RoutingServer
-from tinysns.rpc.server import PortInUse
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
-from tinysns.runtime.settings import RoutingSettings, SlaveSettings
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.settings import RouterSettings, RoutingSettings, SlaveSettings
 
 log = logging.getLogger(__name__)
 
@@ -29,7 +29,13 @@ class BackupRouter:
     """A backup router that runs until `close`. `slave`: the settings of the slave. `settings`: its own."""
 
     def __init__(self, slave: SlaveSettings, settings: RoutingSettings) -> None:
-        self._slave, self._settings = slave, settings
+        self._settings = RouterSettings(
+            name=slave.name,
+            members=slave.members,
+            routers=slave.routers,
+            tls_routers=slave.tls_routers,
+            **asdict(settings),
+        )
         self._server: RoutingServer | None = None  # None while it is closed
         self._problem = ""
         self._closing = False
@@ -54,14 +60,13 @@ class BackupRouter:
         self._wake.set()
         await self._closed.wait()
 
-    async def figures(self) -> Iterable[Figure]:
+    def figures(self) -> Iterable[Figure]:
         """Return the Prometheus metrics; none while it is closed."""
-        return await self._server.figures() if self._server is not None else ()
+        return self._server.figures() if self._server is not None else ()
 
     async def _serve(self) -> None:
-        tasks = Tasks(lambda _: self._wake.set())  # `Tasks` has logged the error
         try:
-            server = self._make_server(tasks)
+            server = RoutingServer(self._settings, lambda _: self._wake.set())  # `Tasks` has logged the error
             try:
                 await server.start()
                 self._problem = ""
@@ -69,18 +74,11 @@ class BackupRouter:
                 await self._wake.wait()
             finally:
                 self._server = None
-                try:
-                    await server.stop()
-                finally:
-                    await tasks.stop()
-        except (PortInUse, CannotStart) as e:
+                await server.stop()
+        except CannotStart as e:
             self._log_problem(str(e))
         except Exception as e:  # no error here may stop the watch over the master
             self._log_problem(repr(e), e)
-
-    def _make_server(self, tasks: Tasks) -> RoutingServer:
-        here = self._slave
-        return RoutingServer(here.name, here.members, here.routers, here.tls_routers, self._settings, tasks)
 
     def _log_problem(self, problem: str, bug: Exception | None = None) -> None:
         if problem != self._problem:

@@ -17,25 +17,22 @@ _SLAVE_ONLY = ("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "RUNTIME_DIRECT
 class Child:
     """A running master. Signals use its pidfd, so they cannot reach another process that gets the same pid later."""
 
-    def __init__(self, pid: int, pidfd: int, process: "subprocess.Popen[bytes] | None") -> None:
+    def __init__(
+        self, pid: int, pidfd: int, process: "subprocess.Popen[bytes] | None", on_end: Callable[[Ended], None]
+    ) -> None:
         self.pid = pid
         self._pidfd = pidfd
-        self._process = process  # None: adopted
+        self._process = process  # None: adopted from an earlier slave
+        asyncio.get_running_loop().add_reader(pidfd, self._ended, on_end)
 
-    def when_ended(self, tell: Callable[[Ended], None]) -> None:
-        """Call `tell` once, on the event loop, when the process has ended."""
-        loop = asyncio.get_running_loop()
-
-        def ended() -> None:
-            loop.remove_reader(self._pidfd)
-            os.close(self._pidfd)
-            self._pidfd = -1
-            tell(self._how())
-
-        loop.add_reader(self._pidfd, ended)
+    def _ended(self, on_end: Callable[[Ended], None]) -> None:
+        asyncio.get_running_loop().remove_reader(self._pidfd)
+        os.close(self._pidfd)
+        self._pidfd = -1
+        on_end(self._how())
 
     def signal(self, number: signal.Signals) -> None:
-        """Send a signal. Do nothing if the process has just ended: `when_ended` reports that."""
+        """Send a signal. Do nothing if the process has just ended: `on_end` reports that."""
         if self._pidfd >= 0:
             try:
                 signal.pidfd_send_signal(self._pidfd, number)
@@ -51,7 +48,7 @@ class Child:
         return Ended(kind="master", pid=self.pid, status=status)
 
 
-def spawn(command: Sequence[str], lock: pidlock.Claim) -> Child:
+def spawn(command: Sequence[str], lock: pidlock.Claim) -> "subprocess.Popen[bytes]":
     """Start the master. It inherits the lock and the standard output of the slave, which is the journal, never a pipe.
 
     This executes a new program, because gRPC does not survive a fork. It has its own session, so signals for the
@@ -71,12 +68,7 @@ def spawn(command: Sequence[str], lock: pidlock.Claim) -> Child:
         lock.give_up()
         raise
     lock.pass_to(process.pid)
-    return Child(process.pid, os.pidfd_open(process.pid), process)
-
-
-def adopt(holder: pidlock.Holder) -> Child:
-    """Return the running master of an earlier slave."""
-    return Child(holder.pid, holder.pidfd, None)
+    return process
 
 
 def age_seconds(pid: int) -> float:

@@ -1,66 +1,72 @@
 """Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped."""
 
+import asyncio
+import contextlib
+import os
+import socket
 import time
-from collections.abc import Iterable
+from collections.abc import Iterator
+from dataclasses import asdict
+from pathlib import Path
 
+from google.protobuf.message import DecodeError
+
+from tinysns import __version__
 from tinysns.domain.supervision import Rules
+from tinysns.rpc.failures import AnyContext
 from tinysns.rpc.server import PortInUse, Server
 from tinysns.runtime import failed_starts, metrics, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart, Process
-from tinysns.runtime.settings import SlaveSettings
+from tinysns.runtime.settings import SlaveSettings, load
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave.backup_router import BackupRouter
-from tinysns.slave.heartbeat_socket import HeartbeatSocket, has_listener
-from tinysns.slave.slave_service import SlaveService
 from tinysns.slave.stopping import MARK_NAME
 from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 SOCKET_NAME = "slave.sock"
+MAX_BEAT_BYTES = 4096
 _DRAIN_SECONDS = 0.1
 # Shortest delay before a restart. A new master needs much processor time for its imports. On a machine with few
 # cores, the delay first leaves that time to the election, and to clients that move to other masters.
 _STAND_ASIDE_SECONDS = 0.05
 
 
-async def run_slave(settings: SlaveSettings, process: Process) -> None:
+async def run_slave(config: Path, process: Process) -> None:
     """Run until the process is asked to stop and the master has ended. Raise CannotStart."""
+    settings = load(config, SlaveSettings)
     tasks = Tasks(process.crash)
     watcher = Watcher(_rules(settings), settings.master_command, settings.runtime, tasks)
     backup_router = None
     if settings.backup_router is not None:
         backup_router = BackupRouter(settings, settings.backup_router)
     server = Server(hosts=[member.slave for member in settings.members])
-    service = SlaveService(settings, time.time_ns(), watcher)
-    slave_pb2_grpc.add_SlaveServicer_to_server(service, server.handlers)
+    slave_pb2_grpc.add_SlaveServicer_to_server(SlaveService(settings, watcher), server.handlers)
 
-    async def all_figures() -> Iterable[Figure]:
-        routing = await backup_router.figures() if backup_router is not None else ()
-        status = service.status()
-        return (
-            Figure("tinysns_slave_master_running", status.master_pid != 0, "1 if its master's process lives"),
-            Figure(
-                "tinysns_slave_master_restarts_total", status.restarts, "Masters that it started after the first one"
-            ),
-            *routing,
+    def figures() -> Iterator[Figure]:
+        watch = watcher.watch
+        yield Figure("tinysns_slave_master_running", watch.pid != 0, "1 if its master's process lives")
+        yield Figure(
+            "tinysns_slave_master_restarts_total", watch.restarts, "Masters that it started after the first one"
         )
+        if backup_router is not None:
+            yield from backup_router.figures()
 
     try:
-        heartbeats = await _listen(server, settings, watcher)
-        watcher.begin()
+        await _listen(server, settings, watcher)
+        watcher.tick()
         await watcher.begun.wait()
         await server.set_serving(True)
         if backup_router is not None:  # after the master, which is more urgent
             tasks.start("backup router", backup_router.run())
-        metrics.serve(settings.metrics, all_figures)
+        metrics.serve(settings.metrics, figures)
         failed_starts.started()
         await process.stopping.wait()
         systemd.notify("STOPPING=1")
         watcher.stop()
         await watcher.finished.wait()
-        heartbeats.close()
         if backup_router is not None:
             await backup_router.close()
     finally:
@@ -78,18 +84,18 @@ def _rules(settings: SlaveSettings) -> Rules:
     )
 
 
-async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> HeartbeatSocket:
+async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> None:
     runtime = settings.runtime
     local = runtime / SOCKET_NAME
     if not runtime.is_dir():
         raise CannotStart(f"the runtime folder {runtime} does not exist; systemd creates it (RuntimeDirectory=)")
-    if has_listener(local):
+    if _has_listener(local):
         raise CannotStart(f"another slave runs on this host already: it listens on {local}")
     name = slave_pb2.DESCRIPTOR.services_by_name["Slave"].full_name
     try:
         # Take the port first. Only one slave can have it, so a remaining socket is stale and can be replaced.
         await server.start([settings.listen], [name])
-        heartbeats = HeartbeatSocket(local, watcher.heartbeat)
+        _receive_heartbeats(local, watcher)
         (runtime / MARK_NAME).unlink(missing_ok=True)
         recent_log.keep(runtime, "slave")
     except PortInUse as e:
@@ -98,4 +104,57 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
         raise CannotStart(
             no_access(e) or f"cannot use the runtime folder {runtime}: {e.strerror}; check its owner"
         ) from e
-    return heartbeats
+
+
+def _receive_heartbeats(path: Path, watcher: Watcher) -> None:
+    """Pass the datagrams of this host's master to the watcher, until the process ends. Raise OSError.
+
+    Other hosts cannot reach the socket, and the permissions of its file exclude other users.
+    """
+    local = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
+    path.unlink(missing_ok=True)  # left by a killed slave
+    local.bind(str(path))
+
+    def read() -> None:
+        with contextlib.suppress(BlockingIOError, DecodeError):  # already read; not a heartbeat
+            watcher.heartbeat(slave_pb2.Heartbeat.FromString(local.recv(MAX_BEAT_BYTES)))
+
+    asyncio.get_running_loop().add_reader(local.fileno(), read)
+
+
+def _has_listener(path: Path) -> bool:
+    """Return whether a process listens on this socket. The file that a killed slave left does not count."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.connect(str(path))
+        except OSError:
+            return False
+        return True
+
+
+class SlaveService(slave_pb2_grpc.SlaveServicer):
+    """The handlers of tinysns.v1.Slave: status and recent log, for operators."""
+
+    def __init__(self, settings: SlaveSettings, watcher: Watcher) -> None:
+        self._settings, self._started_unix_ns, self._watcher = settings, time.time_ns(), watcher
+
+    async def GetDiary(self, request: slave_pb2.DiaryRequest, context: AnyContext) -> slave_pb2.Diary:
+        entries = await asyncio.to_thread(recent_log.read, self._settings.runtime)
+        return slave_pb2.Diary(entries=[slave_pb2.DiaryEntry(**asdict(entry)) for entry in entries])
+
+    async def GetStatus(self, request: slave_pb2.SlaveStatusRequest, context: AnyContext) -> slave_pb2.SlaveStatus:
+        watch = self._watcher.watch
+        return slave_pb2.SlaveStatus(
+            name=self._settings.name,
+            pid=os.getpid(),
+            state=watch.state,
+            master_pid=watch.pid,
+            master_incarnation=watch.incarnation if watch.pid else 0,
+            adopted=watch.adopted and watch.pid != 0,
+            restarts=watch.restarts,
+            last_exit=watch.last_ending,
+            next_start_in_seconds=self._watcher.next_start_in_seconds,
+            started_unix_ns=self._started_unix_ns,
+            release=__version__,
+            master_problem=self._watcher.problem,
+        )

@@ -5,6 +5,7 @@ This module adds only the clock, the process and the log.
 
 import asyncio
 import logging
+import os
 import signal
 import time
 from collections.abc import Sequence
@@ -38,8 +39,8 @@ class Watcher:
         self._last_report = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of a failed start
         self._timer: asyncio.TimerHandle | None = None
 
-    def begin(self) -> None:
-        """Adopt the running master, or start one."""
+    def tick(self) -> None:
+        """Do what is due. The first tick adopts the running master, or starts one."""
         self._feed(rules.Tick(time.monotonic()))
 
     def stop(self) -> None:
@@ -84,10 +85,7 @@ class Watcher:
             self._timer = None
         if (wake_at := self.watch.wake_at(self._limits)) is not None:
             delay_seconds = max(0.0, wake_at - time.monotonic()) + _TIMER_SECONDS
-            self._timer = asyncio.get_running_loop().call_later(delay_seconds, self._tick)
-
-    def _tick(self) -> None:
-        self._feed(rules.Tick(time.monotonic()))
+            self._timer = asyncio.get_running_loop().call_later(delay_seconds, self.tick)
 
     def _do(self, action: rules.Action) -> None:
         match action:
@@ -109,7 +107,7 @@ class Watcher:
     async def _start(self) -> None:
         try:
             found = await asyncio.to_thread(pidlock.claim_or_find, self._runtime / LOCK_NAME, FIND_SECONDS)
-            event = self._spawn(found) if isinstance(found, pidlock.Claim) else self._adopt(found)
+            event = self._spawn_or_adopt(found)
         except (OSError, pidlock.HolderUnknown) as e:
             why = (no_access(e) if isinstance(e, OSError) else "") or str(e)
             self._last_report = 0, why
@@ -117,22 +115,13 @@ class Watcher:
         self._feed(event)
         self.begun.set()
 
-    def _spawn(self, claim: pidlock.Claim) -> rules.Event:
-        self._keep(child.spawn(self._command, claim))
-        return rules.Spawned(time.monotonic(), self._kept.pid)
-
-    def _adopt(self, holder: pidlock.Holder) -> rules.Event:
-        self._keep(child.adopt(holder))
-        return rules.Adopted(time.monotonic(), holder.pid, child.age_seconds(holder.pid))
-
-    @property
-    def _kept(self) -> child.Child:
-        assert self._child is not None
-        return self._child
-
-    def _keep(self, process: child.Child) -> None:
-        self._child = process
-        process.when_ended(self._ended)
+    def _spawn_or_adopt(self, found: pidlock.Claim | pidlock.Holder) -> rules.Event:
+        if isinstance(found, pidlock.Holder):
+            self._child = child.Child(found.pid, found.pidfd, None, self._ended)
+            return rules.Adopted(time.monotonic(), found.pid, child.age_seconds(found.pid))
+        process = child.spawn(self._command, found)
+        self._child = child.Child(process.pid, os.pidfd_open(process.pid), process, self._ended)
+        return rules.Spawned(time.monotonic(), process.pid)
 
     def _ended(self, ended: Ended) -> None:
         if ended.status == USAGE_STATUS:

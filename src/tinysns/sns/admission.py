@@ -4,9 +4,8 @@ from hashlib import sha256
 
 import grpc
 
-from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
-from tinysns.rpc.refusals import denied, unknown_user
 from tinysns.rpc.tls import came_over_tls
 from tinysns.sns.queries import Queries
 

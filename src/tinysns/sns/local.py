@@ -8,6 +8,7 @@ from functools import partial
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.sns.admission import admit
 from tinysns.sns.call_limits import failed, held, held_for, joined_if_fitting
@@ -22,23 +23,17 @@ _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
 
 
 class LocalService:
-    """The implementation of course.backend.Service for masters. `new_id` returns random session ids."""
+    """The implementation of course.backend.Service for masters."""
 
     def __init__(
-        self,
-        submitter: Submitter,
-        reads: Queries,
-        timelines: Timelines,
-        counters: Counters,
-        new_id: Callable[[], int],
-        hold_seconds: float,
+        self, submitter: Submitter, reads: Queries, timelines: Timelines, counters: Counters, hold_seconds: float
     ) -> None:
         self._submitter, self._reads, self._timelines = submitter, reads, timelines
-        self._counters, self._new_id, self._hold_seconds = counters, new_id, hold_seconds
+        self._counters, self._hold_seconds = counters, hold_seconds
         self._neighbours = Shared(self._make_neighbours)
 
-    def session(self) -> "_LocalSession":
-        return _LocalSession(self._submitter, self._new_id)
+    def session(self) -> "LocalSession":
+        return LocalSession(self._submitter, random_session)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         user = interface.parse_request(request).username
@@ -101,7 +96,7 @@ def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:
     return in_pieces(lambda piece: MapReply(info=dict(piece)), info)
 
 
-class _LocalSession:
+class LocalSession:
     """The implementation of course.backend.WriteSession for masters.
 
     A write keeps its session and number until it is answered: after NotServing, it can still be in the log.

@@ -11,11 +11,11 @@ import grpc
 
 from tinysns.course.backend import Service
 from tinysns.course.gateway import Gateway
-from tinysns.course.texts import Dialect
 from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
+from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.sns.call_limits import failed, held
 
@@ -26,17 +26,8 @@ _MOST = (1 << 64) - 1
 class MasterGateway(Gateway):
     """A gateway that also accepts writes with a session and a number in their metadata."""
 
-    def __init__(
-        self,
-        submitter: Submitter,
-        service: Service,
-        tasks: Tasks,
-        dialect: Dialect,
-        hold_seconds: float,
-        *,
-        single_login: bool,
-    ) -> None:
-        super().__init__(service, tasks, dialect, hold_seconds, single_login=single_login)
+    def __init__(self, submitter: Submitter, service: Service, tasks: Tasks, settings: ServingSettings) -> None:
+        super().__init__(service, tasks, settings)
         self._submitter = submitter
 
     async def write(self, write: Write, context: Context) -> Outcome:

@@ -19,6 +19,7 @@ import pytest
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from tests.course.conftest import Port
 from tests.sns.support import Member
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
@@ -194,7 +195,7 @@ def test_every_method_has_its_path_and_its_messages() -> None:
     assert found == METHODS
 
 
-# -- the same, spoken with a master: nothing here knows a proto file -------------------------------------------------
+# -- the same, sent to the gateway: nothing here knows a proto file -------------------------------------------------
 
 TEXTS = {
     "Login Successful!": "0a 11 4c 6f 67 69 6e 20 53 75 63 63 65 73 73 66 75 6c 21",
@@ -226,14 +227,14 @@ HI, HI_NEWLINE = "12 02 68 69", "12 03 68 69 0a"
     ],
 )
 async def test_a_conversation_in_bytes(
-    master: Member, service: str, follow: str, unfollow: str, timeline: str, lists_of_bob: str, line: str
+    port: Port, service: str, follow: str, unfollow: str, timeline: str, lists_of_bob: str, line: str
 ) -> None:
     async def call(method: str, request: str) -> str:
-        answer = await master.channel.unary_unary(f"/{service}/{method}")(bytes.fromhex(request), timeout=60)
+        answer = await port.channel.unary_unary(f"/{service}/{method}")(bytes.fromhex(request), timeout=60)
         return answer.hex(" ")
 
     async def open_timeline(user: str) -> grpc.aio.StreamStreamCall:
-        stream = master.channel.stream_stream(f"/{service}/{timeline}")(timeout=60)
+        stream = port.channel.stream_stream(f"/{service}/{timeline}")(timeout=60)
         await stream.write(bytes.fromhex(f"{user} {SET_STREAM_TEXT}"))
         await stream.initial_metadata()
         return stream
@@ -255,7 +256,7 @@ async def test_a_conversation_in_bytes(
     ann.cancel()
 
 
-async def test_follower_info_in_bytes(master: Member) -> None:
+async def test_follower_info_in_bytes(master: Member, port: Port) -> None:
     await master.login("ann")
-    answer = await master.channel.unary_unary("/csce438.SNSService/GetFollowerInfo")(b"", timeout=60)
+    answer = await port.channel.unary_unary("/csce438.SNSService/GetFollowerInfo")(b"", timeout=60)
     assert answer.hex(" ") == bytes.fromhex(FOLLOWER_INFO).hex(" ")

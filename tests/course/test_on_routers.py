@@ -1,0 +1,374 @@
+"""The course gateway on a router, in front of masters that refuse, hang, die and lose answers."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+
+from tests.client.double import Cluster
+from tests.course.clients import CourseClient
+from tests.routing.support import Router, report, running
+from tests.sns.support import fails
+from tests.waiting import until
+from tinysns.client import Session, links, timeline
+from tinysns.client.shared_timelines import SharedTimeline
+from tinysns.domain.writes import Follow, Login, Post, Unfollow
+from tinysns.routing import proxy
+
+NEW, KNOWN = "Login Successful!", "Welcome Back {}"
+HOLD_SECONDS = 0.8
+KIB = 1024
+impatient = pytest.mark.parametrize("try_seconds", [0.1])
+
+
+@pytest.fixture
+def try_seconds() -> float:
+    return 60.0  # a busy machine must cause no second try
+
+
+@pytest.fixture
+async def cluster() -> AsyncIterator[Cluster]:
+    """Three masters, of which the first leads. The user `reader` follows `ann`."""
+    async with Cluster() as cluster:
+        cluster.write(Login("ann"), Login("reader"), Follow("reader", "ann"))
+        yield cluster
+
+
+@pytest.fixture
+async def router(
+    cluster: Cluster, settings: dict[str, Any], try_seconds: float, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Router]:
+    """A router that is connected to all masters."""
+    monkeypatch.setattr(proxy, "_TRY_SECONDS", try_seconds)
+    addresses = [master.address for master in cluster.masters]
+    async with running(addresses, routers=(), hold_seconds=HOLD_SECONDS, **settings) as router:
+        for rank in (1, 2, 3):
+            report(router.routing, rank)
+        await router.proxy.connect()
+        await until(lambda: all(map(router.proxy._masters.ready, addresses)))
+        yield router
+
+
+@pytest.fixture
+def client(router: Router) -> CourseClient:
+    return CourseClient(router.channel)
+
+
+def open_calls(router: Router) -> list[object]:
+    return [call for link in router.proxy._masters._links.values() for call in link.calls]
+
+
+@contextlib.asynccontextmanager
+async def kills(cluster: Cluster) -> AsyncIterator[None]:
+    """One master after the other, each back before the next one dies."""
+    over = asyncio.Event()
+
+    async def kill() -> None:
+        while not over.is_set():
+            for master in cluster.masters:
+                await asyncio.sleep(0.05)
+                await master.kill()
+                await asyncio.sleep(0.05)
+                await master.start()
+
+    killing = asyncio.create_task(kill())
+    try:
+        yield
+    finally:
+        over.set()
+        await killing  # all are up then
+
+
+async def test_sessions_are_used_again_and_never_by_two_calls_at_once(cluster: Cluster, client: CourseClient) -> None:
+    before = len(cluster.model.sessions)
+    for n in range(3):
+        users = [f"user{n}.{i}" for i in range(20)]
+        assert await asyncio.gather(*(client.ask("Login", user) for user in users)) == [NEW] * 20
+    assert len(cluster.model.sessions) - before <= 20
+
+
+@pytest.mark.parametrize("fault", ["lose the answer", "lose the command", "refuse", "be full"])
+@impatient
+async def test_a_write_that_meets_a_fault_is_tried_again_and_takes_effect_once(
+    cluster: Cluster, client: CourseClient, fault: str
+) -> None:
+    cluster.faults = {fault: 0.5}
+    for n in range(10):
+        assert await client.ask("Login", f"user{n}") == NEW
+
+
+async def test_a_call_goes_on_when_its_master_dies(cluster: Cluster, client: CourseClient) -> None:
+    first = cluster.masters[0]
+    first.hang()
+    writing = asyncio.create_task(client.ask("Login", "new"))
+    reading = client.call("List", "ann")
+    await until(lambda: first.streams and first.course_reads)
+    await first.kill()
+    assert await writing == NEW
+    await reading
+    assert cluster.masters[1].course_reads == 1
+
+
+@impatient
+async def test_a_master_that_hangs_costs_a_try_and_no_call(
+    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def silent(*_: object) -> bool:
+        return False
+
+    monkeypatch.setattr(links, "answers", silent)
+    cluster.masters[0].hang()
+    assert await client.ask("Login", "new") == NEW
+    await client.call("List", "ann")
+
+
+async def test_a_read_that_takes_long_is_made_once(
+    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
+    monkeypatch.setattr(proxy, "_READ_SECONDS", 0.02)
+    monkeypatch.setattr(links, "_ALIVE_SECONDS", 60.0)  # it lives, however slow this machine is
+    first = cluster.masters[0]
+    first.answers_reads.clear()
+    reading = client.call("List", "ann")
+    await until(lambda: first.course_reads)
+    await asyncio.sleep(0.2)
+    first.answers_reads.set()
+    await reading
+    assert [master.course_reads for master in cluster.masters] == [1, 0, 0]
+
+
+async def test_a_call_waits_for_a_master_that_comes_back(cluster: Cluster, client: CourseClient) -> None:
+    await cluster.kill_masters()
+    calling = asyncio.create_task(client.ask("Login", "new"))
+    await asyncio.sleep(0.1)
+    await cluster.masters[1].start()
+    assert await calling == NEW
+
+
+async def test_a_forgotten_session_costs_no_call(cluster: Cluster, client: CourseClient) -> None:
+    for user in ("one", "two"):
+        assert await client.ask("Login", user) == NEW
+        cluster.forgotten.update(cluster.model.sessions)
+
+
+@pytest.mark.parametrize(
+    ("method", "sent", "had_no_effect"), [("List", True, True), ("Login", True, False), ("Login", False, True)]
+)
+async def test_a_call_without_a_deadline_ends_after_the_hold_time_and_says_whether_it_may_have_had_an_effect(
+    cluster: Cluster, client: CourseClient, method: str, sent: bool, had_no_effect: bool
+) -> None:
+    for master in cluster.masters:
+        if sent:
+            master.refusing = "no contact with a leader"
+        else:
+            await master.kill()
+    begin = asyncio.get_running_loop().time()
+    call = client.call(method, "new", timeout=None)
+    assert await fails(call, "UNAVAILABLE") == ("NO_MASTER", had_no_effect)
+    assert ("no contact with a leader" in await call.details()) is sent
+    assert asyncio.get_running_loop().time() - begin >= HOLD_SECONDS - 0.1
+
+
+async def test_nothing_goes_on_for_a_call_that_is_over(cluster: Cluster, router: Router, client: CourseClient) -> None:
+    cluster.hang_masters()
+    calling = client.call("Login", "new")
+    await until(lambda: cluster.masters[0].streams)
+    calling.cancel()
+    await until(lambda: not open_calls(router))
+    cluster.resume_masters()
+    assert await client.ask("Login", "other") == NEW
+
+
+@pytest.mark.parametrize("settings", [{"single_login": True}])
+async def test_a_single_login_is_decided_by_the_master_that_leads(cluster: Cluster, client: CourseClient) -> None:
+    first, second, _ = cluster.masters
+    second.reading.add("ann")
+    assert await client.ask("Login", "ann") == KNOWN.format("ann")
+    first.reading.add("ann")
+    assert await client.ask("Login", "ann") == "Invalid Username"
+    cluster.is_older = True
+    assert await client.ask("Login", "ann") == KNOWN.format("ann"), "a master of an older release cannot tell"
+
+
+@pytest.mark.parametrize("seed", range(3))
+@impatient
+async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost(
+    cluster: Cluster, client: CourseClient, seed: int
+) -> None:
+    cluster.random.seed(seed)
+    async with client.timeline("ann") as ann, client.timeline("reader") as reader:
+        cluster.unruly = True
+        cluster.faults = {"lose the command": 0.02, "lose the answer": 0.05, "refuse": 0.05, "be late": 0.05}
+        texts = [f"{n}\n" for n in range(300)]
+        reading = asyncio.create_task(reader.read(len(texts)))
+        async with kills(cluster):
+            for text in texts:
+                await ann.say(text)
+                await asyncio.sleep(0.002)
+        assert await reading == texts
+        assert cluster.posted == texts
+
+
+async def test_a_timeline_goes_on_behind_its_backlog_when_nothing_was_read_since(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    cluster.write(Login("left"), Follow("reader", "left"), Post("ann", ("old\n",)))
+    cluster.write(Post("left", ("unfollowed later\n",)), Unfollow("reader", "left"))
+    async with client.timeline("reader") as reader:
+        assert await reader.read(1) == ["old\n"]
+        await cluster.masters[0].kill()
+        cluster.write(Post("ann", ("new\n",)))
+        assert await reader.read(1) == ["new\n"]
+
+
+async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_words(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    cluster.invalid_text = "bad\n"
+    async with client.timeline("ann") as ann:
+        await cluster.kill_masters()  # or it might be refused before this client has ended its side
+        await ann.say("bad\n")
+        await ann.call.done_writing()
+        await cluster.start_masters()
+        assert await fails(ann.call, "INVALID_ARGUMENT") == ("REFUSED", False)
+        assert await ann.call.details() == "that text is not wanted here"
+
+
+async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stream(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    cluster.newer_text = "new\n"
+    async with client.timeline("ann") as ann:
+        for text in ("a\n", "new\n", "b\n"):
+            await ann.say(text)
+            await until(lambda text=text: cluster.posted[-1:] == [text])
+
+
+async def test_a_client_that_does_not_read_stops_its_master_and_nobody_else(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    async with client.timeline("reader") as slow, client.timeline("reader") as other:
+        texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]
+        for text in texts:
+            cluster.write(Post("ann", (text,)))
+        reading = asyncio.create_task(other.read(len(texts)))
+        assert await reading == texts
+        master = cluster.masters[0]
+        sent = -1
+        while sent < master.sent:
+            sent = master.sent
+            await asyncio.sleep(0.2)
+        assert sent < 2 * len(texts), "some windows are on the way to the slow one, not all"
+        assert await slow.read(len(texts)) == texts
+    opened = sum(master.timelines for master in cluster.masters)
+    assert opened > 2, "the slow one's was closed meanwhile, and went on from its cursor"
+
+
+async def test_a_long_backlog_does_not_close_the_timeline_of_who_reads_it(
+    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timeline, "_SILENT_HEARTBEATS", 300)  # a busy machine is slow, and that is no silence
+    texts = [f"{n}".ljust(60 * KIB, "x") for n in range(20)]
+    cluster.write(Post("ann", tuple(texts)))
+    async with client.timeline("reader") as reader:
+        assert await reader.read(len(texts)) == texts[::-1]
+        cluster.write(Post("ann", ("live",)))
+        assert await reader.read(1) == ["live"]
+    assert [master.timelines for master in cluster.masters] == [1, 0, 0]
+
+
+async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    cluster.write(Post("ann", ("one",)))
+    for master in cluster.masters:
+        master.full = True
+    reader = client.timeline("reader")
+    opening = asyncio.create_task(reader.__aenter__())
+    await until(lambda: all(master.turned_away for master in cluster.masters))
+    for master in cluster.masters:
+        master.full = False
+    async with await asyncio.wait_for(opening, 20):
+        assert await reader.read(1) == ["one"]
+
+
+async def test_masters_of_an_older_release_serve_each_timeline_by_itself(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    cluster.is_older = True
+    async with client.timeline("reader") as reader, client.timeline("reader") as other:
+        cluster.write(Post("ann", ("one", "two")))
+        assert await reader.read(2) == await other.read(2) == ["one", "two"]
+
+
+@impatient
+async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
+    cluster: Cluster, router: Router, client: CourseClient
+) -> None:
+    waits = router.proxy._waits
+    waits._after_seconds = 0.0
+    async with client.timeline("ann") as ann:
+        await until(lambda: waits._long)
+        await cluster.kill_masters()
+        await ann.say("one\n", "two\n")
+        streams = router.gateway.streams
+        await until(lambda: streams._room.held_bytes == len("one\ntwo\n"))
+    await until(lambda: not streams._open)
+    await cluster.start_masters()
+    await until(lambda: cluster.posted == ["one\n", "two\n"])
+    await until(lambda: not streams._room.writers)
+    await until(lambda: not any(link.timelines or link.calls for link in router.proxy._masters._links.values()))
+    assert not waits._long
+
+
+async def test_a_stream_that_is_not_used_costs_no_stream_of_writes(
+    cluster: Cluster, router: Router, client: CourseClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sessions = list[Session]()
+
+    def recorded(*arguments: Any, **more: Any) -> Session:
+        sessions.append(Session(*arguments, **more))
+        return sessions[-1]
+
+    monkeypatch.setattr(proxy, "Session", recorded)
+    async with client.timeline("ann") as ann:
+        master = cluster.masters[0]
+        assert master.streams == 0
+        for n in range(3):
+            await ann.say(f"{n}\n", f"{n}, again\n")
+            await until(lambda n=n: len(cluster.posted) == 2 * n + 2 and not router.gateway.streams._room.writers)
+            assert master.streams == n + 1
+            (session,) = sessions
+            session._stream._rest_seconds = 0.0  # the time in which it might have been used is over
+            session._stream._watch()
+            await until(lambda: all(isinstance(call, SharedTimeline) for call in open_calls(router)))
+        assert len(cluster.model.sessions) == 3 + 1, "the session stays the same"
+
+
+@impatient
+async def test_a_session_that_is_forgotten_loses_no_post(cluster: Cluster, client: CourseClient) -> None:
+    async with client.timeline("ann") as ann:
+        for n in range(6):
+            cluster.forgotten.update(cluster.model.sessions)
+            if n % 2:
+                cluster.faults = {"refuse": 1.0}  # the second try is told that the session is forgotten
+            await ann.say(f"{n}\n")
+            await asyncio.sleep(0.05)
+            cluster.faults = {}
+            await until(lambda n=n: len(cluster.posted) == n + 1)
+    assert cluster.posted == [f"{n}\n" for n in range(6)]
+
+
+@pytest.mark.parametrize("settings", [{"policy": "balanced"}])
+async def test_under_balanced_each_stream_goes_where_the_load_is_least(
+    cluster: Cluster, router: Router, client: CourseClient
+) -> None:
+    for loaded in range(3):
+        for i in range(3):
+            report(router.routing, i + 1, streams=0 if i == loaded else 5)
+        before = cluster.masters[loaded].timelines
+        async with client.timeline("reader"):
+            assert cluster.masters[loaded].timelines == before + 1

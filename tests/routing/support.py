@@ -1,0 +1,67 @@
+"""Routers in the process of a test, and the reports of masters to them."""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from random import Random
+from typing import Any
+
+from tinysns.local.ports import free_ports
+from tinysns.routing.policy import Routing
+from tinysns.routing.serving import RoutingServer
+from tinysns.rpc.channels import SMALL_WINDOWS, open_channel
+from tinysns.runtime.settings import Member, RouterSettings
+from tinysns.wire.v1 import router_pb2, router_pb2_grpc
+
+
+def free_address() -> str:
+    return f"127.0.0.1:{free_ports(1)[0]}"
+
+
+def members(addresses: int | Sequence[str]) -> tuple[Member, ...]:
+    """h1, h2 ... at these addresses; of a number: at 10.0.0.1:3011 and so on."""
+    if isinstance(addresses, int):
+        addresses = [f"10.0.0.{n}:3011" for n in range(1, addresses + 1)]
+    return tuple(Member(f"h{n}", n, address, address, address) for n, address in enumerate(addresses, start=1))
+
+
+def settings(masters: int | Sequence[str] = 4, **changes: Any) -> RouterSettings:
+    listen = free_address()
+    usual = {"name": "h1", "listen": listen, "routers": (listen, "10.0.0.9:3010"), "silence_seconds": 600.0}
+    return RouterSettings(members=members(masters), **usual | changes)
+
+
+def new_routing(masters: int, seed: int = 1, **changes: Any) -> Routing:
+    return Routing(settings(masters, **changes), Random(seed))
+
+
+def report(routing: Routing, rank: int, *, leader: int = 1, term: int = 1, lost: str = "", streams: int = 0) -> None:
+    """Let a master report on a stream of its own. `lost`: the name of a peer."""
+    addresses = {member.node: member.address for member in routing.settings.members}
+    state = router_pb2.MasterState(name=f"h{rank}", incarnation=1, serving=True, term=term, open_streams=streams)
+    state.leader = addresses[leader]
+    if lost:
+        state.lost_peers.add(name=lost, incarnation=1)
+    routing.record(router_pb2.Message(text=addresses[rank], state=state), rank)
+
+
+class Router(RoutingServer):
+    """A real router, with a channel to it."""
+
+    def __init__(self, settings: RouterSettings) -> None:
+        self.crashes: list[BaseException] = []
+        super().__init__(settings, self.crashes.append)
+        self.address = settings.listen
+        self.channel = open_channel(self.address, SMALL_WINDOWS)
+        self.stub = router_pb2_grpc.RouterStub(self.channel)
+
+
+@asynccontextmanager
+async def running(masters: int | Sequence[str] = 4, **changes: Any) -> AsyncIterator[Router]:
+    router = Router(settings(masters, **changes))
+    await router.start()
+    try:
+        yield router
+    finally:
+        await router.channel.close()
+        await router.stop()
+    assert not router.crashes
