@@ -23,7 +23,6 @@ def known(**changes: object) -> Known:
         KnownMaster("c:1", "h3", True, applied_index=100),
     )
     healthy = Known(
-        host="h2",
         slave=SlaveState("b:2", name="h2", pid=20, state="serving", started_unix_ns=int((NOW - 7200) * 1e9)),
         master=MasterState(
             "b:1", name="h2", pid=41, incarnation=5, serving=True, leader=3, started_unix_ns=int(NOW * 1e9)

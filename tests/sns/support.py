@@ -9,7 +9,6 @@ import contextlib
 import random
 import threading
 from collections.abc import AsyncIterator, Callable, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -343,12 +342,12 @@ async def fails(call: grpc.aio.Call, code: str, details: str = "") -> tuple[str,
 
 def delay_backlogs(master: Member) -> threading.Event:
     """Let each read of the newest posts wait for a moment, or until the returned event is set."""
-    over = threading.Event()
+    over, run = threading.Event(), master.services.reads.run
 
-    def late(read: Callable[[str, int], object], user: str, count: int) -> object:
-        over.wait(0.3)
-        return read(user, count)
+    async def late(query: Callable[..., object], *arguments: object) -> object:
+        if query in (Reader.newest, Reader.start_of_newest):
+            await asyncio.to_thread(over.wait, 0.3)
+        return await run(query, *arguments)
 
-    master.reader.newest = partial(late, master.reader.newest)
-    master.reader.start_of_newest = partial(late, master.reader.start_of_newest)
+    master.services.reads.run = late
     return over

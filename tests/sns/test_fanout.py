@@ -1,7 +1,7 @@
 """The hub and a timeline without gRPC, where SQLite is ahead of what the hub has heard by exactly what a test says."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
@@ -40,16 +40,16 @@ class GatedReads(Queries):
         self.held_back = 0
         self.under_way = 0
         self.stale: list[Page] = []  # are answered first
+        self.gated = {Reader.following, Reader.timeline}
+        self.asked: list[object] = []
 
-    async def following(self, user: str) -> tuple[int, set[str]]:
-        return await self._gate(super().following(user))
-
-    async def timeline(self, user: str, after_position: int, limit: int) -> Page:
-        if self.stale:
+    async def run(self, query: Callable[..., T], *arguments: object) -> T:
+        self.asked.append(query)
+        if query is Reader.timeline and self.stale:
             return self.stale.pop(0)
-        return await self._gate(super().timeline(user, after_position, limit))
-
-    async def _gate(self, read: Awaitable[T]) -> T:
+        read = super().run(query, *arguments)
+        if query not in self.gated:
+            return await read
         self.under_way += 1
         view = await read
         self.held_back += 1
@@ -228,8 +228,7 @@ async def test_all_timelines_of_a_name_end_when_somebody_registers_it(world: Wor
 async def test_who_was_let_in_by_a_view_from_before_the_registration_is_let_go(
     world: World, shown: Shown, by: str
 ) -> None:
-    token_of = world.reads.token_of
-    world.reads.token_of = lambda user: world.reads._gate(token_of(user))  # type: ignore[method-assign]
+    world.reads.gated.add(Reader.token_of)
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
@@ -302,13 +301,11 @@ async def test_timelines_of_one_user_share_whom_it_follows_and_each_shows_all(wo
     await live(world)
     with world.timelines.timeline("reader") as second:
         other = Shown(second)
-        reads = world.reads.following
-        world.reads.following = None  # type: ignore[assignment, method-assign]  # nobody reads it again
         other.start()
         world.do(Follow("reader", "bob"), Post("bob", ("to both",)))
         assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
         await other.stop()
-        world.reads.following = reads  # type: ignore[method-assign]
+    assert world.reads.asked.count(Reader.following) == 1
     world.do(Post("ann", ("to one",)))
     assert await shown.ends_with("to one") == ["to both", "to one"]
 

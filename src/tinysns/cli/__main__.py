@@ -4,13 +4,14 @@ import hashlib
 import json as json_
 import sys
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from tinysns import __version__
-from tinysns.cli import client_config, completing, play, running
+from tinysns.cli import client_config, completing, play, running, tokens
 from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
@@ -32,9 +33,10 @@ _MAX_UINT64 = (1 << 64) - 1
 
 _user = click.argument("user", shell_complete=completing.users)
 _target = click.argument("target", shell_complete=completing.users)
-_router = click.option(
-    "--router", "routers", multiple=True, metavar="ADDRESS:PORT", help="Use this router. Can be repeated."
+_router_option = partial(
+    click.option, "--router", "routers", multiple=True, metavar="ADDRESS:PORT", help="Use this router. Can be repeated."
 )
+_router, _tls_router = _router_option(), _router_option(callback=client_config.check_tls)
 _json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
@@ -81,90 +83,70 @@ def main() -> None:
 @main.command()
 @_user
 @_router
-def login(user: str, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def login(client: "Client", user: str) -> None:
     """Log in as USER. The first login creates the user."""
-
     from tinysns.cli.shell.course_texts import welcome
 
-    async def work(client: "Client") -> None:
-        answer = await client.session().login(user)
-        click.echo(welcome(user, answer.outcome))
-
-    running.with_client(routers, work, user)
+    answer = await client.session().login(user)
+    click.echo(welcome(user, answer.outcome))
 
 
 @main.command()
 @_user
-@_router
-def register(user: str, routers: tuple[str, ...]) -> None:
+@_tls_router
+@running.with_client
+async def register(client: "Client", user: str) -> None:
     """Protect the name USER with a token. Needs TLS.
 
     The token is stored in $XDG_CONFIG_HOME/tinysns/tokens, where all commands find it. On other machines, set
     SNS_TOKEN. To replace the token, run this command again.
     """
-    from tinysns.cli import tokens
-
-    async def work(client: "Client") -> None:
-        await client.session().register(user, tokens.prepare(user))
-        click.echo(f"{user} is registered; the token is in {tokens.keep(user)}")
-
-    running.with_tls_client(routers, work, user)
+    await client.session().register(user, tokens.prepare(user))
+    click.echo(f"{user} is registered; the token is in {tokens.keep(user)}")
 
 
 @main.command()
 @_user
-@_router
-def revoke(user: str, routers: tuple[str, ...]) -> None:
+@_tls_router
+@running.with_client
+async def revoke(client: "Client", user: str) -> None:
     """Unregister USER. Its token stops working, and anyone can use the name."""
-    from tinysns.cli import tokens
-
-    async def work(client: "Client") -> None:
-        await client.session().register(user, "")
-        tokens.delete(user)
-        click.echo(f"{user} is not registered; anyone can use the name")
-
-    running.with_tls_client(routers, work, user)
+    await client.session().register(user, "")
+    tokens.delete(user)
+    click.echo(f"{user} is not registered; anyone can use the name")
 
 
 @main.command()
 @_user
 @_target
 @_router
-def follow(user: str, target: str, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def follow(client: "Client", user: str, target: str) -> None:
     """Follow TARGET as USER. Later posts of TARGET appear in USER's timeline."""
-
-    async def work(client: "Client") -> None:
-        await client.session().follow(user, target)
-        click.echo(f"{user} follows {target}")
-
-    running.with_client(routers, work, user)
+    await client.session().follow(user, target)
+    click.echo(f"{user} follows {target}")
 
 
 @main.command()
 @_user
 @_target
 @_router
-def unfollow(user: str, target: str, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def unfollow(client: "Client", user: str, target: str) -> None:
     """Unfollow TARGET as USER."""
-
-    async def work(client: "Client") -> None:
-        await client.session().unfollow(user, target)
-        click.echo(f"{user} has unfollowed {target}")
-
-    running.with_client(routers, work, user)
+    await client.session().unfollow(user, target)
+    click.echo(f"{user} has unfollowed {target}")
 
 
 @main.command("list")
 @_user
 @_json
 @_router
-def list_(user: str, as_json: bool, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def list_(client: "Client", user: str, as_json: bool) -> None:
     """List all users, and the followers and follows of USER."""
-
-    async def work(client: "Client") -> None:
-        _show_listing(user, await client.list(user), as_json)
-
-    running.with_client(routers, work, user)
+    _show_listing(user, await client.list(user), as_json)
 
 
 def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
@@ -182,19 +164,17 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
 @click.argument("text")
 @_json
 @_router
-def post(user: str, text: str, as_json: bool, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def post(client: "Client", user: str, text: str, as_json: bool) -> None:
     """Post TEXT as USER. If TEXT is -, post each non-empty line of standard input."""
     from tinysns.cli import lines, posting
 
-    async def work(client: "Client") -> None:
-        if text == "-":
-            count = await posting.post_lines(client, user, lines.lines(sys.stdin.buffer))
-            click.echo(json_.dumps({"posts": count}) if as_json else f"posted {count} lines")
-        else:
-            position = await client.session().post(user, [text])
-            click.echo(json_.dumps({"posts": 1, "position": position}) if as_json else f"posted at position {position}")
-
-    running.with_client(routers, work, user)
+    if text == "-":
+        count = await posting.post_lines(client, user, lines.lines(sys.stdin.buffer))
+        click.echo(json_.dumps({"posts": count}) if as_json else f"posted {count} lines")
+    else:
+        position = await client.session().post(user, [text])
+        click.echo(json_.dumps({"posts": 1, "position": position}) if as_json else f"posted at position {position}")
 
 
 @main.command()
@@ -211,17 +191,15 @@ def post(user: str, text: str, as_json: bool, routers: tuple[str, ...]) -> None:
 @click.option("--limit", type=click.IntRange(1), metavar="N", help="Stop after N posts.")
 @_json
 @_router
-def timeline(
-    user: str, forever: bool, after_position: int, limit: int | None, as_json: bool, routers: tuple[str, ...]
+@running.with_client
+async def timeline(
+    client: "Client", user: str, forever: bool, after_position: int, limit: int | None, as_json: bool
 ) -> None:
     """Show USER's timeline, oldest post first. With --json, print one object per line."""
     from tinysns.cli import reading
 
-    async def work(client: "Client") -> None:
-        async for batch in reading.posts(client, user, after_position, forever, limit):
-            click.echo("\n".join(_show_post(p, as_json) for p in batch))
-
-    running.with_client(routers, work, user)
+    async for batch in reading.posts(client, user, after_position, forever, limit):
+        click.echo("\n".join(_show_post(p, as_json) for p in batch))
 
 
 def _show_post(post: "TimelinePost", as_json: bool) -> str:
@@ -314,14 +292,15 @@ def backup(at_least: int, file: Path) -> None:
 @main.command()
 @click.argument("file", type=click.Path(path_type=Path))
 @_router
-def probe(file: Path, routers: tuple[str, ...]) -> None:
+@running.with_client
+async def probe(client: "Client", file: Path) -> None:
     """Measure the longest pause that a client sees.
 
     The result is written to FILE twice a second until you press Ctrl-C. The probe changes no data.
     """
     from tinysns.cli import probing
 
-    running.with_client(routers, lambda client: probing.probe(client, file))
+    await probing.probe(client, file)
 
 
 @main.command(hidden=True)

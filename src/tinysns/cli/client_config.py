@@ -7,12 +7,14 @@ import os
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import click
 
 from tinysns.domain.addresses import BadAddress, check_address
 from tinysns.play import registration
+
+T = TypeVar("T")
 
 _DEPLOYED = Path("/etc/tinysns/client.toml")
 
@@ -57,6 +59,23 @@ def endpoints(given: Sequence[str]) -> Endpoints:
     if ca := os.environ.get("SNS_CA"):
         return Endpoints(routers, _checked_ca(Path(ca)))
     return Endpoints(routers, written.ca if written and set(routers) <= set(written.routers) else None)
+
+
+def check_tls(context: click.Context, _: click.Parameter, given: Sequence[str]) -> Sequence[str]:
+    """Check --router of a command that sends a token. Raise click.UsageError if no CA certificate is configured."""
+    if not context.resilient_parsing and endpoints(given).ca is None:
+        raise click.UsageError("tokens need TLS: set SNS_CA to the file with the service's CA certificate")
+    return given
+
+
+def host_settings(file: Path, kind: type[T], advice: str = "") -> T:
+    """Read the settings of a process on this host. Raise click.ClickException, with `advice` for other machines."""
+    from tinysns.runtime.settings import SettingsError, load  # slow to import
+
+    try:
+        return load(file, kind)
+    except SettingsError as e:
+        raise click.ClickException(f"run this on a host of the service{advice and f', or {advice}'}: {e}") from None
 
 
 def _read_config() -> Endpoints | None:

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import click
 
+from tinysns.cli.client_config import host_settings
 from tinysns.master import founding, restoring
 from tinysns.runtime.process import CannotStart
-from tinysns.runtime.settings import MasterSettings, SettingsError, load
+from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups
 from tinysns.storage.schema import StateError
 
@@ -18,7 +19,7 @@ _CATCH_UP_SECONDS = 60.0  # time for a standby to apply the writes acknowledged 
 
 def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
     """Write a backup and return its summary. Raise click.ClickException."""
-    master = _settings(config)
+    master = host_settings(config / "master.toml", MasterSettings)
     try:
         found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS)
         if os.geteuid() == 0:  # the owner of the folder fetches the file
@@ -33,7 +34,7 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
 
     If the process runs as root, it switches to the owner of the data folder.
     """
-    master = _settings(config)
+    master = host_settings(config / "master.toml", MasterSettings)
     owner = master.data.stat()
     if os.geteuid() == 0:
         if file is not None:
@@ -52,10 +53,3 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
         return asdict(restoring.held(master)) | {"data": str(master.data)}
     except (CannotStart, StateError, OSError, sqlite3.Error) as e:
         raise click.ClickException(str(e)) from None
-
-
-def _settings(config: Path) -> MasterSettings:
-    try:
-        return load(config / "master.toml", MasterSettings)
-    except SettingsError as e:
-        raise click.ClickException(f"run this on a host of the service: {e}") from None

@@ -1,14 +1,15 @@
 """Read numbered lines from standard input as they arrive, with bounded memory."""
 
-import asyncio
 import os
 import stat
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import BinaryIO
 
 from tinysns.client import Definite
 from tinysns.domain.names import MAX_TEXT_BYTES
+from tinysns.runtime.tasks import readable
 
 _READ_BYTES = 64 * 1024
 _KEPT_BYTES = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even with a carriage return
@@ -52,19 +53,10 @@ async def _chunks(stream: BinaryIO) -> AsyncIterator[bytes]:
         yield stream.read()
         return
     waits = not stat.S_ISREG(os.fstat(descriptor).st_mode)
-    while chunk := (await _read_when_ready(descriptor) if waits else os.read(descriptor, _READ_BYTES)):
+    while True:
+        if waits:
+            with suppress(PermissionError):  # epoll(7) rejects files that never block, such as /dev/null
+                await readable(descriptor)
+        if not (chunk := os.read(descriptor, _READ_BYTES)):
+            return
         yield chunk
-
-
-async def _read_when_ready(descriptor: int) -> bytes:
-    loop = asyncio.get_running_loop()
-    ready = asyncio.Event()
-    try:
-        loop.add_reader(descriptor, ready.set)
-    except PermissionError:  # epoll(7) rejects files that never block, such as /dev/null
-        return os.read(descriptor, _READ_BYTES)
-    try:
-        await ready.wait()
-    finally:
-        loop.remove_reader(descriptor)
-    return os.read(descriptor, _READ_BYTES)

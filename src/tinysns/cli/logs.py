@@ -16,10 +16,11 @@ from pathlib import Path
 import click
 from msgspec import to_builtins
 
+from tinysns.cli.client_config import host_settings
 from tinysns.client.errors import Unreachable
 from tinysns.client.status import diary_of
 from tinysns.runtime import recent_log
-from tinysns.runtime.settings import SettingsError, SlaveSettings, load
+from tinysns.runtime.settings import SlaveSettings
 
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _COLOURS = {"WARNING": "yellow", "ERROR": "red", "CRITICAL": "red"}
@@ -44,12 +45,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
     `hosts`: the hosts to query; empty: all.
     Raise click.ClickException if the folder `config` does not have the settings of a host.
     """
-    try:
-        here = load(config / "slave.toml", SlaveSettings)
-    except SettingsError as e:
-        raise click.ClickException(
-            f"run this on a host of the service, or playbooks/collect_logs.yml where you deploy: {e}"
-        ) from None
+    here = host_settings(config / "slave.toml", SlaveSettings, "playbooks/collect_logs.yml where you deploy")
     slaves = {member.name: member.slave for member in here.members}
     if unknown := set(hosts) - slaves.keys():
         raise click.UsageError(f"there is no host {', '.join(sorted(unknown))}; the hosts are {', '.join(slaves)}")

@@ -1,16 +1,17 @@
 """Run a command with an event loop and a client. Turn errors into one sentence and an exit status."""
 
+import functools
 import io
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import TYPE_CHECKING, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 import click
 
 from tinysns.cli import client_config, tokens
 
 if TYPE_CHECKING:  # the real import would slow down --help
-    from tinysns.client import Client, SnsError
+    from tinysns.client import Client, SnsError, Wait
 
 EXIT_REFUSED = 1
 EXIT_UNKNOWN = 3
@@ -21,23 +22,28 @@ T = TypeVar("T")
 _OUTSIDE = "check the service with playbooks/status.yml; for the lab, use `lab/hosts exec sns ...`"
 
 
-def with_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str = "") -> None:
-    """Run `work` with a connected client, which sends the token of `user` if there is one. Exit on failure."""
+def with_client(work: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+    """Turn a coroutine into a command. It gets a connected client instead of `routers`, with the token of `user`."""
+
+    @functools.wraps(work)
+    def command(routers: tuple[str, ...], **arguments: Any) -> None:
+        async def main() -> None:
+            async with client_of(client_config.endpoints(routers), arguments.get("user", "")) as client:
+                await work(client, **arguments)
+
+        run(main())
+
+    return command
+
+
+def client_of(
+    endpoints: client_config.Endpoints, user: str, on_wait: "Callable[[Wait], None] | None" = None
+) -> "Client":
+    """Return a client that sends the token of `user`, if there is one and the client uses TLS."""
     from tinysns.client import Client
 
-    async def main() -> None:
-        routers, ca = client_config.endpoints(given_routers)
-        async with Client(routers, ca=ca, token=tokens.find(user) if ca and user else "") as client:
-            await work(client)
-
-    run(main())
-
-
-def with_tls_client(given_routers: tuple[str, ...], work: "Callable[[Client], Awaitable[None]]", user: str) -> None:
-    """Run `work` with a client that uses TLS. Raise click.UsageError if no CA certificate is configured."""
-    if client_config.endpoints(given_routers).ca is None:
-        raise click.UsageError("tokens need TLS: set SNS_CA to the file with the service's CA certificate")
-    with_client(given_routers, work, user)
+    token = tokens.find(user) if endpoints.ca and user else ""
+    return Client(endpoints.routers, ca=endpoints.ca, token=token, on_wait=on_wait)
 
 
 def run(main: Coroutine[None, None, T]) -> T:

@@ -16,12 +16,13 @@ from pathlib import Path
 
 import click
 
+from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
 from tinysns.client.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
 from tinysns.runtime import recent_log
-from tinysns.runtime.settings import MasterSettings, SettingsError, SlaveSettings, load
+from tinysns.runtime.settings import MasterSettings, SlaveSettings
 
 _SHOWN_WARNINGS = 3
 _RECENT_SECONDS = 24 * 3600.0
@@ -37,7 +38,6 @@ _JOURNAL_SECONDS = 10.0
 class Known:
     """The facts that are available without other hosts."""
 
-    host: str
     slave: SlaveState
     master: MasterState
     router: RouterState  # or the backup router
@@ -49,10 +49,8 @@ class Known:
 
 def look(config: Path) -> Known:
     """Collect the facts. Raise click.ClickException if the folder `config` does not have the settings of a host."""
-    try:
-        slave, master = load(config / "slave.toml", SlaveSettings), load(config / "master.toml", MasterSettings)
-    except SettingsError as e:
-        raise click.ClickException(f"run this on a host of the service, or use `sns status`: {e}") from None
+    slave = host_settings(config / "slave.toml", SlaveSettings, "use `sns status`")
+    master = host_settings(config / "master.toml", MasterSettings, "use `sns status`")
     router = slave.backup_router.listen if slave.backup_router is not None else slave.routers[0]
     ca, own = None, master.listen
     if master.tls is not None and master.me.tls:
@@ -63,7 +61,7 @@ def look(config: Path) -> Known:
 
     states = asyncio.run(ask())
     crashes = crashes_in_journal() if slave.runtime.parent == Path("/run") else []  # a playground has no journal
-    return Known(slave.name, *states, recent_log.read(slave.runtime), disk(master.data), time.time(), crashes)
+    return Known(*states, recent_log.read(slave.runtime), disk(master.data), time.time(), crashes)
 
 
 def crashes_in_journal() -> list[tuple[float, Ended]]:

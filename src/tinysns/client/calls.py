@@ -2,89 +2,45 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TypeVar
+
 from google.protobuf.message import Message
 from grpc.aio import Channel, StreamStreamMultiCallable, UnaryStreamMultiCallable, UnaryUnaryMultiCallable
 
-from tinysns.wire.v1.master_pb2 import (
-    ChangeMemberReply,
-    ChangeMemberRequest,
-    DigestRequest,
-    MasterStatus,
-    StateDigest,
-    StatusRequest,
-    TransferLeadershipReply,
-    TransferLeadershipRequest,
+from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2, sns_pb2
+
+Q = TypeVar("Q", bound=Message)
+A = TypeVar("A", bound=Message)
+
+
+def _unary(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], UnaryUnaryMultiCallable[Q, A]]:
+    return lambda channel: channel.unary_unary(f"/tinysns.v1.{name}", request.SerializeToString, reply.FromString)
+
+
+def _stream(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], UnaryStreamMultiCallable[Q, A]]:
+    return lambda channel: channel.unary_stream(f"/tinysns.v1.{name}", request.SerializeToString, reply.FromString)
+
+
+def _duplex(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], StreamStreamMultiCallable[Q, A]]:
+    return lambda channel: channel.stream_stream(f"/tinysns.v1.{name}", request.SerializeToString, reply.FromString)
+
+
+write = _duplex("Sns/Write", sns_pb2.Command, sns_pb2.Answers)
+timeline = _stream("Sns/Timeline", sns_pb2.TimelineRequest, sns_pb2.Posts)
+timelines = _duplex("Sns/Timelines", sns_pb2.TimelineOrder, sns_pb2.TimelineNews)
+list_users = _unary("Sns/List", sns_pb2.ListRequest, sns_pb2.ListReply)
+route = _unary("Router/GetRoute", router_pb2.RouteRequest, router_pb2.Route)
+watch_route = _stream("Router/Watch", router_pb2.RouteRequest, router_pb2.Route)
+known_masters = _unary("Router/GetMasters", router_pb2.MastersRequest, router_pb2.Masters)
+master_status = _unary("Master/GetStatus", master_pb2.StatusRequest, master_pb2.MasterStatus)
+master_digest = _unary("Master/GetDigest", master_pb2.DigestRequest, master_pb2.StateDigest)
+transfer_leadership = _unary(
+    "Master/TransferLeadership", master_pb2.TransferLeadershipRequest, master_pb2.TransferLeadershipReply
 )
-from tinysns.wire.v1.router_pb2 import Masters, MastersRequest, Route, RouteRequest
-from tinysns.wire.v1.slave_pb2 import Diary, DiaryRequest, SlaveStatus, SlaveStatusRequest
-from tinysns.wire.v1.sns_pb2 import (
-    Answers,
-    Command,
-    ListReply,
-    ListRequest,
-    Posts,
-    TimelineNews,
-    TimelineOrder,
-    TimelineRequest,
-)
-
-
-def _serialize(message: Message) -> bytes:
-    return message.SerializeToString()
-
-
-def write(channel: Channel) -> StreamStreamMultiCallable[Command, Answers]:
-    return channel.stream_stream("/tinysns.v1.Sns/Write", _serialize, Answers.FromString)
-
-
-def timeline(channel: Channel) -> UnaryStreamMultiCallable[TimelineRequest, Posts]:
-    return channel.unary_stream("/tinysns.v1.Sns/Timeline", _serialize, Posts.FromString)
-
-
-def timelines(channel: Channel) -> StreamStreamMultiCallable[TimelineOrder, TimelineNews]:
-    return channel.stream_stream("/tinysns.v1.Sns/Timelines", _serialize, TimelineNews.FromString)
-
-
-def list_users(channel: Channel) -> UnaryUnaryMultiCallable[ListRequest, ListReply]:
-    return channel.unary_unary("/tinysns.v1.Sns/List", _serialize, ListReply.FromString)
-
-
-def route(channel: Channel) -> UnaryUnaryMultiCallable[RouteRequest, Route]:
-    return channel.unary_unary("/tinysns.v1.Router/GetRoute", _serialize, Route.FromString)
-
-
-def watch_route(channel: Channel) -> UnaryStreamMultiCallable[RouteRequest, Route]:
-    return channel.unary_stream("/tinysns.v1.Router/Watch", _serialize, Route.FromString)
-
-
-def known_masters(channel: Channel) -> UnaryUnaryMultiCallable[MastersRequest, Masters]:
-    return channel.unary_unary("/tinysns.v1.Router/GetMasters", _serialize, Masters.FromString)
-
-
-def master_status(channel: Channel) -> UnaryUnaryMultiCallable[StatusRequest, MasterStatus]:
-    return channel.unary_unary("/tinysns.v1.Master/GetStatus", _serialize, MasterStatus.FromString)
-
-
-def master_digest(channel: Channel) -> UnaryUnaryMultiCallable[DigestRequest, StateDigest]:
-    return channel.unary_unary("/tinysns.v1.Master/GetDigest", _serialize, StateDigest.FromString)
-
-
-def transfer_leadership(
-    channel: Channel,
-) -> UnaryUnaryMultiCallable[TransferLeadershipRequest, TransferLeadershipReply]:
-    return channel.unary_unary("/tinysns.v1.Master/TransferLeadership", _serialize, TransferLeadershipReply.FromString)
-
-
-def change_member(channel: Channel) -> UnaryUnaryMultiCallable[ChangeMemberRequest, ChangeMemberReply]:
-    return channel.unary_unary("/tinysns.v1.Master/ChangeMember", _serialize, ChangeMemberReply.FromString)
-
-
-def slave_status(channel: Channel) -> UnaryUnaryMultiCallable[SlaveStatusRequest, SlaveStatus]:
-    return channel.unary_unary("/tinysns.v1.Slave/GetStatus", _serialize, SlaveStatus.FromString)
-
-
-def slave_diary(channel: Channel) -> UnaryUnaryMultiCallable[DiaryRequest, Diary]:
-    return channel.unary_unary("/tinysns.v1.Slave/GetDiary", _serialize, Diary.FromString)
+change_member = _unary("Master/ChangeMember", master_pb2.ChangeMemberRequest, master_pb2.ChangeMemberReply)
+slave_status = _unary("Slave/GetStatus", slave_pb2.SlaveStatusRequest, slave_pb2.SlaveStatus)
+slave_diary = _unary("Slave/GetDiary", slave_pb2.DiaryRequest, slave_pb2.Diary)
 
 
 def health(channel: Channel) -> UnaryUnaryMultiCallable[bytes, bytes]:

@@ -282,8 +282,7 @@ async def transfer_leadership(master: str, to_master: Opener = open_channel) -> 
     """
     request = master_pb2.TransferLeadershipRequest()
     try:
-        async with to_master(master) as channel:
-            reply = await calls.transfer_leadership(channel)(request, timeout=_TRANSFER_LEADERSHIP_SECONDS)
+        reply = await _ask(master, calls.transfer_leadership, request, _TRANSFER_LEADERSHIP_SECONDS, to_master)
     except grpc.aio.AioRpcError as e:
         raise Indefinite(f"the master {master} may not have handed over: {reason(e)}") from None
     return reply.leader, reply.term

@@ -6,7 +6,6 @@ A failover takes milliseconds, and causes no notice. A longer outage causes one,
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from types import TracebackType
 from typing import Self
 
 
@@ -82,9 +81,7 @@ class Waiting:
         self.begin()
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.end()
         if self._timer:
             self._timer.cancel()

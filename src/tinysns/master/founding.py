@@ -15,6 +15,7 @@ The data folder contains cluster.json and incarnation (this module), log/ (raftn
 
 import json
 from collections.abc import Sequence
+from contextlib import closing
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -107,12 +108,9 @@ def _make_state(settings: MasterSettings, cluster_id: str, restored_index: int) 
         else:
             StateMachine.create(folder, cluster_id)
         return
-    state = StateMachine.open(folder, cluster_id)  # from an interrupted call
-    try:
+    with closing(StateMachine.open(folder, cluster_id)) as state:  # from an interrupted call
         if state.applied_index > restored_index:
             raise CannotStart(f"the state in {settings.data} was used already; restore cluster.json beside it")
-    finally:
-        state.close()
 
 
 def membership(settings: MasterSettings) -> Membership:

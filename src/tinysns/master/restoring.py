@@ -13,6 +13,7 @@ is moved, never deleted. Data with users is moved only if the operator names its
 
 import json
 import sqlite3
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -87,11 +88,8 @@ def _extent(folder: Path) -> tuple[int, int]:
         path = database_in_force(folder)
         if path is None:
             return 0, 0
-        database = connect(path, read_only=True)
-        try:
+        with closing(connect(path, read_only=True)) as database:
             (users,) = database.execute("SELECT count(*) FROM users").fetchone()
             return int(users), read_applied_index(database)
-        finally:
-            database.close()
     except (StateError, sqlite3.Error, OSError):
         return -1, 0

@@ -11,7 +11,7 @@ from functools import partial
 from tinysns.domain.events import Event
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.runtime import recent_log
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.tasks import Tasks, readable
 
 MASTER, SLAVE, ROUTER = "master", "slave", "router"
 _LOOK_SECONDS = 0.05
@@ -82,7 +82,10 @@ class Observer:
             serving = (
                 self._tasks.start(f"start of {host.name}", self._wait_until_serving(host)) if kind == MASTER else None
             )
-            await _end_of(pidfd)
+            try:
+                await readable(pidfd)
+            finally:
+                os.close(pidfd)
             process.pid, process.since = 0, time.time()
             if serving is not None:
                 serving.cancel()
@@ -129,13 +132,3 @@ def _open_next(pid: Callable[[], int], last: int) -> int | None:
         return os.pidfd_open(found) if (found := pid()) != last else None
     except (OSError, ValueError):  # it has not written its pid yet, or has ended
         return None
-
-
-async def _end_of(pidfd: int) -> None:
-    ended, loop = asyncio.Event(), asyncio.get_running_loop()
-    loop.add_reader(pidfd, ended.set)
-    try:
-        await ended.wait()
-    finally:
-        loop.remove_reader(pidfd)
-        os.close(pidfd)

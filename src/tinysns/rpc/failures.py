@@ -87,16 +87,10 @@ async def abort(
     definite: bool = True,
     retry_seconds: float | None = None,
 ) -> NoReturn:
-    """End the call with an error.
-
-    `reason`: for programs, in UPPER_CASE.
-    `sentence`: for people.
-    `retry_seconds`: how long the client must wait before a retry.
-    """
-    detail = any_pb2.Any()
+    """End the call with an error. CallFailed describes the parameters."""
     effect = DEFINITE if definite else INDEFINITE
-    detail.Pack(error_details_pb2.ErrorInfo(reason=reason, domain=DOMAIN, metadata={"effect": effect}))
-    status = status_pb2.Status(code=code.value[0], message=sentence, details=[detail])
+    status = status_pb2.Status(code=code.value[0], message=sentence)
+    status.details.add().Pack(error_details_pb2.ErrorInfo(reason=reason, domain=DOMAIN, metadata={"effect": effect}))
     if retry_seconds is not None:
         retry = error_details_pb2.RetryInfo()
         retry.retry_delay.FromMilliseconds(int(1000 * retry_seconds))

@@ -51,12 +51,11 @@ def claim(path: Path) -> Claim | Holder | None:
     """
     if (descriptor := _take(path)) is not None:
         return Claim(descriptor)
-    pid = read_pid(path)
-    try:
-        pidfd = os.pidfd_open(pid) if pid else -1
-    except ProcessLookupError:
+    if not (pid := read_pid(path)):
         return None
-    if pidfd < 0:
+    try:
+        pidfd = os.pidfd_open(pid)
+    except ProcessLookupError:
         return None
     # The pid may have been used again before pidfd_open. If the lock is still held, and by the same pid, then the pidfd
     # refers to the holder.

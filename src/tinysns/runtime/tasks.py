@@ -44,3 +44,13 @@ class Tasks:
                 task.cancel()
             await asyncio.wait(running, timeout=CANCEL_AGAIN_SECONDS)
             await asyncio.sleep(0)  # `_ended` runs in the next turn
+
+
+async def readable(descriptor: int) -> None:
+    """Wait for data on a pipe or terminal, or for the end of the process of a pidfd."""
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(descriptor, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        loop.remove_reader(descriptor)

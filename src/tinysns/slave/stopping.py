@@ -18,7 +18,6 @@ import signal
 import sys
 import time
 import tomllib
-from dataclasses import dataclass
 from pathlib import Path
 
 from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
@@ -30,38 +29,33 @@ _KILL_SECONDS = 1.0
 _DEFAULT_STOP_SECONDS = 8.0
 
 
-@dataclass(frozen=True, slots=True)
-class _Settings:
-    runtime: Path
-    stop_seconds: float
-
-
-def _load(config: Path) -> _Settings:
-    """Read the two settings needed here, without the full check, which takes a tenth of a second.
+def _load(config: Path) -> tuple[Path, float]:
+    """Read `runtime` and `stop_seconds`, without the full check, which takes a tenth of a second.
 
     Use defaults if the file cannot be read: a stop must work anyway, and the slave reports the error.
     """
     try:
         table = tomllib.loads(config.read_text())
-        return _Settings(Path(table["runtime"]), float(table.get("stop_seconds", _DEFAULT_STOP_SECONDS)))
+        return Path(table["runtime"]), float(table.get("stop_seconds", _DEFAULT_STOP_SECONDS))
     except (OSError, ValueError, KeyError):
-        return _Settings(Path(os.environ.get("RUNTIME_DIRECTORY", "/nonexistent")), _DEFAULT_STOP_SECONDS)
+        return Path(os.environ.get("RUNTIME_DIRECTORY", "/nonexistent")), _DEFAULT_STOP_SECONDS
 
 
 def announce_stop(config: Path) -> int:
     """Mark a real stop, for ExecStop. Return the exit status."""
     # Without MAINPID, the slave has ended by itself: that is not a real stop.
     if os.environ.get("MAINPID"):
-        (_load(config).runtime / MARK_NAME).touch()
+        runtime, _ = _load(config)
+        (runtime / MARK_NAME).touch()
     return 0
 
 
 def stop_master(config: Path) -> int:
     """Stop the master after a real stop, for ExecStopPost. Return the exit status."""
-    settings = _load(config)
-    _log_slave_exit(settings.runtime)
-    if (settings.runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
-        return _end(settings)
+    runtime, stop_seconds = _load(config)
+    _log_slave_exit(runtime)
+    if (runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
+        return _end(runtime, stop_seconds)
     return 0
 
 
@@ -90,16 +84,16 @@ def _slave_died_of_a_stop() -> bool:
     return os.environ.get("EXIT_CODE") == "killed" and os.environ.get("EXIT_STATUS") in ("TERM", "INT")
 
 
-def _end(settings: _Settings) -> int:
+def _end(runtime: Path, stop_seconds: float) -> int:
     try:
-        holder = claim_or_find(settings.runtime / LOCK_NAME, FIND_SECONDS)
+        holder = claim_or_find(runtime / LOCK_NAME, FIND_SECONDS)
     except HolderUnknown as e:
         print(e, file=sys.stderr)
         return 0
     if isinstance(holder, Claim):  # no master runs
         return 0
     print(f"the slave is gone; stopping its master, pid {holder.pid}", file=sys.stderr)
-    for number, seconds in ((signal.SIGTERM, settings.stop_seconds), (signal.SIGKILL, _KILL_SECONDS)):
+    for number, seconds in ((signal.SIGTERM, stop_seconds), (signal.SIGKILL, _KILL_SECONDS)):
         try:
             signal.pidfd_send_signal(holder.pidfd, number)
         except ProcessLookupError:

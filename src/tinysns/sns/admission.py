@@ -8,6 +8,7 @@ from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
 from tinysns.rpc.tls import came_over_tls
 from tinysns.sns.queries import Queries
+from tinysns.storage.reader import Reader
 
 _BEARER = "Bearer "
 
@@ -32,7 +33,7 @@ async def admit(reads: Queries, user: str, proof: bytes) -> int:
 
     Call Queries.barrier first. Raise CallFailed if the user is unknown or the token is wrong.
     """
-    index, token = await reads.token_of(user)
+    index, token = await reads.run(Reader.token_of, user)
     if token is None:
         raise unknown_user(user)
     if token and token != proof:

@@ -16,7 +16,7 @@ from tinysns.sns.counters import Counters
 from tinysns.sns.queries import Queries, in_pieces
 from tinysns.sns.shared import Shared
 from tinysns.sns.timelines import Timelines
-from tinysns.storage.reader import Lists, Neighbours
+from tinysns.storage.reader import Lists, Neighbours, Reader
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 
 _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
@@ -78,7 +78,7 @@ class LocalService:
                 raise failed(e) from None
 
     async def _make_neighbours(self) -> bytes | None:
-        neighbours = await self._reads.neighbours(MAX_MESSAGE_BYTES)
+        neighbours = await self._reads.run(Reader.neighbours, MAX_MESSAGE_BYTES)
         return None if neighbours is None else await asyncio.to_thread(_map_reply, neighbours)
 
 

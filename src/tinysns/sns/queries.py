@@ -3,7 +3,8 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
+from functools import partial
+from typing import Concatenate, ParamSpec, TypeVar
 
 from google.protobuf.message import Message
 
@@ -11,9 +12,10 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.sns.counters import Counters
 from tinysns.sns.shared import Shared
-from tinysns.storage.reader import Lists, Neighbours, Page, Reader
+from tinysns.storage.reader import Lists, Reader
 from tinysns.wire.v1 import sns_pb2
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 # SQLite reads hold the GIL most of the time, so more threads would not be faster.
@@ -37,7 +39,7 @@ class Queries:
         self._submitter = submitter
         self._counters = counters
         self._executor = ThreadPoolExecutor(_THREADS, "sns-read")
-        self._users = Shared(lambda: self._run(self._serialised_users))
+        self._users = Shared(lambda: self.run(_serialised_users))
 
     async def barrier(self) -> None:
         """Wait until this master has applied everything that any master answered before this call. Raise NotServing."""
@@ -48,52 +50,31 @@ class Queries:
         """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
         await self._submitter.serving()
 
-    async def timeline(self, user: str, after_position: int, limit: int) -> Page:
-        """Return the next posts for `user` after a position, oldest first."""
-        return await self._run(lambda: self._reader.timeline(user, after_position, limit))
-
-    async def newest(self, user: str, limit: int) -> Page:
-        """Return the newest posts for `user`, oldest first."""
-        return await self._run(lambda: self._reader.newest(user, limit))
-
-    async def start_of_newest(self, user: str, count: int) -> int:
-        """Return the position of the oldest of the newest `count` posts for `user`, or 0 if there are none."""
-        return await self._run(lambda: self._reader.start_of_newest(user, count))
-
-    async def following(self, user: str) -> tuple[int, set[str]]:
-        """Return the applied index, and the authors that `user` follows at that index."""
-        return await self._run(lambda: self._reader.following(user))
+    async def run(self, query: Callable[Concatenate[Reader, P], T], *arguments: P.args, **options: P.kwargs) -> T:
+        """Call a method of Reader in a thread: `await reads.run(Reader.newest, user, 20)`."""
+        read = partial(query, self._reader, *arguments, **options)
+        return await asyncio.get_running_loop().run_in_executor(self._executor, read)
 
     async def lists(self, user: str, serialised: Callable[[Lists], bytes]) -> bytes | None:
         """Return the followers of `user` and the authors that `user` follows, serialised by `serialised`. Return None
         if they are too long for a message."""
 
-        def read() -> bytes | None:
-            lists = self._reader.lists(user, MAX_MESSAGE_BYTES)
+        def read(reader: Reader) -> bytes | None:
+            lists = reader.lists(user, MAX_MESSAGE_BYTES)
             return None if lists is None else serialised(lists)
 
-        return await self._run(read)
+        return await self.run(read)
 
     async def users(self) -> bytes | None:
         """Return all users, serialised as the first part of a reply to List: they are field 1 in each interface. Return
         None if they are too long for a message."""
         return await self._users.get()
 
-    async def token_of(self, user: str) -> tuple[int, bytes | None]:
-        """Return the applied index and the SHA-256 of the user's token; see Reader.token_of."""
-        return await self._run(lambda: self._reader.token_of(user))
-
-    async def neighbours(self, most_bytes: int) -> dict[str, Neighbours] | None:
-        """Return the followers and followed authors of all users, or None if their names exceed `most_bytes`."""
-        return await self._run(lambda: self._reader.neighbours(most_bytes))
-
     def close(self) -> None:
         """Cancel waiting reads. Running reads end in their threads."""
         self._executor.shutdown(wait=False, cancel_futures=True)
 
-    def _serialised_users(self) -> bytes | None:
-        users = self._reader.users(MAX_MESSAGE_BYTES)
-        return None if users is None else in_pieces(lambda piece: sns_pb2.ListReply(users=piece), users)
 
-    async def _run(self, read: Callable[[], T]) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._executor, read)
+def _serialised_users(reader: Reader) -> bytes | None:
+    users = reader.users(MAX_MESSAGE_BYTES)
+    return None if users is None else in_pieces(lambda piece: sns_pb2.ListReply(users=piece), users)

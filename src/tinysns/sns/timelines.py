@@ -20,7 +20,7 @@ from tinysns.sns.batches import Batch, split
 from tinysns.sns.counters import Counters
 from tinysns.sns.fanout import Hub
 from tinysns.sns.queries import Queries
-from tinysns.storage.reader import StoredPost
+from tinysns.storage.reader import Reader, StoredPost
 
 MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
 # A page can have twice as many posts as the one before. So short posts need few queries. Long posts end a page early.
@@ -111,7 +111,7 @@ class Timeline:
     async def skip_to_newest(self, count: int) -> None:
         """Skip ahead so that only the newest `count` posts by currently followed authors are still to be sent."""
         known = end_of(self._known_index)
-        start = await self._reads.start_of_newest(self._user, count)
+        start = await self._reads.run(Reader.start_of_newest, self._user, count)
         self._cursor = max(self._cursor, start - 1 if start else known)
 
     async def history(self) -> AsyncIterator[list[Batch]]:
@@ -121,7 +121,7 @@ class Timeline:
 
     async def newest(self, limit: int) -> Sequence[StoredPost]:
         """Return the newest posts, newest first. `groups` continues after them."""
-        page = await self._reads.newest(self._user, limit)
+        page = await self._reads.run(Reader.newest, self._user, limit)
         self._cursor = max(self._cursor, end_of(page.applied_index))
         return sorted(page.posts, key=lambda post: post.position, reverse=True)
 
@@ -163,7 +163,7 @@ class Timeline:
         subscription = self._subscription
         while not subscription.joined:
             subscription.check()
-            index, following = await self._reads.following(self._user)
+            index, following = await self._reads.run(Reader.following, self._user)
             if index >= subscription.following.since_index:
                 self._hub.join(subscription, index, following)
 
@@ -171,7 +171,7 @@ class Timeline:
         """Yield unsent posts from SQLite, at least up to this log index."""
         while True:
             self._subscription.check()
-            page = await self._reads.timeline(self._user, self._cursor, self._page_posts)
+            page = await self._reads.run(Reader.timeline, self._user, self._cursor, self._page_posts)
             for batch in self._not_sent(split(page.posts)):
                 yield batch
             if page.applied_index >= index and (page.complete or self._cursor >= end_of(index)):

@@ -15,6 +15,7 @@ import os
 import shutil
 import sqlite3
 import time
+from contextlib import closing
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -79,8 +80,7 @@ def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: floa
 def check(path: Path) -> Contents:
     """Read the whole file. Raise StateError if it is damaged, or not a state of Tiny SNS."""
     try:
-        database = connect(path, read_only=False)
-        try:
+        with closing(connect(path, read_only=False)) as database:
             database.execute("PRAGMA journal_mode = DELETE")  # WAL mode needs more files, and write access
             cluster_id = read_cluster_id(database)
             (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
@@ -89,8 +89,6 @@ def check(path: Path) -> Contents:
             count = "SELECT (SELECT count(*) FROM users), (SELECT count(*) FROM follows WHERE until = ?),"
             users, follows, posts = database.execute(f"{count} (SELECT count(*) FROM posts)", (FOREVER,)).fetchone()
             return Contents(cluster_id, read_applied_index(database), users, follows, posts)
-        finally:
-            database.close()
     except sqlite3.Error as e:
         raise StateError(f"{path} cannot be read as a state ({e}); use another backup") from e
 
@@ -106,15 +104,12 @@ def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Cont
     found = check(backup)
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
-    database = connect(backup, read_only=False)
-    try:
+    with closing(connect(backup, read_only=False)) as database:
         # A log may begin only after an installed snapshot, so mark the state as one.
         index = max(begin_index, found.applied_index)
         database.execute(
             "UPDATE meta SET cluster_id = ?, applied_index = ?, installed_index = ?", (cluster_id, index, index)
         )
-    finally:
-        database.close()
     backup.rename(folder / DATABASE)
     sync_file(folder / DATABASE)
     replace_durably(folder / _PLAN, json.dumps(asdict(RestorePlan(cluster_id, sha256, index))))
@@ -153,8 +148,5 @@ def _sha256(path: Path) -> str:
 
 
 def _applied_index(path: Path) -> int:
-    database = connect(path, read_only=True)
-    try:
+    with closing(connect(path, read_only=True)) as database:
         return read_applied_index(database)
-    finally:
-        database.close()

@@ -1,4 +1,4 @@
-"""Make changes to files durable, so that they survive a power cut.
+"""Make changes to files durable, and find out what prevents them: permissions, or the locks of other processes.
 
 Never call `sync_file` on a database that this process has open. If a process closes any descriptor of a file, it loses
 all its POSIX locks on that file. These include SQLite's locks (https://www.sqlite.org/howtocorrupt.html, 2.2).
@@ -60,3 +60,29 @@ def _named(path: Path) -> Iterator[None]:
     except OSError as e:
         e.filename = e.filename or str(path)
         raise
+
+
+def other_lockers(database: Path) -> str:
+    """Return the other processes that hold a lock on this database, as in "sqlite3 (pid 77)"; empty if none is visible.
+
+    They can block writes and checkpoints. In WAL mode, readers and writers lock bytes of the -shm file beside it
+    (https://www.sqlite.org/walformat.html#the_wal_index_file_format).
+    """
+    files = [path for path in (database, database.with_name(database.name + "-shm")) if path.exists()]
+    inodes = {path.stat().st_ino for path in files}
+    pids = sorted({pid for pid, inode in _locks() if inode in inodes and pid != os.getpid()})
+    return ", ".join(f"{_process_name(pid)} (pid {pid})" for pid in pids if pid > 0)
+
+
+def _locks() -> Iterator[tuple[int, int]]:
+    """Yield the pid and inode of each file lock on this host; see proc_locks(5)."""
+    for line in Path("/proc/locks").read_text().splitlines():
+        fields = line.replace("->", "").split()  # "->" marks a process that waits for a lock
+        yield int(fields[4]), int(fields[5].rpartition(":")[2])
+
+
+def _process_name(pid: int) -> str:
+    try:
+        return Path(f"/proc/{pid}/comm").read_text().strip()
+    except OSError:  # the process has just ended
+        return "a process"

@@ -2,6 +2,7 @@
 
 import shutil
 import sqlite3
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -32,23 +33,19 @@ def copy_state(source: Source, target: Path) -> int:
     """
     if target.exists():
         raise FileExistsError(f"{target} exists already; copy the state to a new file")
-    views = Views(source)
     try:
-        with views.view() as view:
-            copy = sqlite3.connect(target, isolation_level=None)
-            try:
-                # No other process uses the file yet, and it is synced below. So it needs no journal, and no earlier
-                # syncs.
-                copy.execute("PRAGMA journal_mode = OFF")
-                copy.execute("PRAGMA synchronous = OFF")
-                view.database.backup(copy, pages=-1)
-            finally:
-                copy.close()
+        with (
+            closing(Views(source)) as views,
+            views.view() as view,
+            closing(sqlite3.connect(target, isolation_level=None)) as copy,
+        ):
+            # No other process uses the file yet, and it is synced below. So it needs no journal, and no earlier syncs.
+            copy.execute("PRAGMA journal_mode = OFF")
+            copy.execute("PRAGMA synchronous = OFF")
+            view.database.backup(copy, pages=-1)
     except BaseException:  # after any error, the file is incomplete and useless
         target.unlink(missing_ok=True)
         raise
-    finally:
-        views.close()
     sync_file(target)
     sync_folder(target.parent)
     return view.applied_index
@@ -86,8 +83,7 @@ class Staging:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _check_and_mark(self, applied_index: int) -> None:
-        database = connect(self._path, read_only=False)
-        try:
+        with closing(connect(self._path, read_only=False)) as database:
             # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
             database.execute("PRAGMA journal_mode = DELETE")
             check_belongs(database, self._cluster_id)
@@ -98,5 +94,3 @@ class Staging:
             if found != applied_index:
                 raise BadCopy(f"it is at log index {found}, not {applied_index}")
             database.execute("UPDATE meta SET installed_index = ?", (applied_index,))
-        finally:
-            database.close()

@@ -19,7 +19,7 @@ from typing import Self
 
 from tinysns.domain.writes import Effect
 from tinysns.runtime.log_limit import LogLimit
-from tinysns.storage.disk import check_access, sync_file, sync_folder
+from tinysns.storage.disk import check_access, other_lockers, sync_file, sync_folder
 from tinysns.storage.entries import decode_entry
 from tinysns.storage.layout import (
     DATABASE,
@@ -31,7 +31,6 @@ from tinysns.storage.layout import (
     remove_leftovers,
 )
 from tinysns.storage.ledger import Changes, Ledger
-from tinysns.storage.lock_holders import other_lockers
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,

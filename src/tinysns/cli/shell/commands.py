@@ -5,7 +5,7 @@ import contextlib
 import sys
 from collections.abc import Coroutine
 
-from tinysns.cli import running, tokens
+from tinysns.cli import running
 from tinysns.cli.client_config import Endpoints
 from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.name_cache import Names
@@ -25,8 +25,7 @@ async def run_shell(endpoints: Endpoints, user: str) -> int:
         if not wait.over:
             notices.put_nowait(f"(no answer for {wait.seconds:.0f} s: {wait.what} waits; nothing is lost)")
 
-    token = tokens.find(user) if endpoints.ca else ""
-    async with Client(endpoints.routers, ca=endpoints.ca, token=token, on_wait=on_wait) as client:
+    async with running.client_of(endpoints, user, on_wait) as client:
         names = Names(client, user)
         with _screen(names) as screen:
             printer = asyncio.create_task(_print_notices(notices, screen), name="notices")
@@ -37,12 +36,12 @@ async def run_shell(endpoints: Endpoints, user: str) -> int:
                 await asyncio.gather(printer, names.close(), return_exceptions=True)
 
 
-def _screen(names: Names) -> Screen:
+def _screen(names: Names) -> contextlib.AbstractContextManager[Screen]:
     if sys.stdin.isatty() and sys.stdout.isatty():
         from tinysns.cli.shell.terminal import Terminal  # prompt_toolkit is not for pipes
 
-        return Terminal(names)
-    return Plain(sys.stdin.buffer)
+        return Terminal(names).opened()
+    return contextlib.nullcontext(Plain(sys.stdin.buffer))
 
 
 async def _print_notices(notices: asyncio.Queue[str], screen: Screen) -> None:

@@ -27,13 +27,12 @@ class Names:
         """Mark the names as outdated, after a follow or unfollow."""
         self._fresh_until = 0.0
 
-    def to_follow(self) -> Sequence[str]:
+    def after(self, verb: str) -> Sequence[str]:
+        """Return the names that make sense after this command."""
         self.refresh()
-        return sorted(set(self._listing.users) - set(self._listing.following) - {self._user})
-
-    def to_unfollow(self) -> Sequence[str]:
-        self.refresh()
-        return self._listing.following
+        if verb == "FOLLOW":
+            return sorted(set(self._listing.users) - set(self._listing.following) - {self._user})
+        return self._listing.following if verb == "UNFOLLOW" else ()
 
     def refresh(self) -> None:
         """Start a refresh, unless one is running or the names are fresh."""

@@ -3,8 +3,7 @@
 import sys
 from collections import deque
 from collections.abc import Coroutine
-from types import TracebackType
-from typing import BinaryIO, ClassVar, Protocol, Self, TypeVar
+from typing import BinaryIO, ClassVar, Protocol, TypeVar
 
 from tinysns.cli.lines import Line, lines
 from tinysns.cli.shell import course_texts
@@ -21,15 +20,9 @@ class Interrupt(Exception):
 
 
 class Screen(Protocol):
-    """Input and output of the shell. Use it as a context manager, inside the event loop."""
+    """Input and output of the shell."""
 
     interactive: ClassVar[bool]  # true for a terminal
-
-    def __enter__(self) -> Self: ...
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None: ...
 
     async def command(self) -> str:
         """Read a command. Raise EndOfInput, Interrupt, or Definite for an invalid line."""
@@ -55,14 +48,6 @@ class Plain:
     def __init__(self, stream: BinaryIO) -> None:
         self._batches = lines(stream)
         self._lines = deque[Line]()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        pass
 
     async def command(self) -> str:
         print(course_texts.PROMPT, end="", flush=True)

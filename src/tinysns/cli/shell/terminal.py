@@ -11,9 +11,9 @@ import signal
 import sys
 import termios
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from functools import partial
 from pathlib import Path
-from types import TracebackType
 from typing import Any, ClassVar, Self, TypeVar
 
 from prompt_toolkit import PromptSession
@@ -66,45 +66,39 @@ class Terminal:
         output = Vt100_Output.from_pty(sys.stdout, term=os.environ.get("TERM"))
         output.enable_cpr = False
         self._names = names
-        self._commands = PromptSession[str](
-            _styled(course_texts.PROMPT),
+        prompt = partial(
+            PromptSession[str],
             input=self._input,
             output=output,
+            interrupt_exception=Interrupt,
+            eof_exception=EndOfInput,
+        )
+        self._posts = prompt(_styled(_POST_PROMPT), history=_history("posts"))
+        self._commands = prompt(
+            _styled(course_texts.PROMPT),
             history=_history("commands"),
             completer=_Completer(names),
             complete_while_typing=False,
             complete_style=CompleteStyle.READLINE_LIKE,
             key_bindings=_completion_keys(),
-            interrupt_exception=Interrupt,
-            eof_exception=EndOfInput,
-        )
-        self._posts = PromptSession[str](
-            _styled(_POST_PROMPT),
-            input=self._input,
-            output=output,
-            history=_history("posts"),
-            interrupt_exception=Interrupt,
-            eof_exception=EndOfInput,
         )
         self._pasted = deque[str]()
         self._working: asyncio.Task[Any] | None = None  # Ctrl-C cancels this while no line is being edited
         self._interrupted = False  # Ctrl-C arrived between two prompts, with no task to cancel
-        self._cleanup = contextlib.ExitStack()
 
-    def __enter__(self) -> Self:
-        self._cleanup.enter_context(self._input.raw_mode())
-        modes = termios.tcgetattr(sys.stdin)
-        modes[3] |= termios.ISIG  # lflag; while no line is being edited, ^C is a signal, not a key
-        termios.tcsetattr(sys.stdin, termios.TCSANOW, modes)
-        loop = asyncio.get_running_loop()
-        loop.add_signal_handler(signal.SIGINT, self._interrupt)
-        self._cleanup.callback(loop.remove_signal_handler, signal.SIGINT)
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        self._cleanup.close()
+    @contextlib.contextmanager
+    def opened(self) -> Iterator[Self]:
+        """Take over the terminal and Ctrl-C during the block."""
+        with self._input.raw_mode():
+            modes = termios.tcgetattr(sys.stdin)
+            modes[3] |= termios.ISIG  # lflag; while no line is being edited, ^C is a signal, not a key
+            termios.tcsetattr(sys.stdin, termios.TCSANOW, modes)
+            loop = asyncio.get_running_loop()
+            loop.add_signal_handler(signal.SIGINT, self._interrupt)
+            try:
+                yield self
+            finally:
+                loop.remove_signal_handler(signal.SIGINT)
 
     async def command(self) -> str:
         while True:
@@ -185,18 +179,9 @@ class _Completer(Completer):
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
         verb, space, name = document.text_before_cursor.lstrip().partition(" ")
         begun = name.lstrip() if space else verb.upper()
-        for candidate in self._names_for(verb.upper()) if space else _VERBS:
+        for candidate in self._names.after(verb.upper()) if space else _VERBS:
             if candidate.startswith(begun):
                 yield Completion(candidate, start_position=-len(begun))
-
-    def _names_for(self, verb: str) -> Sequence[str]:
-        match verb:
-            case "FOLLOW":
-                return self._names.to_follow()
-            case "UNFOLLOW":
-                return self._names.to_unfollow()
-            case _:
-                return ()
 
 
 class _FileHistory(FileHistory):

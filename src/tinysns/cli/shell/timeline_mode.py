@@ -21,10 +21,7 @@ T = TypeVar("T")
 
 
 class _BackgroundFailed(Exception):
-    """A background task has failed with `error`, which ends the timeline mode."""
-
-    def __init__(self, error: SnsError) -> None:
-        self.error = error
+    """A background task has failed, which ends the timeline mode. The argument is its SnsError."""
 
 
 class TimelineMode:
@@ -51,7 +48,7 @@ class TimelineMode:
                 await self._guarded(self._caught_up.wait())
             await self._type()
         except _BackgroundFailed as e:
-            raise e.error from None
+            raise e.args[0] from None
         finally:
             for task in self._background:
                 task.cancel()
