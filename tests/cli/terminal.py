@@ -13,7 +13,6 @@ import termios
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from types import TracebackType
 from typing import Self
 
 SOURCE = Path(__file__).parents[2] / "src"
@@ -30,6 +29,12 @@ runpy.run_module("tinysns.cli", run_name="__main__", alter_sys=True)
 def environment(more: Mapping[str, str]) -> dict[str, str]:
     """For a `sns` of this tree whose times are UTC."""
     return os.environ | {"PYTHONPATH": str(SOURCE), "TERM": "xterm", "TZ": "UTC"} | dict(more)
+
+
+def piped(*arguments: str) -> "subprocess.Popen[str]":
+    """Start `sns` with pipes instead of a terminal."""
+    command, pipe = (sys.executable, "-m", "tinysns.cli", *arguments), subprocess.PIPE
+    return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1, env=environment({}))
 
 
 class Terminal:
@@ -49,9 +54,7 @@ class Terminal:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         if self._process.poll() is None:
             self._process.kill()
             self._process.wait()

@@ -1,24 +1,23 @@
 """The commands, as people and scripts use them: what they print, and with which status they end."""
 
 import json
-import os
 import re
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
-from pathlib import Path
 from typing import IO
 
 import pytest
-from click.testing import Result
 
-from tests.cli.conftest import Service
+from tests.cli.conftest import Sns
+from tests.cli.terminal import piped
+from tests.client.double import NOWHERE, Service
 from tinysns import __version__
-from tinysns.cli import running
+from tinysns.cli import client_config, running
 from tinysns.cli.reading import printable
+from tinysns.domain.writes import Follow, Login
 
-Sns = Callable[..., Result]
+FRIENDS = (Login("ada"), Login("bob"), Follow("bob", "ada"))
 
 
 def test_login_follow_post_and_read(service: Service, sns: Sns) -> None:
@@ -40,46 +39,33 @@ def test_login_follow_post_and_read(service: Service, sns: Sns) -> None:
 
 
 def test_every_line_of_standard_input_is_a_post(service: Service, sns: Sns) -> None:
-    sns("login", "ada")
+    service.write(Login("ada"))
     lines = [f"line {n}" for n in range(500)]
     result = sns("post", "ada", "-", input="\n".join([*lines, "", ""]))
     assert result.output == "posted 500 lines\n"
-    assert [p.text for p in service.cluster.model.posts] == lines
+    assert service.cluster.posted == lines
 
 
 def test_standard_input_from_a_pipe_is_posted_as_it_comes(service: Service, sns: Sns) -> None:
-    for user in ("ada", "bob"):
-        sns("login", user)
-    sns("follow", "bob", "ada")
-    with (
-        _sns_process("timeline", "bob", "--follow", "--json", stdin=subprocess.DEVNULL) as reader,
-        _sns_process("post", "ada", "-") as poster,
-    ):
-        assert poster.stdin
-        assert reader.stdout
+    service.write(*FRIENDS)
+    with piped("timeline", "bob", "--follow", "--json") as reader, piped("post", "ada", "-") as poster:
         for text in ("one", "two"):
             poster.stdin.write(f"{text}\n")
-            poster.stdin.flush()
             assert json.loads(reader.stdout.readline())["text"] == text
         assert poster.communicate()[0] == "posted 2 lines\n"
         reader.terminate()
 
 
 def test_limit_ends_a_followed_timeline(service: Service, sns: Sns) -> None:
-    for user in ("ada", "bob"):
-        sns("login", user)
-    sns("follow", "bob", "ada")
+    service.write(*FRIENDS)
     sns("post", "ada", "-", input="a\nb\nc\n")
     result = sns("timeline", "bob", "--follow", "--limit", "2", "--json")
     assert [json.loads(line)["text"] for line in result.output.splitlines()] == ["a", "b"]
 
 
 def test_timeline_of_a_busy_author_ends_where_it_began(service: Service, sns: Sns) -> None:
-    for user in ("ada", "bob"):
-        sns("login", user)
-    sns("follow", "bob", "ada")
-    with _sns_process("post", "ada", "-") as poster:
-        assert poster.stdin
+    service.write(*FRIENDS)
+    with piped("post", "ada", "-") as poster:
         stop = threading.Event()
         writer = threading.Thread(target=_post_until, args=(stop, poster.stdin))
         writer.start()
@@ -94,7 +80,6 @@ def test_timeline_of_a_busy_author_ends_where_it_began(service: Service, sns: Sn
 def _post_until(stop: threading.Event, stdin: IO[str]) -> None:
     while not stop.wait(0.02):
         stdin.write("busy\n")
-        stdin.flush()
 
 
 @pytest.mark.parametrize(
@@ -108,8 +93,8 @@ def _post_until(stop: threading.Event, stdin: IO[str]) -> None:
         (("list", "eve"), 1, "no user 'eve'"),
         (("list", "ada", "--router", "localhost:3010"), 2, "not 'localhost:3010'"),
         (("list", "ada", "--router", "10.0.0.256:3010"), 2, "not '10.0.0.256:3010'"),
-        (("list", "ada", "--router", "127.0.0.1:1"), 3, "no router answers (tried 127.0.0.1:1: nothing listens there)"),
-        (("status", "--router", "127.0.0.1:1"), 3, "nothing listens there"),
+        (("register", "ada"), 2, "tokens need TLS"),
+        (("why",), 1, "run this on a host of the service, or use `sns status`: cannot read"),
         (("post", "ada"), 2, "Missing argument"),
         (("timeline", "ada", "--after", str(1 << 64)), 2, "is not in the range"),
     ],
@@ -117,7 +102,7 @@ def _post_until(stop: threading.Event, stdin: IO[str]) -> None:
 def test_errors_are_one_sentence_and_a_status(
     service: Service, sns: Sns, arguments: tuple[str, ...], status: int, sentence: str
 ) -> None:
-    sns("login", "ada")
+    service.write(Login("ada"))
     result = sns(*arguments)
     assert result.exit_code == status
     assert sentence in result.stderr
@@ -128,8 +113,11 @@ def test_errors_are_one_sentence_and_a_status(
 def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
     service: Service, sns: Sns, command: tuple[str, ...]
 ) -> None:
-    assert "playbooks/status.yml" in sns(*command, "--router", "127.0.0.1:1").stderr
-    wrong_port = sns(*command, "--router", service.cluster.masters[0].address, "--router", "127.0.0.1:1").stderr
+    down = sns(*command, "--router", NOWHERE)
+    assert (down.exit_code, down.stdout) == (3, "")
+    assert f"no router answers (tried {NOWHERE}: nothing listens there)" in down.stderr
+    assert "playbooks/status.yml" in down.stderr
+    wrong_port = sns(*command, "--router", service.cluster.masters[0].address, "--router", NOWHERE).stderr
     assert "check the port" in wrong_port
     assert "playbooks/status.yml" not in wrong_port
 
@@ -141,17 +129,18 @@ def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
         (b"x" * 65537, "line 5 is longer than a post can be (65536 bytes)"),
         (b"x" * 1_000_000 + b"\nnext\n", "line 5 is longer than a post can be (65536 bytes)"),
     ],
+    ids=["no text", "too long", "far too long"],
 )
 def test_failed_input_says_with_which_line_to_go_on(service: Service, sns: Sns, bad: bytes, sentence: str) -> None:
-    sns("login", "ada")
+    service.write(Login("ada"))
     result = sns("post", "ada", "-", input=b"good\n\ngood\ngood\n" + bad)
     assert result.exit_code == 1
     assert result.stderr == f"sns: {sentence}; posted: 3, up to line 4; continue with line 5\n"
-    assert [p.text for p in service.cluster.model.posts] == ["good"] * 3
+    assert service.cluster.posted == ["good"] * 3
 
 
 def test_longest_line_is_a_post(service: Service, sns: Sns) -> None:
-    sns("login", "ada")
+    service.write(Login("ada"))
     assert sns("post", "ada", "-", input=b"x" * 65536 + b"\r\n").exit_code == 0
     assert [len(p.text) for p in service.cluster.model.posts] == [65536]
 
@@ -163,8 +152,6 @@ def test_input_of_an_unknown_user_is_not_posted(service: Service, sns: Sns) -> N
 
 
 def test_settings_come_from_the_file_last(service: Service, sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
-    from tinysns.cli import client_config
-
     monkeypatch.delenv("SNS_ROUTERS")
     result = sns("login", "ada")
     assert result.exit_code == 2
@@ -173,14 +160,6 @@ def test_settings_come_from_the_file_last(service: Service, sns: Sns, monkeypatc
     assert "must hold a line like" in sns("login", "ada").stderr
     client_config.CONFIG.write_text(f"routers = {json.dumps(service.cluster.router_addresses)}")
     assert sns("login", "ada").exit_code == 0
-
-
-def _sns_process(*arguments: str, stdin: int = subprocess.PIPE) -> "subprocess.Popen[str]":
-    source = Path(__file__).parents[2] / "src"
-    return subprocess.Popen(
-        [sys.executable, "-m", "tinysns.cli", *arguments],
-        stdin=stdin, stdout=subprocess.PIPE, text=True, env=os.environ | {"PYTHONPATH": str(source)},
-    )  # fmt: skip
 
 
 @pytest.mark.parametrize(
@@ -195,11 +174,11 @@ def test_a_post_is_made_whether_or_not_the_answer_finds_a_place(
     service: Service, sns: Sns, streams: str, status: int, said: str
 ) -> None:
     """Status 1 would say that it had no effect, and a script would post it twice."""
-    sns("login", "ada")
+    service.write(Login("ada"))
     command = ("bash", "-c", f'exec "$0" -m tinysns.cli post ada once {streams}', sys.executable)
     done = subprocess.run(command, stderr=subprocess.PIPE, text=True, timeout=250)
     assert (done.returncode, done.stderr) == (status, said)
-    assert [post.text for post in service.cluster.model.posts] == ["once"]
+    assert service.cluster.posted == ["once"]
 
 
 @pytest.mark.parametrize(

@@ -1,14 +1,10 @@
 """`sns members` shows who is a member, and lets the leader change it step by step."""
 
 import json
-from collections.abc import Callable
 
-from click.testing import Result
-
-from tests.cli.conftest import Service
+from tests.cli.conftest import Sns
+from tests.client.double import Service
 from tinysns.domain.membership import Part
-
-Sns = Callable[..., Result]
 
 
 def test_the_members_are_shown(service: Service, sns: Sns) -> None:

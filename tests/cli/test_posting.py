@@ -24,8 +24,7 @@ async def test_with_a_full_window_it_is_still_known_which_line_was_posted_last(
             yield [Line(n, b"good") for n in (1, 2, 3)]
             (posts,) = set(client._sessions) - {session}
             await posts.drain()  # they are answered
-            for master in cluster.masters:
-                master.hang()
+            cluster.hang_masters()
             for number in range(4, 4 + SESSION_WINDOW):
                 yield [Line(number, b"late")]
             full.set()
@@ -36,7 +35,6 @@ async def test_with_a_full_window_it_is_still_known_which_line_was_posted_last(
         posting.cancel()
         with pytest.raises(asyncio.CancelledError):
             await posting
-        for master in cluster.masters:
-            master.resume()
+        cluster.resume_masters()
     said = "posted: 3, up to line 3; lines 4 to 68 may have been posted"
     assert said in capsys.readouterr().err

@@ -1,18 +1,15 @@
 """`sns status` shows every process, and fails with a sentence when something is unhealthy."""
 
 import json
-from collections.abc import Callable
 from typing import Any
 
 import pytest
-from click.testing import Result
 from google.protobuf.message import Message
 
-from tests.cli.conftest import Service
+from tests.cli.conftest import Sns
+from tests.client.double import Service
 from tinysns.client import calls, status
 from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
-
-Sns = Callable[..., Result]
 
 
 def test_healthy_service(service: Service, sns: Sns) -> None:

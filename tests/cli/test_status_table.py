@@ -1,6 +1,7 @@
 """`sns status` as people see it, and what makes a cluster unhealthy."""
 
 import dataclasses
+import re
 
 import pytest
 
@@ -63,20 +64,6 @@ def test_the_router_is_not_one_of_the_backup_routers(capsys: pytest.CaptureFixtu
     assert status.problems() == ("the router 10.0.0.1:3010 does not answer: nothing listens there",)
 
 
-def test_a_master_that_never_reported_is_a_problem() -> None:
-    status = healthy()
-    leader = dataclasses.replace(status.masters[0], voters=(1, 2, 3, 4))
-    (problem,) = dataclasses.replace(status, masters=(leader, *status.masters[1:])).problems()
-    assert "only 3 of 4 masters have reported" in problem
-
-
-def test_a_master_that_cannot_report_to_a_router_says_why() -> None:
-    status = healthy()
-    cut_off = dataclasses.replace(status.masters[2], router_problems=("TLS handshake failed",))
-    status = dataclasses.replace(status, masters=(*status.masters[:2], cut_off))
-    assert status.problems() == ("the master h3 cannot report to a router: TLS handshake failed",)
-
-
 def test_a_router_that_has_lost_sight_of_a_master_is_named() -> None:
     status = healthy()
     blind = dataclasses.replace(
@@ -86,15 +73,16 @@ def test_a_router_that_has_lost_sight_of_a_master_is_named() -> None:
     assert status.problems() == ("the backup router 10.0.0.2:3010 has no connection to the master h3",)
 
 
-def test_masters_that_name_different_leaders_are_not_healthy() -> None:
-    status = healthy()
-    late = dataclasses.replace(status.masters[2], leader=1, term=4)
-    status = dataclasses.replace(status, masters=(*status.masters[:2], late))
-    assert status.problems() == ("the masters do not agree on the leader",)
-
-
-def test_a_slave_that_watches_an_earlier_master_is_named() -> None:
-    status = healthy()
-    restarted = dataclasses.replace(status.masters[2], pid=7)
-    status = dataclasses.replace(status, masters=(*status.masters[:2], restarted))
-    assert status.problems() == ("the slave h3 watches pid 0, but its master has pid 7",)
+@pytest.mark.parametrize(
+    ("change", "problem"),
+    [
+        ({"voters": (1, 2, 3, 4)}, "only 3 of 4 masters have reported .*"),
+        ({"router_problems": ("no handshake",)}, "the master h1 cannot report to a router: no handshake"),
+        ({"leader": 1, "term": 4}, "the masters do not agree on the leader"),
+        ({"pid": 7}, "the slave h1 watches pid 0, but its master has pid 7"),
+    ],
+)
+def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, object], problem: str) -> None:
+    first, *others = healthy().masters
+    (found,) = dataclasses.replace(healthy(), masters=(dataclasses.replace(first, **change), *others)).problems()
+    assert re.fullmatch(problem, found)

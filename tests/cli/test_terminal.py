@@ -1,41 +1,20 @@
 """`sns shell` on a terminal: editing, history, completion, and posts above the line being typed."""
 
-import asyncio
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.cli.conftest import Service
 from tests.cli.terminal import Terminal
-from tinysns.client import Client
-
-
-async def _meet(service: Service) -> None:
-    async with Client(service.cluster.router_addresses) as client:
-        session = client.session()
-        for user in ("ann", "bob"):
-            await session.login(user)
-
-
-async def _post(service: Service, text: str) -> None:
-    async with Client(service.cluster.router_addresses) as client:
-        await client.session().post("ann", [text])
-
-
-async def _stored(service: Service, author: str, texts: list[str]) -> None:
-    """Returns once these are the posts of this author: a line is shown before it is stored."""
-    end = time.monotonic() + 60
-    while [post.text for post in service.cluster.model.posts if post.author == author] != texts:
-        assert time.monotonic() < end, f"not stored within a minute: {texts}"
-        await asyncio.sleep(0.02)
+from tests.client.double import Service
+from tests.waiting import until
+from tinysns.domain.writes import Login, Post
 
 
 @pytest.fixture
 def bob(service: Service, tmp_path: Path) -> Iterator[Callable[[], Terminal]]:
     """Opens bob's shell, again and again, at the first prompt; ann is there, too."""
-    service.do(_meet(service))
+    service.write(Login("ann"), Login("bob"))
     opened = list[Terminal]()
 
     def shell() -> Terminal:
@@ -82,20 +61,20 @@ def test_posts_appear_above_the_line_being_typed(service: Service, tmp_path: Pat
     terminal = bob()
     terminal.type("follow ann\r")
     terminal.sees("Command completed successfully")
-    service.do(_post(service, "old"))
+    service.write(Post("ann", ("old",)))
     terminal.type("timeline\r")
     terminal.sees("Now you are in the timeline\n")
     terminal.sees(">> old\n")
     terminal.type("half a l")
     terminal.sees("half a l")
-    service.do(_post(service, "look \x1b[31mred\x07"))
+    service.write(Post("ann", ("look \x1b[31mred\x07",)))
     terminal.sees("ann(Thu Jan  1 00:00:00 1970) >> look \N{REPLACEMENT CHARACTER}[31mred\N{REPLACEMENT CHARACTER}\n")
     terminal.sees("> half a l")
     assert b"\x1b[31m" not in terminal.raw
     assert b"\x07" not in terminal.raw
     terminal.type("ine\r")
     terminal.sees("> half a line\n")
-    service.do(_stored(service, "bob", ["half a line"]))
+    service.do(until(lambda: [p.text for p in service.cluster.model.posts if p.author == "bob"] == ["half a line"]))
     terminal.type("\x03")
     terminal.sees("Cmd> ")
     written = "".join(path.read_text() for path in (tmp_path / "tinysns").iterdir())
@@ -112,7 +91,7 @@ def test_pasted_lines_are_posts_and_what_is_no_text_is_refused(service: Service,
     terminal.sees("sns: not posted: a post must be text that UTF-8 can hold")
     terminal.type("three\r\x04")  # the end waits for the answer
     assert terminal.ended() == 0
-    assert [p.text for p in service.cluster.model.posts] == ["one", "two", "three"]
+    assert service.cluster.posted == ["one", "two", "three"]
 
 
 def test_interrupt_drops_the_line_and_then_ends_it(bob: Callable[[], Terminal]) -> None:

@@ -7,9 +7,10 @@ allows: lost commands (GAP), answers lost behind their effect, silence, refusals
 import asyncio
 import itertools
 import random
+import socket
+import threading
 import time
-from collections.abc import AsyncIterator
-from types import TracebackType
+from collections.abc import AsyncIterator, Coroutine
 from typing import Any, Self
 
 import grpc
@@ -40,6 +41,9 @@ Context = Any  # grpc.aio.ServicerContext[Any, Any]
 Commands = AsyncIterator[sns_pb2.Command]
 
 
+_never_listens = socket.socket()
+_never_listens.bind(("127.0.0.1", 0))
+NOWHERE = f"127.0.0.1:{_never_listens.getsockname()[1]}"  # refuses each connection
 FULL_SECONDS = 0.05  # which a master that is full asks for
 
 
@@ -343,9 +347,7 @@ class Cluster:
             await process.start()
         return self
 
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         await asyncio.gather(*(process.kill() for process in self._processes()))
 
     def _processes(self) -> "itertools.chain[Process]":
@@ -408,3 +410,27 @@ class Cluster:
             if self.random.random() < probability:
                 return name
         return ""
+
+
+class Service:
+    """A `Cluster` in a thread of its own, for tests that block. `do` runs a coroutine there."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._loop.run_forever, name="double")
+        self._thread.start()
+        self.cluster = self.do(Cluster().__aenter__())
+
+    def do(self, work: Coroutine[Any, Any, Any]) -> Any:
+        return asyncio.run_coroutine_threadsafe(work, self._loop).result(60)
+
+    def write(self, *writes: Write) -> None:
+        self._loop.call_soon_threadsafe(self.cluster.write, *writes)
+
+    def stop(self) -> None:
+        try:
+            self.do(self.cluster.__aexit__(None, None, None))
+        finally:
+            self._loop.call_soon_threadsafe(self._loop.stop)
+            self._thread.join()
+            self._loop.close()

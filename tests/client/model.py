@@ -1,13 +1,14 @@
 """The reference model: users, follows, posts and sessions in memory, shared by all masters of a double."""
 
 import asyncio
+from bisect import bisect
 from dataclasses import dataclass, field
 
 from tinysns.domain.positions import end_of, position_at
 from tinysns.domain.writes import Outcome
 from tinysns.wire.v1 import sns_pb2
 
-_BEGINNING, _END = 0, 1 << 64
+_END = 1 << 64
 
 
 @dataclass
@@ -90,9 +91,8 @@ class Model:
     def timeline(self, user: str, after_position: int, most: int) -> list[sns_pb2.TimelinePost]:
         return [
             post
-            for post in self.posts
-            if post.position > after_position
-            and any(since < post.position < until for since, until in self.follows.get((user, post.author), ()))
+            for post in self.posts[bisect(self.posts, after_position, key=lambda post: post.position) :]
+            if any(since < post.position < until for since, until in self.follows.get((user, post.author), ()))
         ][:most]
 
     def newest(self, user: str, most: int) -> list[sns_pb2.TimelinePost]:

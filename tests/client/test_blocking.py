@@ -1,6 +1,5 @@
 """BlockingClient offers all calls to scripts that have no event loop."""
 
-import asyncio
 import gc
 import os
 import signal
@@ -11,7 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.client.double import Cluster
+from tests.client.double import NOWHERE, Cluster, Service
+from tests.routing.support import free_address
 from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking, routes
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.routes import Routes
@@ -19,19 +19,9 @@ from tinysns.client.routes import Routes
 
 @pytest.fixture(name="cluster")
 def _cluster() -> Iterator[Cluster]:
-    """A double that runs in a thread of its own, so that a test may block."""
-    loop = asyncio.new_event_loop()
-    thread = threading.Thread(target=loop.run_forever)
-    thread.start()
-    cluster = Cluster()
-    try:
-        asyncio.run_coroutine_threadsafe(cluster.__aenter__(), loop).result(60)
-        yield cluster
-    finally:
-        asyncio.run_coroutine_threadsafe(cluster.__aexit__(None, None, None), loop).result(60)
-        loop.call_soon_threadsafe(loop.stop)
-        thread.join()
-        loop.close()
+    service = Service()
+    yield service.cluster
+    service.stop()
 
 
 def test_a_script_from_login_to_timeline(cluster: Cluster) -> None:
@@ -57,7 +47,7 @@ def test_any_number_of_posts_in_one_call(cluster: Cluster) -> None:
     with BlockingClient(cluster.router_addresses) as client:
         client.login("ada")
         assert client.post_all("ada", (str(n) for n in range(5000))) == 5000
-        assert [post.text for post in cluster.model.posts] == [str(n) for n in range(5000)]
+        assert cluster.posted == [str(n) for n in range(5000)]
         assert client.post_all("ada", ()) == 0
         with pytest.raises(Definite, match="65536") as caught:
             client.post_all("ada", (*map(str, range(640)), "x" * 70_000, "never"))
@@ -143,7 +133,7 @@ def test_behind_a_fork_one_sentence_says_what_to_do_and_the_parent_goes_on(clust
 
 
 def test_without_its_context_one_sentence_says_what_to_do() -> None:
-    client = BlockingClient(["127.0.0.1:1"])
+    client = BlockingClient([NOWHERE])
     for call in (lambda: client.login("ada"), lambda: client.list("ada"), lambda: next(client.timeline("ada"))):
         with pytest.raises(RuntimeError, match="is not connected; use: with"):
             call()
@@ -151,12 +141,12 @@ def test_without_its_context_one_sentence_says_what_to_do() -> None:
 
 def test_masters_that_cannot_be_reached_are_named(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A router may tell addresses of a network in which this machine is not."""
-    elsewhere = Route(("127.0.0.1:1", "127.0.0.1:2"), "127.0.0.1:1", 1, tuple(cluster.router_addresses))
+    elsewhere = Route((NOWHERE, free_address()), NOWHERE, 1, tuple(cluster.router_addresses))
     monkeypatch.setattr(routes, "decode", lambda _: elsewhere)
     limits = Limits(deadline_seconds=0.3, try_seconds=0.1)
     with BlockingClient(cluster.router_addresses, limits=limits) as client:
         for call in (lambda: client.login("ada"), lambda: client.list("ada"), lambda: client.history("ada")):
-            with pytest.raises(Definite, match=r"127\.0\.0\.1:1, 127\.0\.0\.1:2"):
+            with pytest.raises(Definite, match=", ".join(elsewhere.order)):
                 call()
 
 
@@ -170,7 +160,7 @@ def test_without_a_service_it_gives_up_after_the_limit_that_it_was_given(monkeyp
     monkeypatch.setattr(Routes, "find", watched)
     with (
         pytest.raises(Unreachable, match="nothing listens there"),
-        BlockingClient(["127.0.0.1:1"], limits=Limits(connect_seconds=2.0)),
+        BlockingClient([NOWHERE], limits=Limits(connect_seconds=2.0)),
     ):
         pass
     assert asked == [2.0]

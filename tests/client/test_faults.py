@@ -7,9 +7,9 @@ import pytest
 
 from tests.client.double import Cluster
 from tinysns.client import Client, Limits, Session
-from tinysns.domain.writes import Outcome, Post
+from tinysns.domain.writes import Follow, Login, Outcome, Post
 
-AUTHORS = ("ada", "bob")
+AUTHORS, READERS = ("ada", "bob"), ("reader", "other")
 POSTS_EACH = 600
 PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so many problems, and no write may fail
 
@@ -18,11 +18,11 @@ PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so man
 async def test_everything_arrives_once_and_in_order(seed: int) -> None:
     chance = random.Random(seed)
     async with Cluster(seed, routers=2) as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        await _befriend(client.session())
+        cluster.write(*map(Login, AUTHORS + READERS), *(Follow(r, author) for r in READERS for author in AUTHORS))
         cluster.unruly = True
         cluster.faults = {"lose the command": 0.01, "lose the answer": 0.01, "refuse": 0.01, "be late": 0.01}
         problems = asyncio.create_task(_problem(cluster, chance))
-        reading = [asyncio.create_task(_read(client, reader)) for reader in ("reader", "other")]
+        reading = [asyncio.create_task(_read(client, reader)) for reader in READERS]
         try:
             await asyncio.gather(
                 *(_write(client.session(window=chance.choice((1, 8, 64))), a, chance) for a in AUTHORS)
@@ -32,20 +32,12 @@ async def test_everything_arrives_once_and_in_order(seed: int) -> None:
             for task in (problems, *reading):
                 task.cancel()
             await asyncio.gather(problems, *reading, return_exceptions=True)
-        written = [p.text for p in cluster.model.posts]
+        written = cluster.posted
         assert len(written) == len(AUTHORS) * POSTS_EACH
         for texts in received:
             assert texts == written
         for author in AUTHORS:
             assert [t for t in written if t.startswith(author)] == [f"{author} {n}" for n in range(POSTS_EACH)]
-
-
-async def _befriend(session: Session) -> None:
-    for user in (*AUTHORS, "reader", "other"):
-        await session.login(user)
-    for author in AUTHORS:
-        await session.follow("reader", author)
-        await session.follow("other", author)
 
 
 async def _write(session: Session, author: str, chance: random.Random) -> None:

@@ -1,12 +1,12 @@
 """A client uses the first router that answers, then follows the route with the newest term."""
 
 import asyncio
-import socket
 from contextlib import aclosing
 
 import pytest
 
-from tests.client.double import Cluster
+from tests.client.conftest import PATIENT
+from tests.client.double import NOWHERE, Cluster
 from tests.waiting import until
 from tinysns.client import Client, Limits, Unreachable
 from tinysns.client import links as links_module
@@ -14,7 +14,6 @@ from tinysns.client import routes as routes_module
 from tinysns.domain.addresses import BadAddress
 
 IMPATIENT = Limits(connect_seconds=5.0)
-PATIENT = Limits(deadline_seconds=60.0, try_seconds=60.0, connect_seconds=60.0)
 
 
 @pytest.mark.parametrize("how", ["kill", "hang"])
@@ -90,10 +89,10 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses) as client:
         first, second = cluster.routers
         cluster.elect()
-        await _note_log_index(client, 2)
+        await _route_has(client, 2)
         first.term = 1
         cluster.elect()
-        await _note_log_index(client, 3)
+        await _route_has(client, 3)
         assert second.stays
 
 
@@ -102,51 +101,55 @@ async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monke
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
         async with Client(cluster.router_addresses) as client:
-            await _note_log_index(client, 70)
+            await _route_has(client, 70)
             cluster.term = 1  # founded again
             cluster.elect()
             told = sum(len(router.stays) for router in cluster.routers)
             await until(lambda: sum(len(router.stays) for router in cluster.routers) >= told + 4)
             assert client.route.term == 70, "it looked for a router that tells something else"
             monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 0.5)
-            await _note_log_index(client, 2)
+            await _route_has(client, 2)
             assert client.route.leader == cluster.leader.address
 
 
-async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_while_it_serves() -> None:
-    async with Cluster() as cluster:
-        leader, primary, other = cluster.masters
-        cluster.primary = primary
-        async with Client(cluster.router_addresses, limits=PATIENT) as client:
-            await cluster.met_by(client)
-            session = client.session()
+async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_while_it_serves(cluster: Cluster) -> None:
+    leader, primary, other = cluster.masters
+    cluster.primary = primary
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        session = client.session()
+        await session.login("ada")
+        assert session.master == primary.address
+        async with aclosing(client.timeline_batches("ada", heartbeat_ms=200)) as batches:
+            await anext(batches)
+            cluster.primary = other  # the router would send a new client there
+            cluster.tell_routers()
+            await _route_has(client, 1, other.address)
             await session.login("ada")
-            assert session.master == primary.address
-            async with aclosing(client.timeline_batches("ada", heartbeat_ms=200)) as batches:
-                await anext(batches)
-                cluster.primary = other  # the router would send a new client there
-                cluster.tell_routers()
-                await _note_log_index(client, 1, other.address)
-                await session.login("ada")
-                await anext(batches)
-            assert session.master == primary.address
-            assert primary.timelines == 1
-            await until(lambda: cluster.routers[0].stays == [primary.address])
-            await primary.kill()
-            await session.login("ada")
-            assert session.master in (leader.address, other.address)
+            await anext(batches)
+        assert session.master == primary.address
+        assert primary.timelines == 1
+        await until(lambda: cluster.routers[0].stays == [primary.address])
+        await primary.kill()
+        await session.login("ada")
+        assert session.master in (leader.address, other.address)
 
 
 async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(routes_module, "_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
-    async with Cluster(routers=2) as cluster:
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"SSH-2.0-OpenSSH_9.2\r\n")
+
+    async with Cluster(routers=2) as cluster, await asyncio.start_server(greet, "127.0.0.1", 0) as other:
         master = cluster.masters[0].address
         empty, hung = cluster.routers
         empty.empty = True
         hung.hang()
         wrong = {
             master: f"no router answers (tried {master}: another kind of server listens there",
-            "127.0.0.1:1": "127.0.0.1:1: nothing listens there",
+            f"127.0.0.1:{other.sockets[0].getsockname()[1]}": "check the port",
+            NOWHERE: f"no router answers (tried {NOWHERE}: nothing listens there",
             empty.address: "no router knows a master, is the service running",
             hung.address: "no answer in time",
         }
@@ -154,17 +157,6 @@ async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pyt
         assert [type(error) for error in said] == [Unreachable] * len(wrong)
         for error, sentence in zip(said, wrong.values(), strict=True):
             assert sentence in str(error)
-
-
-async def test_something_else_that_listens_on_the_port_is_called_that() -> None:
-    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(b"SSH-2.0-OpenSSH_9.2\r\n")
-
-    server = await asyncio.start_server(greet, "127.0.0.1", 0, family=socket.AF_INET)
-    async with server:
-        port = server.sockets[0].getsockname()[1]
-        with pytest.raises(Unreachable, match="check the port"):
-            await _enter(f"127.0.0.1:{port}")
 
 
 @pytest.mark.parametrize("address", ["h1:3010", "10.0.0.1", "", "http://10.0.0.1:3010"])
@@ -176,26 +168,24 @@ def test_an_invalid_address_is_refused_at_once(address: str) -> None:
         asyncio.run(make())
 
 
-async def test_without_its_context_one_sentence_says_what_to_do() -> None:
-    async with Cluster() as cluster:
-        never, left = Client(cluster.router_addresses), Client(cluster.router_addresses)
-        async with left:
-            pass
-        for client in (never, left):
+async def test_without_its_context_one_sentence_says_what_to_do(cluster: Cluster) -> None:
+    never, left = Client(cluster.router_addresses), Client(cluster.router_addresses)
+    async with left:
+        pass
+    for client in (never, left):
+        with pytest.raises(RuntimeError, match="is not connected; use: async with"):
+            await client.session().login("ada")
+        for call in (client.list("ada"), client.history("ada"), anext(client.timeline("ada"))):
             with pytest.raises(RuntimeError, match="is not connected; use: async with"):
-                await client.session().login("ada")
-            for call in (client.list("ada"), client.history("ada"), anext(client.timeline("ada"))):
-                with pytest.raises(RuntimeError, match="is not connected; use: async with"):
-                    await call
+                await call
 
 
-async def test_a_session_can_be_created_before_the_context() -> None:
-    async with Cluster() as cluster:
-        client = Client(cluster.router_addresses)
-        session = client.session()
-        async with client:
-            await session.login("ada")
-            assert (await client.list("ada")).users == ("ada",)
+async def test_a_session_can_be_created_before_the_context(cluster: Cluster) -> None:
+    client = Client(cluster.router_addresses)
+    session = client.session()
+    async with client:
+        await session.login("ada")
+        assert (await client.list("ada")).users == ("ada",)
 
 
 async def _enter(router: str) -> None:
@@ -203,5 +193,5 @@ async def _enter(router: str) -> None:
         pass
 
 
-async def _note_log_index(client: Client, term: int, primary: str = "") -> None:
+async def _route_has(client: Client, term: int, primary: str = "") -> None:
     await until(lambda: client.route.term == term and primary in ("", client.route.primary))

@@ -9,37 +9,35 @@ import grpc
 import pytest
 import uvloop
 
+from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import FULL_SECONDS, Cluster, Context, Master
 from tests.waiting import until
-from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Unreachable, links, routes
+from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable, links, routes
 from tinysns.client import session as session_module
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
 from tinysns.wire.v1 import sns_pb2
 
 QUICK = Limits(deadline_seconds=2.0, try_seconds=0.1)  # for what must give up
-PATIENT = Limits(deadline_seconds=120.0, try_seconds=120.0)  # so that whoever waits for a try waits in vain
-SOON_SECONDS = 60.0  # much less than that, however busy this machine is
 
 
-async def test_writes_are_answered_with_what_came_of_them() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        assert (await session.login("ada")).outcome is Outcome.DONE
-        assert (await session.login("ada")).outcome is Outcome.WELCOME_BACK
-        await session.login("bob")
+async def test_writes_are_answered_with_what_came_of_them(client: Client) -> None:
+    session = client.session()
+    assert (await session.login("ada")).outcome is Outcome.DONE
+    assert (await session.login("ada")).outcome is Outcome.WELCOME_BACK
+    await session.login("bob")
+    await session.follow("bob", "ada")
+    with pytest.raises(Refusal, match="'bob' follows 'ada' already") as caught:
         await session.follow("bob", "ada")
-        with pytest.raises(Refusal, match="'bob' follows 'ada' already") as caught:
-            await session.follow("bob", "ada")
-        assert caught.value.outcome is Outcome.ALREADY_FOLLOWING
-        assert caught.value.definite
-        with pytest.raises(Refusal, match="'eve' has never logged in"):
-            await session.post("eve", ["x"])
-        first = await session.post("ada", ["one", "two"])
-        assert [(p.position, p.text) for p in await client.history("bob")] == [(first, "one"), (first + 1, "two")]
-        listing = await client.list("ada")
-        assert listing.followers == ("ada", "bob")
-        assert listing.following == ()
+    assert caught.value.outcome is Outcome.ALREADY_FOLLOWING
+    assert caught.value.definite
+    with pytest.raises(Refusal, match="'eve' has never logged in"):
+        await session.post("eve", ["x"])
+    first = await session.post("ada", ["one", "two"])
+    assert [(p.position, p.text) for p in await client.history("bob")] == [(first, "one"), (first + 1, "two")]
+    listing = await client.list("ada")
+    assert listing.followers == ("ada", "bob")
+    assert listing.following == ()
 
 
 async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -83,65 +81,59 @@ async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPat
     assert len(asked) == 1
 
 
-async def test_malformed_input_never_gets_a_number() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        with pytest.raises(Definite, match="a user name has 1 to 64"):
-            await session.login("no spaces")
-        with pytest.raises(Definite, match="1 to 65536 bytes"):
-            await session.post("ada", [""])
-        await session.login("ada")
-        assert cluster.model.index == 1
+async def test_malformed_input_never_gets_a_number(cluster: Cluster, client: Client) -> None:
+    session = client.session()
+    with pytest.raises(Definite, match="a user name has 1 to 64"):
+        await session.login("no spaces")
+    with pytest.raises(Definite, match="1 to 65536 bytes"):
+        await session.post("ada", [""])
+    await session.login("ada")
+    assert cluster.model.index == 1
 
 
-async def test_the_window_bounds_what_is_in_flight() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session(window=2)
-        await session.login("ada")
-        for master in cluster.masters:
-            master.hang()
-        answers = [session.submit(Post("ada", ("x",))) for _ in range(2)]
-        with pytest.raises(RuntimeError, match="no room"):
-            session.submit(Post("ada", ("y",)))
-        with pytest.raises(Unreachable):
-            await session.room(deadline_seconds=0.05)
-        for master in cluster.masters:
-            master.resume()
-        assert [(await a).outcome for a in answers] == [Outcome.DONE] * 2
-        await session.room()
+async def test_the_window_bounds_what_is_in_flight(cluster: Cluster, client: Client) -> None:
+    session = client.session(window=2)
+    await session.login("ada")
+    cluster.hang_masters()
+    answers = [session.submit(Post("ada", ("x",))) for _ in range(2)]
+    with pytest.raises(RuntimeError, match="no room"):
+        session.submit(Post("ada", ("y",)))
+    with pytest.raises(Unreachable):
+        await session.room(deadline_seconds=0.05)
+    cluster.resume_masters()
+    assert [(await a).outcome for a in answers] == [Outcome.DONE] * 2
+    await session.room()
 
 
-async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        await cluster.met_by(client)
-        session = client.session(window=1)
-        cluster.leader.hang()
-        session.submit(Login("ada"))
-        given, submit = list[float | None](), session.submit
+@patient
+async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(
+    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = client.session(window=1)
+    cluster.leader.hang()
+    session.submit(Login("ada"))
+    given, submit = list[float | None](), session.submit
 
-        def noted(write: Write, deadline_seconds: float | None = None) -> asyncio.Future[Answer]:
-            given.append(deadline_seconds)
-            return submit(write, deadline_seconds)
+    def noted(write: Write, deadline_seconds: float | None = None) -> asyncio.Future[Answer]:
+        given.append(deadline_seconds)
+        return submit(write, deadline_seconds)
 
-        monkeypatch.setattr(session, "submit", noted)
-        waiting = asyncio.create_task(session.login("bob"))
-        await asyncio.sleep(0.2)
-        cluster.leader.resume()
-        await waiting
-        assert given[0] is not None
-        assert given[0] < PATIENT.deadline_seconds - 0.1
+    monkeypatch.setattr(session, "submit", noted)
+    waiting = asyncio.create_task(session.login("bob"))
+    await asyncio.sleep(0.2)
+    cluster.leader.resume()
+    await waiting
+    assert given[0] is not None
+    assert given[0] < PATIENT.deadline_seconds - 0.1
 
 
-async def test_killed_leader_costs_no_write_and_no_timeout() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        await cluster.met_by(client)
-        session = client.session()
-        await session.login("ada")
-        assert session.master == cluster.leader.address
-        await cluster.leader.kill()
-        async with asyncio.timeout(SOON_SECONDS):
-            await session.post("ada", ["after"])
-        assert session.master == cluster.masters[1].address
+@patient
+async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, session: Session) -> None:
+    assert session.master == cluster.leader.address
+    await cluster.leader.kill()
+    async with asyncio.timeout(SOON_SECONDS):
+        await session.post("ada", ["after"])
+    assert session.master == cluster.masters[1].address
 
 
 async def test_hung_leader_is_left_after_one_try() -> None:
@@ -159,111 +151,91 @@ async def test_hung_leader_is_left_after_one_try() -> None:
         assert session.master == cluster.masters[1].address
 
 
-async def test_session_goes_where_the_leader_goes_without_losing_order() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        await cluster.met_by(client)
-        session = client.session()
-        await session.login("ada")
-        answers = []
-        for n in range(300):
-            await session.room()
-            answers.append(session.submit(Post("ada", (str(n),))))
-            if n == 150:
-                cluster.elect()
-        await asyncio.gather(*answers)
-        await until(lambda: client.route.leader == cluster.leader.address)
-        await session.login("ada")  # the news may have come behind the last post
-        assert session.master == cluster.leader.address
-        assert [p.text for p in cluster.model.posts] == [str(n) for n in range(300)]
+@patient
+async def test_session_goes_where_the_leader_goes_without_losing_order(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    answers = []
+    for n in range(300):
+        await session.room()
+        answers.append(session.submit(Post("ada", (str(n),))))
+        if n == 150:
+            cluster.elect()
+    await asyncio.gather(*answers)
+    await until(lambda: client.route.leader == cluster.leader.address)
+    await session.login("ada")  # the news may have come behind the last post
+    assert session.master == cluster.leader.address
+    assert cluster.posted == [str(n) for n in range(300)]
 
 
-async def test_write_that_was_sent_and_not_answered_is_indefinite_and_its_successors_go_on() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        for master in cluster.masters:
-            master.hang()
-        with pytest.raises(Indefinite, match="may still take effect"):
-            await session.submit(Post("ada", ("given up",)), QUICK.deadline_seconds)
-        for master in cluster.masters:
-            master.resume()
-        await session.post("ada", ["next"])
-        assert [p.text for p in cluster.model.posts] == ["given up", "next"]
+async def test_write_that_was_sent_and_not_answered_is_indefinite_and_its_successors_go_on(
+    cluster: Cluster, session: Session
+) -> None:
+    cluster.hang_masters()
+    with pytest.raises(Indefinite, match="may still take effect"):
+        await session.submit(Post("ada", ("given up",)), QUICK.deadline_seconds)
+    cluster.resume_masters()
+    await session.post("ada", ["next"])
+    assert cluster.posted == ["given up", "next"]
 
 
-async def test_write_that_was_never_sent_is_definite() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await asyncio.gather(*(master.kill() for master in cluster.masters))
-        await until(lambda: not client.connected)
-        with pytest.raises(Definite, match="not sent"):
-            await session.submit(Login("ada"), QUICK.deadline_seconds)
-        await asyncio.gather(*(master.start() for master in cluster.masters))
-        assert (await session.login("bob")).outcome is Outcome.DONE
-        assert list(cluster.model.users) == ["bob"]
+async def test_write_that_was_never_sent_is_definite(cluster: Cluster, client: Client) -> None:
+    session = client.session()
+    await cluster.kill_masters()
+    await until(lambda: not client.connected)
+    with pytest.raises(Definite, match="not sent"):
+        await session.submit(Login("ada"), 0.2)
+    await cluster.start_masters()
+    assert (await session.login("bob")).outcome is Outcome.DONE
+    assert list(cluster.model.users) == ["bob"]
 
 
-async def test_an_overloaded_service_is_retried_only_after_its_delay() -> None:
+async def test_an_overloaded_service_is_retried_only_after_its_delay(cluster: Cluster, session: Session) -> None:
     """Else those who are refused would be most of the load."""
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        cluster.faults = {"be full": 1.0}
-        began, before = time.monotonic(), sum(master.streams for master in cluster.masters)
-        answer = session.submit(Post("ada", ("patience",)), 60)
-        await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
-        assert time.monotonic() - began >= 4 * FULL_SECONDS
-        cluster.faults = {}
-        assert (await answer).outcome is Outcome.DONE
+    cluster.faults = {"be full": 1.0}
+    began, before = time.monotonic(), sum(master.streams for master in cluster.masters)
+    answer = session.submit(Post("ada", ("patience",)), 60)
+    await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
+    assert time.monotonic() - began >= 4 * FULL_SECONDS
+    cluster.faults = {}
+    assert (await answer).outcome is Outcome.DONE
 
 
-async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        cluster.forgotten = set(cluster.model.sessions)
-        await session.post("ada", ["under a new session"])
-        assert [p.text for p in cluster.model.posts] == ["under a new session"]
+async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(cluster: Cluster, session: Session) -> None:
+    cluster.forgotten = set(cluster.model.sessions)
+    await session.post("ada", ["under a new session"])
+    assert cluster.posted == ["under a new session"]
 
 
-async def test_an_expired_session_is_indefinite_for_a_retried_write() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        for master in cluster.masters:
-            master.hang()
-        answer = session.submit(Post("ada", ("tried twice",)))
-        await until(lambda: session.master not in ("", cluster.masters[0].address))
-        cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
-        for master in cluster.masters:
-            master.resume()
-        with pytest.raises(Indefinite, match="has expired"):
-            await answer
-        await session.post("ada", ["next"])
-        assert [p.text for p in cluster.model.posts][-1] == "next"
+async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Cluster, session: Session) -> None:
+    cluster.hang_masters()
+    answer = session.submit(Post("ada", ("tried twice",)))
+    await until(lambda: session.master not in ("", cluster.masters[0].address))
+    cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
+    cluster.resume_masters()
+    with pytest.raises(Indefinite, match="has expired"):
+        await answer
+    await session.post("ada", ["next"])
+    assert cluster.posted[-1] == "next"
 
 
-async def test_invalid_on_the_wire_fails_that_write_only() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        cluster.invalid_text = "bad"
-        answers = [session.submit(Post("ada", (text,))) for text in ("a", "bad", "b", "c")]
-        results = await asyncio.gather(*answers, return_exceptions=True)
-        assert [type(r) for r in results] == [Answer, Definite, Answer, Answer]
-        assert str(results[1]) == "that text is not wanted here"
-        assert [p.text for p in cluster.model.posts] == ["a", "b", "c"]
+async def test_invalid_on_the_wire_fails_that_write_only(cluster: Cluster, session: Session) -> None:
+    cluster.invalid_text = "bad"
+    answers = [session.submit(Post("ada", (text,))) for text in ("a", "bad", "b", "c")]
+    results = await asyncio.gather(*answers, return_exceptions=True)
+    assert [type(r) for r in results] == [Answer, Definite, Answer, Answer]
+    assert str(results[1]) == "that text is not wanted here"
+    assert cluster.posted == ["a", "b", "c"]
 
 
-async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_on() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        cluster.newer_text = "new"
-        answers = [session.submit(Post("ada", (text,))) for text in ("a", "new", "b")]
-        results = await asyncio.gather(*answers, return_exceptions=True)
-        assert [type(r) for r in results] == [Answer, UnknownOutcome, Answer]
-        assert not results[1].definite
+async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_on(
+    cluster: Cluster, session: Session
+) -> None:
+    cluster.newer_text = "new"
+    answers = [session.submit(Post("ada", (text,))) for text in ("a", "new", "b")]
+    results = await asyncio.gather(*answers, return_exceptions=True)
+    assert [type(r) for r in results] == [Answer, UnknownOutcome, Answer]
+    assert not results[1].definite
 
 
 async def test_an_unreferenced_session_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -302,88 +274,81 @@ def test_a_session_can_write_at_the_very_moment_when_it_would_rest() -> None:
     uvloop.run(write())
 
 
-async def test_lost_command_is_sent_again_as_soon_as_its_successor_is_refused() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+@patient
+async def test_lost_command_is_sent_again_as_soon_as_its_successor_is_refused(
+    cluster: Cluster, session: Session
+) -> None:
+    cluster.faults = {"lose the command": 1.0}
+    lost = session.submit(Post("ada", ("lost",)))
+    await until(lambda: cluster.lost == 1)
+    cluster.faults = {}
+    async with asyncio.timeout(SOON_SECONDS):
+        await asyncio.gather(lost, session.submit(Post("ada", ("next",))))
+    assert cluster.posted == ["lost", "next"]
+
+
+async def test_concurrent_calls_take_effect_in_their_order_also_when_the_window_is_full(
+    cluster: Cluster, client: Client
+) -> None:
+    session = client.session(window=2)
+    await session.login("ada")
+    posts: list[asyncio.Task[int]] = []
+    for n in range(200):
+        posts.append(asyncio.create_task(session.post("ada", [str(n)])))
+        if n % 10 == 0:
+            await posts[n // 2]  # answers come in between, and with each some room
+    await asyncio.gather(*posts)
+    assert cluster.posted == [str(n) for n in range(200)]
+
+
+async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Cluster, session: Session) -> None:
+    cluster.hang_masters()
+    answers = [session.submit(Post("ada", ("x",)), QUICK.deadline_seconds) for _ in range(3)]
+    answers[2].cancel()
+    async with asyncio.timeout(SOON_SECONDS):
+        await session.drain()
+    assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
+
+
+async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client: Client) -> None:
+    session = client.session(window=4)
+    await session.login("ada")
+    assert await session.post_all("ada", map(str, range(1000))) == 1000
+    with pytest.raises(Refusal, match="never logged in") as refused:
+        await session.post_all("eve", map(str, range(1000)))
+    assert refused.value.posted == 0
+
+    def texts() -> Iterator[str]:
+        for n in range(1000, 2000):
+            if n == 1500:
+                cluster.hang_masters()
+            yield str(n)
+
+    session._limits = Limits(deadline_seconds=5.0, try_seconds=0.1)
+    with pytest.raises((Indefinite, Unreachable)) as caught:
+        await session.post_all("ada", texts())
+    took_effect = len(cluster.model.posts) - 1000
+    assert not caught.value.definite
+    assert caught.value.posted <= took_effect < 1000
+    assert cluster.posted == [str(n) for n in range(1000 + took_effect)]
+
+
+async def test_closing_fails_what_is_not_answered(cluster: Cluster) -> None:
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
         session = client.session()
         await session.login("ada")
-        cluster.faults = {"lose the command": 1.0}
-        lost = session.submit(Post("ada", ("lost",)))
-        await until(lambda: cluster.lost == 1)
-        cluster.faults = {}
-        async with asyncio.timeout(SOON_SECONDS):
-            await asyncio.gather(lost, session.submit(Post("ada", ("next",))))
-        assert [p.text for p in cluster.model.posts] == ["lost", "next"]
+        cluster.leader.hang()
+        answer = session.submit(Post("ada", ("x",)))
+    with pytest.raises(Indefinite, match="closed"):
+        await answer
 
 
-async def test_concurrent_calls_take_effect_in_their_order_also_when_the_window_is_full() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session(window=2)
-        await session.login("ada")
-        posts: list[asyncio.Task[int]] = []
-        for n in range(200):
-            posts.append(asyncio.create_task(session.post("ada", [str(n)])))
-            if n % 10 == 0:
-                await posts[n // 2]  # answers come in between, and with each some room
-        await asyncio.gather(*posts)
-        assert [p.text for p in cluster.model.posts] == [str(n) for n in range(200)]
-
-
-async def test_a_write_past_its_deadline_does_not_delay_the_others() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await session.login("ada")
-        for master in cluster.masters:
-            master.hang()
-        answers = [session.submit(Post("ada", ("x",)), QUICK.deadline_seconds) for _ in range(3)]
-        answers[2].cancel()
-        async with asyncio.timeout(SOON_SECONDS):
-            await session.drain()
-        assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
-
-
-async def test_post_all_reports_its_progress_on_failure() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session(window=4)
-        await session.login("ada")
-        assert await session.post_all("ada", map(str, range(1000))) == 1000
-        with pytest.raises(Refusal, match="never logged in") as refused:
-            await session.post_all("eve", map(str, range(1000)))
-        assert refused.value.posted == 0
-
-        def texts() -> Iterator[str]:
-            for n in range(1000, 2000):
-                if n == 1500:
-                    for master in cluster.masters:
-                        master.hang()
-                yield str(n)
-
-        session._limits = Limits(deadline_seconds=5.0, try_seconds=0.1)
-        with pytest.raises((Indefinite, Unreachable)) as caught:
-            await session.post_all("ada", texts())
-        took_effect = len(cluster.model.posts) - 1000
-        assert not caught.value.definite
-        assert caught.value.posted <= took_effect < 1000
-        assert [p.text for p in cluster.model.posts] == [str(n) for n in range(1000 + took_effect)]
-
-
-async def test_closing_fails_what_is_not_answered() -> None:
-    async with Cluster() as cluster:
-        async with Client(cluster.router_addresses, limits=PATIENT) as client:
-            await cluster.met_by(client)
-            session = client.session()
-            await session.login("ada")
-            cluster.leader.hang()
-            answer = session.submit(Post("ada", ("x",)))
-        with pytest.raises(Indefinite, match="closed"):
-            await answer
-
-
-async def test_closing_while_there_is_no_master_is_no_crash() -> None:
-    async with Cluster() as cluster:
-        async with Client(cluster.router_addresses) as client:
-            await asyncio.gather(*(master.kill() for master in cluster.masters))
-            await until(lambda: not client.connected)
-            answer = client.session().submit(Login("ada"))
-            await asyncio.sleep(0)
-        with pytest.raises(Definite, match="the session was closed before the answer"):
-            await answer
+async def test_closing_while_there_is_no_master_is_no_crash(cluster: Cluster) -> None:
+    async with Client(cluster.router_addresses) as client:
+        await cluster.kill_masters()
+        await until(lambda: not client.connected)
+        answer = client.session().submit(Login("ada"))
+        await asyncio.sleep(0)
+    with pytest.raises(Definite, match="the session was closed before the answer"):
+        await answer

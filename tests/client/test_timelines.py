@@ -7,17 +7,13 @@ from contextlib import aclosing
 
 import pytest
 
+from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client import links as links_module
 from tinysns.client import routes as routes_module
 from tinysns.client.results import TimelinePost
-
-PATIENT = Limits(
-    deadline_seconds=120.0, try_seconds=120.0, connect_seconds=60.0
-)  # so that whoever waits for a try waits in vain
-SOON_SECONDS = 60.0  # much less than that, however busy this machine is
 
 
 async def _pair(session: Session) -> None:
@@ -26,39 +22,37 @@ async def _pair(session: Session) -> None:
     await session.follow("bob", "ada")
 
 
-async def test_resumes_behind_a_position() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await _pair(session)
-        first = await session.post("ada", ["1", "2", "3"])
-        assert [p.text for p in await client.history("bob", first)] == ["2", "3"]
-        assert [p.text for p in await client.history("bob", only=[cluster.masters[2].address])] == ["1", "2", "3"]
+@pytest.fixture
+async def session(session: Session) -> Session:
+    await _pair(session)
+    return session
 
 
-async def test_unknown_user_is_definite() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        with pytest.raises(Definite, match="no user 'eve'"):
-            await client.history("eve")
-        with pytest.raises(Definite, match="no user 'eve'"):
-            await client.list("eve")
+async def test_resumes_behind_a_position(cluster: Cluster, client: Client, session: Session) -> None:
+    first = await session.post("ada", ["1", "2", "3"])
+    assert [p.text for p in await client.history("bob", first)] == ["2", "3"]
+    assert [p.text for p in await client.history("bob", only=[cluster.masters[2].address])] == ["1", "2", "3"]
 
 
-async def test_an_invalid_name_fails_definitely_and_is_not_sent() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        for name in ("", "two words", "\udcff"):  # the last: what Python makes of a byte that is no UTF-8
-            with pytest.raises(Definite, match="name"):
-                await client.history(name)
-            with pytest.raises(Definite, match="name"):
-                await anext(client.timeline(name))
+async def test_unknown_user_is_definite(client: Client) -> None:
+    with pytest.raises(Definite, match="no user 'eve'"):
+        await client.history("eve")
+    with pytest.raises(Definite, match="no user 'eve'"):
+        await client.list("eve")
 
 
-async def test_a_master_that_is_full_is_left_for_another() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await _pair(session)
-        await session.post("ada", ["1"])
-        cluster.leader.full = True
-        assert [p.text for p in await client.history("bob")] == ["1"]
+async def test_an_invalid_name_fails_definitely_and_is_not_sent(client: Client) -> None:
+    for name in ("", "two words", "\udcff"):  # the last: what Python makes of a byte that is no UTF-8
+        with pytest.raises(Definite, match="name"):
+            await client.history(name)
+        with pytest.raises(Definite, match="name"):
+            await anext(client.timeline(name))
+
+
+async def test_a_master_that_is_full_is_left_for_another(cluster: Cluster, client: Client, session: Session) -> None:
+    await session.post("ada", ["1"])
+    cluster.leader.full = True
+    assert [p.text for p in await client.history("bob")] == ["1"]
 
 
 @pytest.mark.parametrize("how", ["kill", "hang", "refuse"])
@@ -138,15 +132,6 @@ async def test_routes_come_from_the_next_router_after_one_dies(monkeypatch: pyte
         await until(lambda: client.route.leader == cluster.leader.address)
 
 
-async def test_without_a_router_one_sentence_names_those_tried() -> None:
-    async with Cluster() as cluster:
-        await cluster.routers[0].kill()
-        address = cluster.router_addresses[0]
-        with pytest.raises(Unreachable, match=f"no router answers .tried {address}"):
-            async with Client([address], limits=Limits(connect_seconds=0.3)):
-                pass
-
-
 async def test_a_dead_master_is_tried_again_ever_more_seldom_and_connected_once_it_is_back(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -178,7 +163,7 @@ async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
         async with aclosing(client.timeline("bob")) as posts:
             await session.post("ada", ["before"])
             assert (await anext(posts)).text == "before"
-            await asyncio.gather(*(master.kill() for master in cluster.masters))
+            await cluster.kill_masters()
             waiting = [asyncio.ensure_future(anext(posts)), asyncio.ensure_future(session.post("ada", ["after"]))]
             await until(lambda: not client.connected and len(session._outbox))
             client._tasks.start("crash", crash())
@@ -189,45 +174,40 @@ async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
                     await client.list("ada")
 
 
-async def test_a_cursor_ahead_of_the_service_is_an_error_of_its_own() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+async def test_a_cursor_ahead_of_the_service_is_an_error_of_its_own(client: Client, session: Session) -> None:
+    last = await session.post("ada", ["1"])
+    with pytest.raises(CursorAhead, match="begin again from 0") as caught:
+        await client.history("bob", last + (1 << 20))
+    assert caught.value.definite
+    assert [p.text for p in await client.history("bob", last)] == []
+
+
+async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
+    async with aclosing(_posts(client, heartbeat_ms=400)) as posts:  # three of them are a silence
+        await anext(posts)
+        opened = [m.timelines for m in cluster.masters]  # one, unless its first message took long
+        await asyncio.sleep(1.5)  # it reads what it has got
+        assert sum(m.sent for m in cluster.masters) <= 150 * sum(opened)
+        assert [m.timelines for m in cluster.masters] == opened
+        for _ in range(599):
+            await anext(posts)
+
+
+async def test_readers_get_an_error_when_the_client_closes(cluster: Cluster) -> None:
+    async with Client(cluster.router_addresses) as client:
         session = client.session()
         await _pair(session)
-        last = await session.post("ada", ["1"])
-        with pytest.raises(CursorAhead, match="begin again from 0") as caught:
-            await client.history("bob", last + (1 << 20))
-        assert caught.value.definite
-        assert [p.text for p in await client.history("bob", last)] == []
-
-
-async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory() -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        session = client.session()
-        await _pair(session)
-        await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
-        async with aclosing(_posts(client, heartbeat_ms=400)) as posts:  # three of them are a silence
-            await anext(posts)
-            opened = [m.timelines for m in cluster.masters]  # one, unless its first message took long
-            await asyncio.sleep(1.5)  # it reads what it has got
-            assert sum(m.sent for m in cluster.masters) <= 150 * sum(opened)
-            assert [m.timelines for m in cluster.masters] == opened
-            for _ in range(599):
-                await anext(posts)
-
-
-async def test_readers_get_an_error_when_the_client_closes() -> None:
-    async with Cluster() as cluster:
-        async with Client(cluster.router_addresses) as client:
-            session = client.session()
-            await _pair(session)
-            await session.post("ada", ["1"])
-            posts = client.timeline("bob")
-            await anext(posts)
-            reading = asyncio.ensure_future(anext(posts))
-            await asyncio.sleep(0)
-        with pytest.raises(Definite, match="was closed"):
-            async with asyncio.timeout(SOON_SECONDS):
-                await reading
+        await session.post("ada", ["1"])
+        posts = client.timeline("bob")
+        await anext(posts)
+        reading = asyncio.ensure_future(anext(posts))
+        await asyncio.sleep(0)
+    with pytest.raises(Definite, match="was closed"):
+        async with asyncio.timeout(SOON_SECONDS):
+            await reading
 
 
 async def test_reads_without_a_deadline_are_answered() -> None:
@@ -239,12 +219,13 @@ async def test_reads_without_a_deadline_are_answered() -> None:
             assert await client.history("bob") == []
 
 
-async def test_the_error_includes_the_reason_of_the_masters(monkeypatch: pytest.MonkeyPatch) -> None:
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        await client.session().login("ada")
-        for master in cluster.masters:
-            master.refusing = "there is no contact with a leader"
-        monkeypatch.setattr(client, "_limits", Limits(deadline_seconds=3.0))
-        for read in (client.list, client.history):
-            with pytest.raises(Unreachable, match="no contact with a leader"):
-                await read("ada")
+async def test_the_error_includes_the_reason_of_the_masters(
+    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await client.session().login("ada")
+    for master in cluster.masters:
+        master.refusing = "there is no contact with a leader"
+    monkeypatch.setattr(client, "_limits", Limits(deadline_seconds=3.0))
+    for error in await asyncio.gather(client.list("ada"), client.history("ada"), return_exceptions=True):
+        assert isinstance(error, Unreachable)
+        assert "no contact with a leader" in str(error)

@@ -5,6 +5,7 @@ import time
 from contextlib import aclosing
 
 from tests.client.double import Cluster
+from tests.waiting import until
 from tinysns.client import Client, Limits, Wait
 
 LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, notice_seconds=1.0)
@@ -18,15 +19,11 @@ async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> 
         async with aclosing(client.timeline_batches("ada", heartbeat_ms=50)) as batches:
             await anext(batches)
             told.clear()  # a busy machine may have been slow until here
-            for master in cluster.masters:
-                await master.kill()
+            await cluster.kill_masters()
             waiting = [asyncio.ensure_future(w) for w in (session.login("ada"), client.list("ada"), anext(batches))]
-            async with asyncio.timeout(60):
-                while not told:  # noqa: ASYNC110  the hook is what is tested
-                    await asyncio.sleep(0.01)
+            await until(lambda: told)
             assert not any(future.done() for future in waiting), "it is told while they wait"
-            for master in cluster.masters:
-                await master.start()
+            await cluster.start_masters()
             await asyncio.gather(*waiting)
     begun, over = told
     assert not begun.over
@@ -71,8 +68,7 @@ async def test_a_call_that_gives_up_waits_no_longer() -> None:
         session = client.session()
         await session.login("ada")
         told.clear()  # a busy machine may have been slow until here
-        for master in cluster.masters:
-            master.hang()
+        cluster.hang_masters()
         await asyncio.gather(session.login("ada"), return_exceptions=True)
         assert [w.over for w in told] == [False, True]
         assert "does not answer" in told[0].reason

@@ -8,6 +8,7 @@ import pytest
 import raftnode
 
 from tests.master.test_founding import Interrupted, settings
+from tests.routing.support import free_address
 from tests.storage.making import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
@@ -73,16 +74,8 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
     restore(host, backup)
     assert founding.membership(host).cluster_id == NEW
     assert posts(host) == ["hello"]
-    node = raftnode.Node(
-        str(host.data / "log"),
-        1,
-        "127.0.0.1:0",
-        {1: "127.0.0.1:1", 2: "127.0.0.1:2", 3: "127.0.0.1:3"},
-        NEW,
-        1,
-        BEGIN,
-        BEGIN,
-    )
+    peers = {node: free_address() for node in (1, 2, 3)}
+    node = raftnode.Node(str(host.data / "log"), 1, peers[1], peers, NEW, 1, BEGIN, BEGIN)
     assert (node.status().first, node.status().last) == (BEGIN + 1, BEGIN)
     node.stop()
     backups.end(host.data)

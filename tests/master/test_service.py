@@ -86,13 +86,8 @@ REQUEST = pb.FetchStateRequest(cluster_id="c1", at_least_index=7)
 async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made, copy_to = list[Path](), state.copy_to
-
-    def counted(target: Path) -> int:
-        made.append(target)
-        return copy_to(target)
-
-    monkeypatch.setattr(state, "copy_to", counted)
+    copy = HeldCopy(state, monkeypatch)
+    copy.goes_on.set()
     monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", 4096)
     master, folder = service(tmp_path, state, Standing()), settings(tmp_path).data / "state"
     before = set(folder.rglob("*"))
@@ -100,7 +95,7 @@ async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
     reading = [asyncio.create_task(master.FetchState(REQUEST, context)) for context in slow]
     for context in slow:
         await context.stands_still.wait()
-    assert len(made) == 1
+    assert len(copy.made) == 1
     assert set(folder.rglob("*")) == before, "a crash now would leave nothing"
     with pytest.raises(Ended, match="readers are already fetching a snapshot; try another master"):
         await master.FetchState(REQUEST, Context())
@@ -111,7 +106,7 @@ async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
         first, size = context.chunks[0], sum(len(chunk.data) for chunk in context.chunks)
         assert (first.applied_index, first.size_bytes) == (7, size)
     await master.FetchState(REQUEST, Context())
-    assert len(made) == 2, "the first copy is gone"
+    assert len(copy.made) == 2, "the first copy is gone"
 
 
 class HeldCopy:
@@ -181,19 +176,11 @@ async def test_a_reader_gets_keepalives_while_a_large_snapshot_is_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)
-    heard, copy_to, reader = threading.Event(), state.copy_to, Context()
-
-    def large(target: Path) -> int:
-        assert heard.wait(60)
-        return copy_to(target)
-
-    async def write(chunk: pb.StateChunk) -> None:
-        reader.chunks.append(chunk)
-        heard.set()
-
-    monkeypatch.setattr(state, "copy_to", large)
-    monkeypatch.setattr(reader, "write", write)
-    await service(tmp_path, state, Standing()).FetchState(REQUEST, reader)
+    copy, reader = HeldCopy(state, monkeypatch), Context()
+    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, reader))
+    await until(lambda: reader.chunks)
+    copy.goes_on.set()
+    await reading
     assert reader.chunks[0] == pb.StateChunk()
     assert max(chunk.applied_index for chunk in reader.chunks) == 7
 

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 import grpc
 
@@ -20,21 +19,10 @@ from tinysns.local.ports import free_ports
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
-T = TypeVar("T")
-
 SOURCES = Path(__file__).parents[2] / "src"
 FAKE_MASTER = Path(__file__).with_name("fake_master.py")
 DEADLINE_SECONDS = 60.0
 SILENCE_SECONDS = 3.0  # a master speaks each 0.2 s, and a busy machine may keep it from doing so for a while
-
-
-async def until(what: str, look: Callable[[], T | None]) -> T:
-    """For what makes no event. Fails with `what` after the deadline."""
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while not (found := look()):
-        assert time.monotonic() < deadline, f"waited {DEADLINE_SECONDS} s in vain: {what}"
-        await asyncio.sleep(0.005)
-    return found
 
 
 def environment(**more: str) -> dict[str, str]:
@@ -60,9 +48,8 @@ class MasterStart:
 class Host:
     """One host with its slave and a fake master."""
 
-    def __init__(self, folder: Path, **settings: float) -> None:
+    def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.settings = settings
         slave, master, peer, router = free_ports(4)
         self.address, self.peer, self.router = (f"127.0.0.1:{p}" for p in (slave, peer, router))
         self.master_address = f"127.0.0.1:{master}"
@@ -78,14 +65,13 @@ class Host:
         (self.folder / "behaviour").write_text(behaviour)
 
     def write_config(self, **settings: object) -> None:
-        """`settings` replace what is there."""
+        """`settings`: those that differ from the defaults."""
         values = {
             "name": "h1",
             "listen": self.address,
             "runtime": str(self.folder),
             "routers": [self.router],
             "master_command": [sys.executable, str(FAKE_MASTER), str(self.folder)],
-            **self.settings,
             **settings,
         }
         text = "".join(f"{key} = {json.dumps(value)}\n" for key, value in values.items())
@@ -131,10 +117,15 @@ class Host:
         """Waits until a master serves, another one than `besides`."""
         return await self.until("serving", lambda s: s.state == "serving" and s.master_pid != besides)
 
+    async def start(self, **settings: float) -> slave_pb2.SlaveStatus:
+        """Start a slave with these settings, and wait until its master serves."""
+        self.write_config(**settings)
+        self.start_slave()
+        return await self.serving()
+
     async def come_up_seconds(self) -> float:
         """How long a master takes on this machine, as busy as it is, from its first line until it serves."""
-        self.start_slave()
-        await self.serving()
+        await self.start()
         seconds = time.monotonic() - self.starts()[-1].at
         self.kill_slave(signal.SIGTERM)
         return seconds

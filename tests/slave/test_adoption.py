@@ -6,18 +6,19 @@ import socket
 
 import pytest
 
-from tests.slave.support import SILENCE_SECONDS, Host, is_alive, until
+from tests.slave.support import SILENCE_SECONDS, Host, is_alive
+from tests.waiting import until
 from tinysns.runtime import pidlock
 
 
 async def test_a_new_slave_adopts_the_master_and_replaces_it_when_it_dies(host: Host) -> None:
-    host.start_slave()
-    first = await host.serving()
-    host.kill_slave()
-    host.start_slave()
-    adopted = await host.serving()
-    assert (adopted.master_pid, adopted.master_incarnation) == (first.master_pid, first.master_incarnation)
-    assert adopted.adopted
+    first = await host.start()
+    for _ in range(3):
+        host.kill_slave()
+        adopted = await host.start()
+        assert (adopted.master_pid, adopted.master_incarnation) == (first.master_pid, first.master_incarnation)
+        assert adopted.adopted
+    assert is_alive(first.master_pid)
     os.kill(first.master_pid, signal.SIGKILL)
     second = await host.serving(besides=first.master_pid)
     assert second.last_exit == "unknown (adopted)"
@@ -27,30 +28,18 @@ async def test_a_new_slave_adopts_the_master_and_replaces_it_when_it_dies(host: 
 async def test_a_slave_killed_right_after_it_spawned_leaves_no_room_for_a_second_master(host: Host) -> None:
     host.start_slave()
     lock = host.folder / "master.lock"
-    pid = await until("a pid in the lock", lambda: pidlock.read_pid(lock))
+    await until(lambda: pidlock.read_pid(lock))
+    pid = pidlock.read_pid(lock)
     host.kill_slave()
-    host.start_slave()
-    adopted = await host.serving()
+    adopted = await host.start()
     assert adopted.adopted
     assert adopted.master_pid == pid
     assert [s.pid for s in host.starts()] == [pid]
 
 
-async def test_adoption_again_and_again_keeps_the_same_master(host: Host) -> None:
-    host.start_slave()
-    first = await host.serving()
-    for _ in range(3):
-        host.kill_slave()
-        host.start_slave()
-        assert (await host.serving()).master_pid == first.master_pid
-    assert is_alive(first.master_pid)
-
-
 async def test_a_stopped_master_of_an_earlier_slave_is_replaced(host: Host) -> None:
     start_seconds = max(SILENCE_SECONDS, 4 * await host.come_up_seconds())
-    host.write_config(silence_seconds=SILENCE_SECONDS, start_seconds=start_seconds)
-    host.start_slave()
-    first = await host.serving()
+    first = await host.start(silence_seconds=SILENCE_SECONDS, start_seconds=start_seconds)
     os.kill(first.master_pid, signal.SIGSTOP)
     host.kill_slave()
     host.start_slave()
@@ -58,16 +47,10 @@ async def test_a_stopped_master_of_an_earlier_slave_is_replaced(host: Host) -> N
     assert not is_alive(first.master_pid)
 
 
-async def test_a_socket_that_a_dead_process_left_behind_is_replaced(host: Host) -> None:
+async def test_a_slave_replaces_the_socket_of_a_dead_process_but_not_of_another_slave(host: Host) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as left:
         left.bind(str(host.folder / "slave.sock"))
-    host.start_slave()
-    await host.serving()
-
-
-async def test_a_second_slave_says_that_there_is_one_and_disturbs_nothing(host: Host) -> None:
-    host.start_slave()
-    first = await host.serving()
+    first = await host.start()
     same_port = host.command("serve")
     assert same_port.returncode == 2
     assert "another slave runs on this host already" in same_port.stderr

@@ -11,7 +11,7 @@ import grpc
 import pytest
 
 from tests.routing.support import free_address, members
-from tests.slave.support import until
+from tests.waiting import until
 from tinysns.routing.policy import Routing
 from tinysns.routing.serving import RoutingServer
 from tinysns.rpc.channels import open_channel
@@ -68,7 +68,7 @@ async def test_it_takes_its_port_once_that_is_free_and_has_complained_once(
     monkeypatch.setattr(RoutingServer, "start", counted)
     taken = socket.create_server(("127.0.0.1", int(at.rpartition(":")[2])))
     async with running(at):
-        await until("three attempts", lambda: len(attempts) >= 3)
+        await until(lambda: len(attempts) >= 3)
         taken.close()
         await ask(at)
     complaints = [r.getMessage() for r in caplog.records if r.levelno >= logging.ERROR]

@@ -3,8 +3,8 @@
 import signal
 import time
 
-from tests.slave.conftest import MakeHost
-from tests.slave.support import Host, is_alive, until
+from tests.slave.support import Host, is_alive
+from tests.waiting import until
 from tinysns.domain.events import Ended
 from tinysns.runtime import recent_log
 
@@ -18,8 +18,8 @@ async def test_an_orderly_stop_ends_both(host: Host) -> None:
     assert len(host.starts()) == 1
 
 
-async def test_a_master_that_does_not_listen_is_killed_in_the_end(make_host: MakeHost) -> None:
-    host = make_host(stop_seconds=0.5)
+async def test_a_master_that_does_not_listen_is_killed_in_the_end(host: Host) -> None:
+    host.write_config(stop_seconds=0.5)
     host.behave("ignore-term")
     slave = host.start_slave()
     master = (await host.serving()).master_pid
@@ -27,13 +27,14 @@ async def test_a_master_that_does_not_listen_is_killed_in_the_end(make_host: Mak
     host.kill_slave(signal.SIGTERM)
     assert slave.returncode == 0
     assert time.monotonic() - asked_at >= 0.5
-    await until("gone", lambda: not is_alive(master))
+    await until(lambda: not is_alive(master))
 
 
-async def test_a_stop_while_the_next_start_waits_ends_at_once(host: Host) -> None:
+async def test_a_master_that_needs_an_operator_waits_long_but_a_stop_does_not(host: Host) -> None:
     host.behave("2")
     slave = host.start_slave()
-    await host.until("waiting long", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
+    status = await host.until("waiting long", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
+    assert status.last_exit == "exit status 2"
     starts = len(host.starts())
     host.kill_slave(signal.SIGTERM)
     assert slave.returncode == 0
@@ -52,32 +53,17 @@ async def test_a_stop_whose_slave_was_killed_still_ends_the_master(host: Host) -
     assert not is_alive(master)
 
 
-async def test_a_crash_of_the_slave_leaves_the_master_alone(host: Host) -> None:
-    host.start_slave()
-    master = (await host.serving()).master_pid
+async def test_a_crash_of_the_slave_leaves_the_master_alone_but_an_early_stop_does_not(host: Host) -> None:
+    assert host.command("announce-stop", MAINPID="1").returncode == 0, "the next slave removes this old mark"
+    master = (await host.start()).master_pid
     host.kill_slave()
     stopped = host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="KILL", MAINPID="12")
     assert stopped.returncode == 0
     assert str(Ended(kind="slave", pid=12, signal="SIGKILL")) in stopped.stderr, "for the journal"
     assert is_alive(master)
     assert recent_log.read(host.folder)[-1].event == Ended(kind="slave", pid=12, signal="SIGKILL")
-
-
-async def test_a_stop_in_the_first_moments_of_a_slave_counts(host: Host) -> None:
-    host.start_slave()
-    master = (await host.serving()).master_pid
-    host.kill_slave()
     assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="TERM").returncode == 0
     assert not is_alive(master)
-
-
-async def test_the_mark_of_an_old_stop_is_gone_once_a_slave_runs(host: Host) -> None:
-    assert host.command("announce-stop", MAINPID="1").returncode == 0
-    host.start_slave()
-    master = (await host.serving()).master_pid
-    host.kill_slave()
-    assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="KILL").returncode == 0
-    assert is_alive(master)
 
 
 def test_tidying_up_after_a_slave_that_ended_by_itself_is_no_stop(host: Host) -> None:
@@ -85,14 +71,12 @@ def test_tidying_up_after_a_slave_that_ended_by_itself_is_no_stop(host: Host) ->
     assert not (host.folder / "stopping").exists()
 
 
-async def test_stop_master_kills_one_that_does_not_listen(make_host: MakeHost) -> None:
-    host = make_host(stop_seconds=0.3)
+async def test_stop_master_kills_one_that_does_not_listen(host: Host) -> None:
     host.behave("ignore-term")
-    host.start_slave()
-    master = (await host.serving()).master_pid
+    master = (await host.start(stop_seconds=0.3)).master_pid
     host.kill_slave()
     assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="TERM").returncode == 0
-    await until("gone", lambda: not is_alive(master))
+    await until(lambda: not is_alive(master))
 
 
 async def test_nothing_runs_and_nothing_is_stopped(host: Host) -> None:

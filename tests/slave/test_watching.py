@@ -6,8 +6,8 @@ import socket
 import time
 from pathlib import Path
 
-from tests.slave.conftest import MakeHost
-from tests.slave.support import SILENCE_SECONDS, Host, until
+from tests.slave.support import SILENCE_SECONDS, Host
+from tests.waiting import until
 
 
 def environment_of(pid: int) -> list[str]:
@@ -15,8 +15,7 @@ def environment_of(pid: int) -> list[str]:
 
 
 async def test_a_killed_master_is_replaced_at_once(host: Host) -> None:
-    host.start_slave()
-    first = await host.serving()
+    first = await host.start()
     os.kill(first.master_pid, signal.SIGKILL)
     second = await host.serving(besides=first.master_pid)
     assert second.master_incarnation == first.master_incarnation + 1
@@ -26,10 +25,8 @@ async def test_a_killed_master_is_replaced_at_once(host: Host) -> None:
     assert "killed by SIGKILL; the next one starts in 0.05 s" in log, "the others elect meanwhile, and that is all"
 
 
-async def test_the_restart_delay_is_waited_for_and_shown(make_host: MakeHost) -> None:
-    host = make_host(restart_delay_seconds=4.0)
-    host.start_slave()
-    first = await host.serving()
+async def test_the_restart_delay_is_waited_for_and_shown(host: Host) -> None:
+    first = await host.start(restart_delay_seconds=4.0)
     killed_at = time.monotonic()
     os.kill(first.master_pid, signal.SIGKILL)
     waiting = await host.until("backing off", lambda s: s.state == "backing-off")
@@ -42,18 +39,12 @@ async def test_the_restart_delay_is_waited_for_and_shown(make_host: MakeHost) ->
 async def test_a_crash_loop_slows_down(host: Host) -> None:
     host.behave("70")
     host.start_slave()
-    starts = await until("four starts", lambda: s if len(s := host.starts()) >= 4 else None)
+    await until(lambda: len(host.starts()) >= 4)
+    starts = host.starts()
     assert starts[2].at - starts[1].at > 0.08
     assert starts[3].at - starts[2].at > 0.48
     host.behave("serve")
     await host.serving()
-
-
-async def test_a_master_that_needs_a_person_waits_longest_and_the_status_says_so(host: Host) -> None:
-    host.behave("2")
-    host.start_slave()
-    status = await host.until("waiting long", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
-    assert status.last_exit == "exit status 2"
 
 
 async def test_why_a_master_cannot_start_stands_in_the_status_until_one_serves(host: Host) -> None:
@@ -69,10 +60,8 @@ async def test_why_a_master_cannot_start_stands_in_the_status_until_one_serves(h
     assert between.master_problem == ""
 
 
-async def test_a_stopped_master_is_noticed_killed_and_replaced(make_host: MakeHost) -> None:
-    host = make_host(silence_seconds=SILENCE_SECONDS)
-    host.start_slave()
-    first = await host.serving()
+async def test_a_stopped_master_is_noticed_killed_and_replaced(host: Host) -> None:
+    first = await host.start(silence_seconds=SILENCE_SECONDS)
     stopped_at = time.monotonic()
     os.kill(first.master_pid, signal.SIGSTOP)
     second = await host.serving(besides=first.master_pid)
@@ -82,12 +71,10 @@ async def test_a_stopped_master_is_noticed_killed_and_replaced(make_host: MakeHo
     assert f"sent no heartbeat for {SILENCE_SECONDS:g} s" in host.log.read_text()
 
 
-async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(make_host: MakeHost) -> None:
+async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(host: Host) -> None:
     stuck_seconds = 2 * SILENCE_SECONDS
-    host = make_host(silence_seconds=SILENCE_SECONDS, stuck_seconds=stuck_seconds)
     host.behave("busy")
-    host.start_slave()
-    first = await host.serving()
+    first = await host.start(silence_seconds=SILENCE_SECONDS, stuck_seconds=stuck_seconds)
     host.behave("serve")
     second = await host.serving(besides=first.master_pid)
     assert second.last_exit == "killed by SIGKILL"
@@ -100,13 +87,12 @@ async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(m
     assert "sent no heartbeat" not in said
 
 
-async def test_a_master_without_heartbeats_is_replaced_after_its_start_timeout(make_host: MakeHost) -> None:
-    host = make_host(silence_seconds=SILENCE_SECONDS)
+async def test_a_master_without_heartbeats_is_replaced_after_its_start_timeout(host: Host) -> None:
     start_seconds = max(SILENCE_SECONDS, round(4 * await host.come_up_seconds(), 1))
-    host.write_config(start_seconds=start_seconds)
+    host.write_config(silence_seconds=SILENCE_SECONDS, start_seconds=start_seconds)
     host.behave("silent")
     host.start_slave()
-    await until("two starts behind the one that was measured", lambda: len(host.starts()) >= 3)
+    await until(lambda: len(host.starts()) >= 3)
     host.behave("serve")
     _, silent, next_one = host.starts()[:3]
     assert next_one.at - silent.at > start_seconds - 0.02
@@ -114,8 +100,8 @@ async def test_a_master_without_heartbeats_is_replaced_after_its_start_timeout(m
     await host.serving()  # also if this machine has become so slow that more than those were too late
 
 
-async def test_a_slave_that_was_stopped_itself_does_not_blame_its_master(make_host: MakeHost) -> None:
-    host = make_host(silence_seconds=SILENCE_SECONDS)
+async def test_a_slave_that_was_stopped_itself_does_not_blame_its_master(host: Host) -> None:
+    host.write_config(silence_seconds=SILENCE_SECONDS)
     slave = host.start_slave()
     first = await host.serving()
     slave.send_signal(signal.SIGSTOP)
