@@ -7,26 +7,32 @@ The runner also kills the server a few times. It replicates and stores nothing, 
 faster.
 """
 
-import json
+import asyncio
 import os
 import signal
-import subprocess
 import time
 from bisect import bisect_left
 from collections.abc import Sequence
 from typing import Self
 
+import grpc
+
+from chaos.bare_server import CALL, ECHO, BareServer
 from chaos.checks.downtime import longest_ns
-from chaos.helpers import ask, end, start_module
-from tinysns.local.ports import free_ports
+from chaos.helpers import Helper
+from tinysns.rpc.channels import open_channel
+from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 
 FAULT_NS = 250_000_000
 _NS_PER_MS = 1e6
-_RESIDENT_MIB = 50  # like a new master; the kernel frees it before it closes the sockets of a killed process
 _CALLS_PER_SECOND = 200  # the client's pace, if the machine has time for all calls
 _LEAST_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
 _FAULT_FREE_SECONDS = 0.3
 KILL_SECONDS = _FAULT_FREE_SECONDS + 2 * FAULT_NS / 1e9  # for `Baseline.kill`, without the start of the new server
+_TRY_SECONDS = 1.0
+_ECHO_EVERY_SECONDS = 0.01
+_WARM_ECHOES = 20
+_TEXT = b"x" * 100
 
 
 def wait_ms(successes: Sequence[int], kill_ns: int, *, until_ns: int = 0, within: Sequence[int] | None = None) -> float:
@@ -47,23 +53,21 @@ class Baseline:
     """Two servers and their client. Use as a context manager."""
 
     def __enter__(self) -> Self:
-        """Start the processes. Raises CannotRun."""
-        self._ports = free_ports(2)
-        self._servers = [start_server(port) for port in self._ports]
-        self._client = start_client(*self._ports)
+        self._servers = [start_server(), start_server()]
+        self._client = Helper("the baseline client", BareClient)
         self._successes: list[int] = []
         self.kills = 0
         return self
 
     def __exit__(self, *_: object) -> None:
-        end([self._client, *self._servers])
+        for helper in (self._client, *self._servers):
+            helper.kill()
 
     def begin(self) -> None:
         """Connect the client, and start its calls. Raises CannotRun if a process has ended."""
         for n, server in enumerate(self._servers):
-            ask(server)
-            ask(self._client, f"renew {n}")
-        ask(self._client, "try")
+            self._client.call(BareClient.connect, n, server.call(BareServer.listen))
+        self._client.call(BareClient.start)
         self._began = time.monotonic()
 
     def clock(self) -> float:
@@ -88,25 +92,85 @@ class Baseline:
         victim = self.kills % len(self._servers)  # after each kill, the client uses the other server
         self.kills += 1
         killed_ns = time.monotonic_ns()
-        os.kill(self._servers[victim].pid, signal.SIGKILL)
+        os.kill(self._servers[victim].process.pid, signal.SIGKILL)
         time.sleep(2 * FAULT_NS / 1e9)  # the client's waits in this time count
         self._fetch_successes()
         found = wait_ms(self._successes, killed_ns)
-        end([self._servers[victim]])
-        self._servers[victim] = start_server(self._ports[victim])
-        ask(self._servers[victim])
-        ask(self._client, f"renew {victim}")
+        self._servers[victim].kill()
+        self._servers[victim] = start_server()
+        self._client.call(BareClient.connect, victim, self._servers[victim].call(BareServer.listen))
         return found
 
     def _fetch_successes(self) -> None:
-        self._successes += json.loads(ask(self._client, "successes"))  # in order of time
+        self._successes += self._client.call(BareClient.successes)  # in order of time
 
 
-def start_server(port: int) -> "subprocess.Popen[str]":
-    """Start a server. It listens once `helpers.ask` has returned for the first time."""
-    return start_module("chaos.bare_server", str(port), str(_RESIDENT_MIB))
+def start_server() -> Helper[BareServer]:
+    return Helper("the baseline server", BareServer)
 
 
-def start_client(*ports: int) -> "subprocess.Popen[str]":
-    """Start a client, which takes the orders of bare_client.py."""
-    return start_module("chaos.bare_client", *map(str, ports))
+class BareClient:
+    """The client of the baseline. It runs in a helper process."""
+
+    def __init__(self) -> None:
+        self._tasks = Tasks(lambda _: os._exit(EXIT_CRASH))
+        self._channels: dict[int, grpc.aio.Channel] = {}  # by the number of the server
+        self._current = 0
+        self._successes: list[int] = []
+
+    async def connect(self, server: int, address: str) -> None:
+        """Open a warm channel to a new server."""
+        if server in self._channels:
+            await self._channels[server].close()
+        self._channels[server] = open_channel(address)
+        await _call(self._channels[server])(b"warm", wait_for_ready=True)
+
+    async def start(self) -> None:
+        """Call at a fixed pace. After a failure, use the other server."""
+        self._tasks.start("tries", self._keep_trying())
+
+    async def _keep_trying(self) -> None:
+        loop = asyncio.get_running_loop()
+        due, number = loop.time(), 0
+        while True:
+            number += 1
+            self._tasks.start(f"try {number}", self._try())
+            due = max(due + 1 / _CALLS_PER_SECOND, loop.time())
+            await asyncio.sleep(due - loop.time())  # keeps the pace
+
+    async def _try(self) -> None:
+        end = time.monotonic() + _TRY_SECONDS
+        while time.monotonic() < end:
+            server = self._current
+            try:
+                await _call(self._channels[server])(_TEXT, timeout=_TRY_SECONDS)
+            except (grpc.aio.AioRpcError, grpc.aio.UsageError):  # the server is dead, or its channel is being renewed
+                if self._current == server:
+                    self._current = (server + 1) % len(self._channels)
+            else:
+                self._successes.append(time.monotonic_ns())
+                return
+
+    async def successes(self) -> list[int]:
+        """Return the times of all successes since the last call, in ns."""
+        found, self._successes = self._successes, []
+        return found
+
+    async def echo(self, count: int) -> list[float]:
+        """Make round trips on a stream to the first server, and return their times in ms."""
+        method: grpc.aio.StreamStreamMultiCallable[bytes, bytes] = self._channels[0].stream_stream(ECHO)
+        call = method()
+        loop, due, values = asyncio.get_running_loop(), asyncio.get_running_loop().time(), list[float]()
+        for _ in range(count + _WARM_ECHOES):
+            begin = time.monotonic_ns()
+            await call.write(_TEXT)
+            await call.read()
+            values.append((time.monotonic_ns() - begin) / 1e6)
+            due += _ECHO_EVERY_SECONDS
+            await asyncio.sleep(due - loop.time())  # keeps the pace
+        call.cancel()
+        return values[_WARM_ECHOES:]
+
+
+def _call(channel: grpc.aio.Channel) -> "grpc.aio.UnaryUnaryMultiCallable[bytes, bytes]":
+    return channel.unary_unary(CALL)

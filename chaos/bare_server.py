@@ -1,17 +1,16 @@
-"""The bare gRPC server of the baseline: `python -m chaos.bare_server PORT RESIDENT_MIB`.
+"""The bare gRPC server of the baseline. It runs in a helper process, without any code of the service.
 
 It holds as much memory as a master, because the kernel needs time to free the memory of a killed process.
 """
 
 import os
-import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
 import grpc
-import uvloop
 
 CALL, ECHO = "/bare/Call", "/bare/Echo"
+_RESIDENT_MIB = 50  # like a new master
 
 Context = grpc.aio.ServicerContext[bytes, bytes]
 
@@ -25,29 +24,24 @@ async def _echo(requests: AsyncIterator[bytes], _: Context) -> AsyncIterator[byt
         yield request
 
 
-def _fill_up(resident_mib: str) -> bytearray:
-    """Allocate memory until this process holds `resident_mib`, and return it."""
+def _fill_up() -> bytearray:
+    """Allocate memory until this process holds `_RESIDENT_MIB`, and return it."""
     page_bytes = os.sysconf("SC_PAGE_SIZE")
     resident_bytes = int(Path("/proc/self/statm").read_text().split()[1]) * page_bytes
-    ballast = bytearray(max(0, int(resident_mib) * 2**20 - resident_bytes))
+    ballast = bytearray(max(0, _RESIDENT_MIB * 2**20 - resident_bytes))
     ballast[::page_bytes] = b"\1" * len(ballast[::page_bytes])  # write to each page, which makes it resident
     return ballast
 
 
-async def _serve(port: str) -> None:
-    server = grpc.aio.server()
-    handlers: dict[str, grpc.RpcMethodHandler[bytes, bytes]] = {
-        "Call": grpc.unary_unary_rpc_method_handler(_answer),
-        "Echo": grpc.stream_stream_rpc_method_handler(_echo),
-    }
-    server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("bare", handlers),))
-    server.add_insecure_port(f"127.0.0.1:{port}")
-    await server.start()
-    print("ready", flush=True)
-    await server.wait_for_termination()
-
-
-if __name__ == "__main__":
-    port, resident_mib = sys.argv[1:]
-    ballast = _fill_up(resident_mib)
-    uvloop.run(_serve(port))
+class BareServer:
+    async def listen(self) -> str:
+        """Start to serve, and return the address."""
+        self._ballast, self._server = _fill_up(), grpc.aio.server()
+        handlers: dict[str, grpc.RpcMethodHandler[bytes, bytes]] = {
+            "Call": grpc.unary_unary_rpc_method_handler(_answer),
+            "Echo": grpc.stream_stream_rpc_method_handler(_echo),
+        }
+        self._server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("bare", handlers),))
+        port = self._server.add_insecure_port("127.0.0.1:0")
+        await self._server.start()
+        return f"127.0.0.1:{port}"

@@ -7,8 +7,8 @@ import os
 import time
 from pathlib import Path
 
+from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.traffic.writer import Pace
 
 RESERVE = 1 / 3  # of all cores stays idle
 _SAMPLE_SECONDS = 1.0

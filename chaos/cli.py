@@ -30,8 +30,8 @@ from chaos.report.compare import compare, read_report, show_comparison
 from chaos.report.console import show
 from chaos.run import Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
+from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.traffic.writer import Pace
 from chaos.window import Timeouts
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}

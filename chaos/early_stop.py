@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from chaos.checks.downtime import longest_ns
-from chaos.history import Result, Tail, number, text
+from chaos.history import Line, Result, Tail, history_files
 from chaos.record import FaultRecord
 
 
@@ -16,8 +16,8 @@ class EarlyStop:
 
     def __init__(self, folder: Path, budgets_ms: Mapping[str, float]) -> None:
         self._budgets_ms = budgets_ms
-        self._writers = [_GrowingHistory(path) for path in sorted(folder.glob("history/writer-*.jsonl"))]
-        self._followers = [_Follower(path) for path in sorted(folder.glob("history/follower-*.jsonl"))]
+        self._writers = [_GrowingHistory(path) for path in history_files(folder, "writer")]
+        self._followers = [_Follower(path) for path in history_files(folder, "follower")]
 
     def why_stop(self, fault: FaultRecord) -> str:
         """Return "", or why the run must end after this fault."""
@@ -50,9 +50,9 @@ class _GrowingHistory:
 
     def look(self, success: str) -> set[int]:
         """Read the new events of the kind `success`, and return the positions of their posts."""
-        lines = [line for line in self._tail.lines() if text(line, "e") == success]
-        self.times_ns = [*self.times_ns[-1:], *(number(line, "t") for line in lines)]
-        return {number(line, "p") for line in lines}
+        lines = [line for line in self._tail.lines(Line) if line.event == success]
+        self.times_ns = [*self.times_ns[-1:], *(line.at_ns for line in lines)]
+        return {line.position for line in lines}
 
 
 class _Follower(_GrowingHistory):

@@ -6,18 +6,42 @@ at most the last one. Readers ignore an incomplete last line.
 
 import json
 import time
-from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property
+from itertools import zip_longest
 from pathlib import Path
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
+
+import msgspec
 
 _TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
 
 Field: TypeAlias = str | int | float | bool | None
-Line: TypeAlias = dict[str, Field]
+_Decoded = TypeVar("_Decoded")
+
+
+class Line(msgspec.Struct):
+    """One event in a file. Each kind of event sets only a few of the fields."""
+
+    event: str = msgspec.field(name="e", default="")
+    at_ns: int = msgspec.field(name="t", default=0)
+    number: int = msgspec.field(name="n", default=0)  # of a call or a post
+    position: int = msgspec.field(name="p", default=0)
+    posted_by: str = msgspec.field(name="a", default="")
+    text: str = msgspec.field(name="x", default="")
+    due_ns: int = msgspec.field(name="due", default=0)
+    router: str = msgspec.field(name="door", default="")
+    master: str = ""
+    run: str = ""
+    user: str = ""
+    author: str = ""
+    family: str = ""  # of the course's interfaces
+    call: str = ""  # "follow", "unfollow" or "list"
+    follows: str = ""  # names, separated by blanks
+    changed: bool = False
+    problem: str = ""
 
 
 class Result(StrEnum):
@@ -141,7 +165,7 @@ class CourseTimeline:
     """One timeline stream of a course client, which receives no answers to its posts."""
 
     router: str  # the router that it used, "address:port"
-    typed: tuple[str, ...]
+    typed: Sequence[str]
     ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
 
 
@@ -189,6 +213,15 @@ class Histories:
     visitors: tuple[VisitorHistory, ...] = ()
     stopped_readers: tuple[StoppedReaderHistory, ...] = ()
 
+    @property
+    def acknowledged(self) -> list[Write]:
+        """The acknowledged posts of all writers."""
+        return [write for writer in self.writers for write in writer.acknowledged]
+
+    @property
+    def followers(self) -> list[ReaderHistory]:
+        return [reader for reader in self.readers if reader.live]
+
 
 def text_of(run: str, author: str, number: int) -> str:
     """Return the text of a post, which is unique."""
@@ -204,7 +237,7 @@ class Recorder:
 
     def write(self, event: str, **fields: Field) -> None:
         """Write an event with the current time."""
-        line: Line = {"t": time.monotonic_ns(), "e": event, **fields}
+        line = {"t": time.monotonic_ns(), "e": event, **fields}
         self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
 
     def close(self) -> None:
@@ -217,7 +250,7 @@ class Tail:
     def __init__(self, path: Path) -> None:
         self.path, self._read_bytes = path, 0
 
-    def lines(self) -> Iterator[Line]:
+    def lines(self, kind: type[_Decoded]) -> Iterator[_Decoded]:
         """Yield the events since the last call, without an incomplete last line. Raises ValueError for other damage."""
         if not self.path.exists():
             return
@@ -227,163 +260,108 @@ class Tail:
                 if not text.endswith(b"\n"):
                     return
                 self._read_bytes += len(text)
-                line = json.loads(text.decode(errors="replace"))
-                if not isinstance(line, dict):
-                    raise ValueError(f"{self.path} holds a line that is not an event: {text[:80]!r}")
-                if "trouble" in line:  # commit 4a76d1e writes this name
-                    line["problem"] = line.pop("trouble")
-                yield line | {"e": "problem"} if line.get("e") == "trouble" else line
+                renamed = text.replace(b'"trouble"', b'"problem"')  # commit 4a76d1e writes the first name
+                yield msgspec.json.decode(renamed, type=kind)
 
 
-def lines_of(path: Path) -> Iterator[Line]:
-    """Yield all events of a file. Raises ValueError for a damaged line."""
-    return Tail(path).lines()
+class _HistoryFile:
+    """All events of one client."""
 
+    def __init__(self, path: Path) -> None:
+        self._lines = list(Tail(path).lines(Line))
+        self._answers = {line.number: line for line in self.all(*Result)}
+        self.ended = any(not line.problem for line in self.all("end"))
 
-def number(line: Line, key: str) -> int:
-    """Return a whole number of an event, or 0."""
-    value = line.get(key, 0)
-    return value if isinstance(value, int) else 0
+    def all(self, *events: str) -> list[Line]:
+        return [line for line in self._lines if line.event in events]
 
+    def last(self, event: str) -> Line:
+        """Return the last event of this kind, or an empty one."""
+        return next(reversed(self.all(event)), Line())
 
-def real(line: Line, key: str) -> float:
-    """Return a number of an event, or 0."""
-    value = line.get(key, 0)
-    return float(value) if isinstance(value, int | float) else 0.0
-
-
-def text(line: Line, key: str) -> str:
-    """Return a text of an event, or an empty one."""
-    value = line.get(key, "")
-    return value if isinstance(value, str) else ""
+    def calls(self) -> list[tuple[Line, Line]]:
+        """Return each call with its answer. A missing answer counts as UNKNOWN."""
+        return [(call, self._answers.get(call.number) or Line(Result.UNKNOWN)) for call in self.all("invoke")]
 
 
 def read_writer(path: Path) -> WriterHistory:
-    run, author, ended = "", "", False
-    writes: dict[int, Write] = {}
-    for line in lines_of(path):
-        event, n, at_ns = text(line, "e"), number(line, "n"), number(line, "t")
-        if event == "writer":
-            run, author = text(line, "run"), text(line, "author")
-        elif event == "invoke":
-            writes[n] = Write(text_of(run, author, n), n, at_ns, due_ns=number(line, "due"))
-        elif event in tuple(Result) and n in writes:
-            was = writes[n]
-            writes[n] = replace(was, answered_ns=at_ns, result=Result(event), position=number(line, "p"))
-        elif event == "end":
-            ended = True
-    return WriterHistory(path.stem, author, tuple(writes.values()), ended)
+    file = _HistoryFile(path)
+    writer, writes = file.last("writer"), []
+    for call, answer in file.calls():
+        text, result = text_of(writer.run, writer.author, call.number), Result(answer.event)
+        writes.append(Write(text, call.number, call.at_ns, answer.at_ns, result, answer.position, call.due_ns))
+    return WriterHistory(path.stem, writer.author, tuple(writes), ended=bool(file.all("end")))
 
 
 def read_reader(path: Path) -> ReaderHistory:
     """Read the history of a follower, or of a client that read everything after the traffic."""
-    deliveries: list[Delivery] = []
-    ended, live, problem = False, True, ""
-    for line in lines_of(path):
-        event = text(line, "e")
-        if event == "got":
-            deliveries.append(Delivery(number(line, "t"), number(line, "p"), text(line, "a"), text(line, "x")))
-        elif event == "reread":
-            live = False
-        elif event == "end":
-            ended, problem = not text(line, "problem"), text(line, "problem")
-    return ReaderHistory(path.stem, tuple(deliveries), ended, live, problem)
+    file = _HistoryFile(path)
+    got = tuple(Delivery(line.at_ns, line.position, line.posted_by, line.text) for line in file.all("got"))
+    return ReaderHistory(path.stem, got, file.ended, live=not file.all("reread"), problem=file.last("end").problem)
 
 
 def read_mixer(path: Path) -> MixerHistory:
     """Read the history of a mixer, and the timeline that was read for it afterwards."""
-    user, ended = "", False
-    changes: dict[int, Change] = {}
-    listings: dict[int, FollowList] = {}
-    for line in lines_of(path):
-        event, n, at_ns = text(line, "e"), number(line, "n"), number(line, "t")
-        if event == "mixer":
-            user = text(line, "user")
-        elif event == "invoke" and text(line, "call") == "list":
-            listings[n] = FollowList(text(line, "master"), at_ns, 0, frozenset())
-        elif event == "invoke":
-            changes[n] = Change(text(line, "author"), text(line, "call") == "follow", at_ns)
-        elif event == Result.OK and n in listings:
-            listings[n] = replace(listings[n], answered_ns=at_ns, follows=frozenset(text(line, "follows").split()))
-        elif event in tuple(Result) and n in changes:
-            was, changed = changes[n], line.get("changed") is True
-            changes[n] = Change(
-                was.author, was.follows, was.invoked_ns, at_ns, Result(event), changed, number(line, "p")
-            )
-        elif event == "end":
-            ended = not text(line, "problem")
-    answered = tuple(listing for listing in listings.values() if listing.answered_ns)
+    file, changes, listings = _HistoryFile(path), [], []
+    for call, answer in file.calls():
+        times_ns, result = (call.at_ns, answer.at_ns), Result(answer.event)
+        if call.call != "list":
+            follows = call.call == "follow"
+            changes.append(Change(call.author, follows, *times_ns, result, answer.changed, answer.position))
+        elif result is Result.OK:
+            listings.append(FollowList(call.master, *times_ns, frozenset(answer.follows.split())))
     timeline = read_reader(path.with_name(path.name.replace("mixer", "mixed")))
-    return MixerHistory(path.stem, user, tuple(changes.values()), answered, ended, timeline)
+    return MixerHistory(path.stem, file.last("mixer").user, tuple(changes), tuple(listings), file.ended, timeline)
 
 
 def read_visitor(path: Path) -> VisitorHistory:
-    reads_ns: list[int] = []
-    arrivals_ns: list[tuple[int, int]] = []
-    ended = False
-    for line in lines_of(path):
-        event, at_ns = text(line, "e"), number(line, "t")
-        if event == "read":
-            reads_ns.append(at_ns)
-        elif event == "comes":
-            arrivals_ns.append((at_ns, 0))
-        elif event == "came":
-            arrivals_ns[-1] = arrivals_ns[-1][0], at_ns
-        elif event == "end":
-            ended = not text(line, "problem")
-    return VisitorHistory(path.stem, tuple(reads_ns), tuple(arrivals_ns), ended)
+    file = _HistoryFile(path)
+    reads_ns, comes_ns, came_ns = ([line.at_ns for line in file.all(event)] for event in ("read", "comes", "came"))
+    arrivals_ns = zip_longest(comes_ns, came_ns, fillvalue=0)  # only the last login can lack its answer
+    return VisitorHistory(path.stem, tuple(reads_ns), tuple(arrivals_ns), file.ended)
 
 
 def read_course(path: Path) -> CourseHistory:
-    run, author, end_of_line, ended = "", "", "", False
-    routers: list[str] = []
-    typed: list[list[str]] = []
-    thrown_out: dict[int, int] = {}
-    for line in lines_of(path):
-        event = text(line, "e")
-        if event == "course":
-            run, author = text(line, "run"), text(line, "author")
-            end_of_line = "\n" if text(line, "family") in ("hw2", "hw4") else ""  # the server adds it
-        elif event == "enter":
-            routers.append(text(line, "door"))
-            typed.append([])
-        elif event == "typed":
-            typed[-1].append(text_of(run, author, number(line, "n")) + end_of_line)
-        elif event == "thrown out":
-            thrown_out[len(routers) - 1] = number(line, "t")
-        elif event == "end":
-            ended = not text(line, "problem")
-    timelines = (CourseTimeline(router, tuple(typed[n]), thrown_out.get(n, 0)) for n, router in enumerate(routers))
-    return CourseHistory(path.stem, author, tuple(timelines), ended)
+    file = _HistoryFile(path)
+    client, timelines = file.last("course"), []
+    end_of_line = "\n" if client.family in ("hw2", "hw4") else ""  # the server adds it
+    for line in file.all("enter", "typed", "thrown out"):
+        if line.event == "enter":
+            typed: list[str] = []
+            timelines.append(CourseTimeline(line.router, typed))
+        elif line.event == "typed":
+            typed.append(text_of(client.run, client.author, line.number) + end_of_line)
+        else:
+            timelines[-1] = replace(timelines[-1], ended_ns=line.at_ns)
+    return CourseHistory(path.stem, client.author, tuple(timelines), file.ended)
 
 
 def read_stopped_reader(path: Path) -> StoppedReaderHistory:
-    lines = list(lines_of(path))
-    events = defaultdict[str, Line](dict, {text(line, "e"): line for line in lines})
+    file = _HistoryFile(path)
     return StoppedReaderHistory(
         name=path.stem,
-        author=text(events["enter"], "author"),
-        router=text(events["enter"], "door"),
-        opened_ns=number(events["enter"], "t"),
-        last=number(events["until"], "n"),
-        received=tuple(number(line, "n") for line in lines if text(line, "e") == "got"),
-        cut_off_ns=number(events["thrown out"], "t"),
-        ended=events["end"].get("problem") == "",
+        author=file.last("enter").author,
+        router=file.last("enter").router,
+        opened_ns=file.last("enter").at_ns,
+        last=file.last("until").number,
+        received=tuple(line.number for line in file.all("got")),
+        cut_off_ns=file.last("thrown out").at_ns,
+        ended=file.ended,
     )
 
 
-def read_all(folder: Path) -> tuple[tuple[WriterHistory, ...], tuple[ReaderHistory, ...]]:
-    """Read the histories of the writers and the readers in a run directory."""
-    writers = tuple(read_writer(path) for path in sorted(folder.glob("history/writer-*.jsonl")))
-    readers = [*folder.glob("history/follower-*.jsonl"), *folder.glob("history/reread-*.jsonl")]
-    return writers, tuple(read_reader(path) for path in sorted(readers))
+def history_files(folder: Path, *kinds: str) -> list[Path]:
+    """Return the histories of these kinds of clients in a run directory."""
+    return sorted(path for kind in kinds for path in folder.glob(f"history/{kind}-*.jsonl"))
 
 
 def read_histories(folder: Path) -> Histories:
     """Read the histories of all clients in a run directory."""
-    writers, readers = read_all(folder)
-    mixers = tuple(read_mixer(path) for path in sorted(folder.glob("history/mixer-*.jsonl")))
-    courses = tuple(read_course(path) for path in sorted(folder.glob("history/course-*.jsonl")))
-    visitors = tuple(read_visitor(path) for path in sorted(folder.glob("history/visitor-*.jsonl")))
-    stopped = tuple(read_stopped_reader(path) for path in sorted(folder.glob("history/stopped-*.jsonl")))
-    return Histories(writers, readers, mixers, courses, visitors, stopped)
+    return Histories(
+        writers=tuple(map(read_writer, history_files(folder, "writer"))),
+        readers=tuple(map(read_reader, history_files(folder, "follower", "reread"))),
+        mixers=tuple(map(read_mixer, history_files(folder, "mixer"))),
+        courses=tuple(map(read_course, history_files(folder, "course"))),
+        visitors=tuple(map(read_visitor, history_files(folder, "visitor"))),
+        stopped_readers=tuple(map(read_stopped_reader, history_files(folder, "stopped"))),
+    )

@@ -4,15 +4,16 @@ Together with the histories, it is enough for a report, even after the runner ha
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from chaos.cluster import ClusterView
 from chaos.faults import ProcessIdentity
-from chaos.history import Field, Line, Recorder, lines_of, number, real, text
+from chaos.history import Field, Recorder, Tail
 from chaos.journal import Journal, read_journal
 
 FILE = "run.jsonl"
@@ -105,17 +106,13 @@ class RunRecord:
     journal: Journal = field(default_factory=Journal)
 
 
-class RunRecorder:
+class RunRecorder(Recorder):
     """Writes the record during the run."""
 
     def __init__(self, folder: Path) -> None:
-        self._recorder = Recorder(folder / FILE)
+        super().__init__(folder / FILE)
         self._leaders: set[tuple[int, int]] = set()
         self._hosts: dict[int, str] = {}  # by node
-
-    def write(self, event: str, **fields: Field) -> None:
-        """Write an event of the runner."""
-        self._recorder.write(event, **fields)
 
     def leaders(self, cluster: ClusterView) -> None:
         """Write each new pair of term and leader that the masters report."""
@@ -130,65 +127,38 @@ class RunRecorder:
         flat: dict[str, Field] = {}
         for key, value in asdict(fault).items():
             flat |= {f"{key}_{k}": v for k, v in value.items()} if isinstance(value, dict) else {key: value}
-        self._recorder.write("fault", **flat)
-
-    def close(self) -> None:
-        self._recorder.close()
+        self.write("fault", **flat)
 
 
 def read_record(folder: Path) -> RunRecord:
-    """Read the record of a run, even if the runner has crashed."""
-    events = defaultdict[str, list[Line]](list)
-    for line in lines_of(folder / FILE):
-        events[text(line, "e")].append(line)
-    started: Line = next(iter(events["started"]), {})
-    over: Line = next(iter(events["traffic over"]), {})
-    ends_ns = {number(line, "number"): number(line, "t") for line in events["window over"]}
-    begins_ns = {number(line, "number"): number(line, "t") for line in events["window"]}
-    faults = {fault.window: fault for fault in map(_fault, events["fault"])}  # the last record of a window counts
-    return RunRecord(
-        run=text(started, "run"),
-        started=text(started, "started"),
-        began_ns=_when_ns(events["traffic"]),
-        ended_ns=_when_ns(events["traffic over"]),
-        inventory=text(started, "inventory"),
-        hosts=number(started, "hosts"),
-        masters=tuple(text(started, "masters").split()),
-        doors=dict(word.split("=") for word in text(started, "doors").split()),
-        clients=tuple(text(line, "name") for line in events["client"]),
-        policy=text(started, "policy"),
-        revision=text(started, "revision"),
-        release=text(started, "release"),
-        command=text(started, "command"),
-        load=text(over, "load"),
-        cores=number(over, "cores"),
-        idle_cores=real(over, "idle_cores"),
-        baseline_kills_ms=tuple(real(line, "ms") for line in events["floor"]),
-        faults=tuple(faults[n] for n in sorted(faults)),
-        windows=tuple(WindowRecord(n, begin_ns, ends_ns[n]) for n, begin_ns in begins_ns.items() if n in ends_ns),
-        left_out=tuple(text(line, "sentence") for line in events["left out"]),
-        leaders=tuple(
-            Leader(number(line, "term"), number(line, "node"), number(line, "t"), text(line, "host"))
-            for line in events["leader"]
-        ),
-        digests=tuple(
-            StateDigest(text(line, "host"), number(line, "applied_index"), text(line, "sha256"))
-            for line in events["digest"]
-        ),
-        reread=tuple(text(line, "host") for line in events["reread"]),
-        problems=tuple(text(line, "sentence") for line in events["problem"]),
-        finished=bool(events["finished"]),
-        journal=read_journal(folder),
-    )
-
-
-def _when_ns(events: Sequence[Line]) -> int:
-    return number(events[0], "t") if events else 0
-
-
-def _fault(line: Line) -> FaultRecord:
-    processes = {
-        name: {key: number(line, f"{name}_{key}") for key in ("pid", "incarnation", "term")}
-        for name in ("before", "after")
+    """Read the record of a run, even if the runner has crashed. Raises ValueError or KeyError if it is damaged."""
+    events = defaultdict[str, list[dict[str, Any]]](list)
+    for line in Tail(folder / FILE).lines(dict):
+        events[line.get("e", "")].append(line)
+    started, traffic, over = (next(iter(events[name]), {}) for name in ("started", "traffic", "traffic over"))
+    begins_ns = {line["number"]: line["t"] for line in events["window"]}
+    faults = {line["window"]: line for line in events["fault"]}  # the last record of a window counts
+    fields = {
+        **started,
+        **over,
+        "began_ns": traffic.get("t", 0),
+        "ended_ns": over.get("t", 0),
+        "masters": started.get("masters", "").split(),
+        "doors": dict(word.split("=") for word in started.get("doors", "").split()),
+        "clients": [line["name"] for line in events["client"]],
+        "baseline_kills_ms": [line["ms"] for line in events["floor"]],
+        "faults": [line | _process(line, "before") | _process(line, "after") for line in faults.values()],
+        "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],
+        "left_out": [line["sentence"] for line in events["left out"]],
+        "leaders": [line | {"at_ns": line["t"]} for line in events["leader"]],
+        "digests": events["digest"],
+        "reread": [line["host"] for line in events["reread"]],
+        "problems": [line["sentence"] for line in events["problem"]],
+        "finished": bool(events["finished"]),
     }
-    return msgspec.convert(line | processes, FaultRecord)
+    return replace(msgspec.convert(fields, RunRecord), journal=read_journal(folder))
+
+
+def _process(fault: Mapping[str, Any], name: str) -> dict[str, ProcessIdentity]:
+    """Return a field that `RunRecorder.fault` has flattened."""
+    return {name: ProcessIdentity(*(fault.get(f"{name}_{key}", 0) for key in ("pid", "incarnation", "term")))}

@@ -13,21 +13,19 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 
-from chaos import history
 from chaos.bare import Baseline
 from chaos.cannot_run import CannotRun
 from chaos.capacity import IdleMeter
 from chaos.cluster import digests, look, routing_policy
 from chaos.cluster_lock import ClusterLock
 from chaos.early_stop import EarlyStop
-from chaos.inventory import Inventory, InventoryHost
+from chaos.inventory import Inventory
 from chaos.journal import fetch_journals
 from chaos.plan import Plan
 from chaos.preflight import check_healthy, check_plan
 from chaos.record import RunRecorder
 from chaos.remotes import Deadline, Remotes, wait_until
 from chaos.traffic.processes import Load, Traffic
-from chaos.traffic.reread import reread
 from chaos.traffic.suspension import Suspension
 from chaos.window import FaultWindow, Timeouts
 from tinysns.client.status import Digest
@@ -79,7 +77,7 @@ def run(
         (folder / "plan.json").write_text(plan.to_json() + "\n")
         on_progress(f"clients: {options.load}; report in {folder}")
         traffic.prepare()
-        for client in traffic.names:
+        for client in traffic.clients:
             recorder.write("client", name=client)
         recorder.write("traffic")
         traffic.start()
@@ -95,7 +93,7 @@ def run(
             on_progress(f"the run ends early: {why}")
         recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
         suspension.finish()
-        finish(inventory, traffic, folder, recorder, on_progress)
+        finish(inventory, traffic, recorder, on_progress)
         for problem in fetch_journals(remotes, began_ns, folder):
             on_progress(problem)
 
@@ -142,35 +140,21 @@ def _revision() -> str:
     return done.stdout.strip()
 
 
-def finish(
-    inventory: Inventory, traffic: Traffic, folder: Path, recorder: RunRecorder, on_progress: OnProgress
-) -> None:
+def finish(inventory: Inventory, traffic: Traffic, recorder: RunRecorder, on_progress: OnProgress) -> None:
     """Stop the clients, then read the whole timeline from each master and compare their states."""
     on_progress("stopping the clients")
-    problems = traffic.stop_writers()
-    writers, _ = history.read_all(folder)
-    last = max((write.position for writer in writers for write in writer.acknowledged), default=0)
-    problems += traffic.stop_followers(last)
+    problems = traffic.finish()
     for host in inventory.masters:
         on_progress(f"reading the whole timeline from {host.name}")
-        if problem := _reread(inventory, traffic.users[0], host, folder, f"reread-{host.name}"):
+        if problem := traffic.reread(host.name, host.master):
             problems.append(problem)
         else:
             recorder.write("reread", host=host.name)
-    for number, user in enumerate(traffic.mixers, 1):
-        if problem := _reread(inventory, user, inventory.masters[-1], folder, f"mixed-{number}"):
-            problems.append(problem)
+    problems += traffic.reread_mixers(inventory.masters[-1].master)
     _compare_states(inventory, recorder)
     for problem in problems:
         recorder.write("problem", sentence=problem)
     recorder.write("finished")
-
-
-def _reread(inventory: Inventory, user: str, host: InventoryHost, folder: Path, name: str) -> str:
-    """Read the whole timeline of a user from one master. Return "", or why that failed."""
-    reader = history.Recorder(folder / "history" / f"{name}.jsonl")
-    problem = reread(inventory.router_addresses, user, host.master, reader)
-    return f"{host.name} could not be read: {problem}" if problem else ""
 
 
 def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:

@@ -1,16 +1,15 @@
 """Measures the baselines: how long this machine takes for the least work that a figure of the service contains."""
 
-import json
 import os
 import time
 from collections.abc import Callable
 from pathlib import Path
 
-from chaos.bare import Baseline, start_client, start_server
+from chaos.bare import BareClient, Baseline, start_server
+from chaos.bare_server import BareServer
 from chaos.bench.bench_context import Effort
 from chaos.bench.measure import Sink
-from chaos.helpers import ask, end
-from tinysns.local.ports import free_ports
+from chaos.helpers import Helper
 
 _WRITE = b"x" * 256
 _BLOCK_BYTES = 1 << 20
@@ -29,15 +28,9 @@ def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
 
 def floor_echo(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure round trips on a bidirectional stream to the baseline server, 100 a second."""
-    (port,) = free_ports(1)
-    server, client = processes = start_server(port), start_client(port)
-    try:
-        ask(server)
-        ask(client, "renew 0")
-        values: list[float] = json.loads(ask(client, f"echo {effort.bare_echoes}"))
-    finally:
-        end(processes)
-    sink.add("floor_echo", "ms", values)
+    with start_server() as server, Helper("the baseline client", BareClient) as client:
+        client.call(BareClient.connect, 0, server.call(BareServer.listen))
+        sink.add("floor_echo", "ms", client.call(BareClient.echo, effort.bare_echoes))
 
 
 def floor_fsync(effort: Effort, sink: Sink, folder: Path) -> None:

@@ -8,11 +8,12 @@ from typing import TypeAlias
 
 from chaos.bench.measure import Sink
 from chaos.bench.measured import BenchCluster
+from chaos.cannot_run import CannotRun
 from chaos.loop import complete
 from tinysns.client import Client
 
 
-class Lost(Exception):
+class Lost(CannotRun):
     """The service lost, duplicated or reordered a post, so all figures of the run are worthless."""
 
 
@@ -59,11 +60,6 @@ class BenchContext:
     sink: Sink = field(default_factory=Sink)
     posts: int = 0  # least number of posts in its state
 
-    def new_run(self, kind: str) -> tuple[str, Path]:
-        """Return a unique name for a run, and the folder for its histories."""
-        name = f"{kind}-{time.time_ns()}"
-        return name, self.histories / name
-
     def log_in(self, user: str) -> None:
         """Create the user if the name is not registered. Raises SnsError."""
 
@@ -75,3 +71,8 @@ class BenchContext:
 
 
 Bench: TypeAlias = Callable[[BenchContext], None]
+
+
+def unique_name(kind: str) -> str:
+    """Return a name for a run or a user."""
+    return f"{kind}-{time.time_ns()}"

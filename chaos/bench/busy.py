@@ -3,19 +3,28 @@
 Two processes use all CPU time that they get, while one author posts 500 times a second.
 """
 
+import asyncio
+import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
 
-from chaos import helpers as processes
+import grpc
+
 from chaos.bench.bench_context import BenchContext
-from chaos.bench.checked_traffic import single_author
+from chaos.bench.checked_traffic import one_author, posting
+from chaos.helpers import Helper, with_death_signal
+from tinysns.client import calls
 from tinysns.domain import events
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.v1 import sns_pb2
 
 _HOGS = 2
 _EVERY_MS = 2.0
 _HOG = "while True: pass"
-_HEALTHY_SECONDS = 120.0
+_HEARTBEAT_MS = 200
+_AGAIN_SECONDS = 0.2
 
 
 def busy(session: BenchContext) -> None:
@@ -24,19 +33,16 @@ def busy(session: BenchContext) -> None:
     session.on_progress(f"busy: {_HOGS} CPU-bound processes and 500 posts/s for {seconds:g} s")
     before = cluster.wait_healthy()
     sizes = {name: path.stat().st_size for name, path in cluster.logs().items()}
-    with ExitStack() as stack:
-        run = stack.enter_context(single_author(session, "busy", _EVERY_MS, cluster.standby().host.master))
-        session.log_in(run.name)  # follows nobody, so its streams are silent
-        masters = [host.master for host in cluster.inventory.masters]
-        watcher = processes.start_module("chaos.bench.ended_streams", run.name, *masters)
-        stack.callback(processes.end, [watcher])
-        processes.ask(watcher)
-        hogs = [processes.start((sys.executable, "-c", _HOG)) for _ in range(_HOGS)]
-        stack.callback(processes.end, hogs)
+    with posting(session, "busy", one_author(_EVERY_MS)) as traffic, ExitStack() as stack:
+        session.log_in(traffic.run)  # follows nobody, so its streams are silent
+        streams = stack.enter_context(Helper("the counter of streams", _EndedStreams))
+        streams.call(_EndedStreams.open, traffic.run, [host.master for host in cluster.inventory.masters])
+        for _ in range(_HOGS):
+            hog = subprocess.Popen(with_death_signal("TERM", sys.executable, "-c", _HOG), start_new_session=True)
+            stack.callback(stack.enter_context(hog).kill)
         time.sleep(seconds)  # the measured time
-        ended = int(processes.ask(watcher, "ended"))
-        processes.end(hogs)
-    after = cluster.wait_healthy(_HEALTHY_SECONDS)
+        ended = streams.call(_EndedStreams.count)
+    after = cluster.wait_healthy()
     blamed = 0
     for name, path in cluster.logs().items():
         with path.open("rb") as log:
@@ -44,7 +50,7 @@ def busy(session: BenchContext) -> None:
             lines = log.read().decode(errors="replace").splitlines()
             blamed += sum(isinstance(events.read(line)[1], events.DiskStalled) for line in lines)
     restarts = after.restarts_since(before)
-    posts = len(run.writers[0].acknowledged)
+    posts = len(traffic.seen.acknowledged)
     for name, value in (
         ("busy_leader_changes", after.term - before.term),
         ("busy_streams_ended", ended),
@@ -53,9 +59,32 @@ def busy(session: BenchContext) -> None:
         ("busy_posts_per_second", posts / seconds),
     ):
         session.sink.add(name, "", [value])
-    waits = [(w.answered_ns - w.invoked_ns) / 1e6 for w in run.writers[0].acknowledged]
+    waits = [(w.answered_ns - w.invoked_ns) / 1e6 for w in traffic.seen.acknowledged]
     session.sink.add("busy_write_ms", "ms", waits)
     session.on_progress(
         f"busy: {after.term - before.term} new terms, {ended} streams ended, {blamed} disk stalls reported,"
         f" {restarts} masters restarted, {posts / seconds:.0f} posts/s"
     )
+
+
+class _EndedStreams:
+    """Counts timelines that end. The client library would hide that, by opening another one."""
+
+    async def open(self, user: str, masters: Sequence[str]) -> None:
+        """Keep a timeline open on each master."""
+        self._ended, self._opened = 0, {master: asyncio.Event() for master in masters}
+        self._keeping = [asyncio.create_task(self._keep(user, master)) for master in masters]
+        await asyncio.gather(*(opened.wait() for opened in self._opened.values()))
+
+    async def count(self) -> int:
+        return self._ended
+
+    async def _keep(self, user: str, master: str) -> None:
+        request = sns_pb2.TimelineRequest(user=user, heartbeat_ms=_HEARTBEAT_MS)
+        while True:
+            async with open_channel(master) as channel:
+                with suppress(grpc.aio.AioRpcError):  # counted below, for any reason
+                    async for _ in calls.timeline(channel)(request):
+                        self._opened[master].set()
+            self._ended += self._opened[master].is_set()
+            await asyncio.sleep(_AGAIN_SECONDS)

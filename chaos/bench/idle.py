@@ -1,18 +1,23 @@
 """Measures what the service costs while it is idle."""
 
+import asyncio
 import time
+from functools import partial
+
+import grpc
 
 from chaos.bare import start_server
-from chaos.bare_server import ECHO
+from chaos.bare_server import ECHO, BareServer
 from chaos.bench import accounting
 from chaos.bench.bench_context import BenchContext
 from chaos.capacity import IdleMeter
-from chaos.helpers import ask, end, start_module
-from tinysns.local.ports import free_ports
+from chaos.helpers import Helper
+from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438 import sns_pb2
 
 _FAULT_FREE_SECONDS = 3.0  # for work that the start or earlier measures have left
 _STREAMS = 1000
+_AT_ONCE = 25
 _SETTLE_SECONDS = 3.0  # until memory that only the opening needed is freed
 
 
@@ -47,14 +52,9 @@ def idle_streams(session: BenchContext) -> None:
 
     Only the second thousand of timelines counts, because the first one also fills memory pools.
     """
-    (port,), user = free_ports(1), "silent"
-    server = start_server(port)
-    try:
-        ask(server)
-        floor = _growth_kib(server.pid, f"127.0.0.1:{port}", ECHO, b"1")
-    finally:
-        end([server])
-    routers = session.cluster.inventory.router_addresses
+    with start_server() as server:
+        floor = _growth_kib(server.process.pid, server.call(BareServer.listen), ECHO, b"1")
+    routers, user = session.cluster.inventory.router_addresses, "silent"
     session.log_in(user)
     first = sns_pb2.Message(username=user, msg="Set Stream").SerializeToString()
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
@@ -65,14 +65,28 @@ def idle_streams(session: BenchContext) -> None:
 
 def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:
     """Return the memory that the process needs for each additional stream."""
-    holder = start_module("chaos.bench.silent_streams", address, method, first.hex())
-    try:
-        ask(holder)
-        sizes = []
+    sizes = []
+    with Helper("the holder of streams", partial(_SilentStreams, address)) as holder:
         for _ in range(2):
-            ask(holder, f"open {_STREAMS}")
+            holder.call(_SilentStreams.open, method, first)
             time.sleep(_SETTLE_SECONDS)  # no event reports that memory was freed
             sizes.append(accounting.resident_bytes(pid))
-    finally:
-        end([holder])
     return (sizes[1] - sizes[0]) / _STREAMS / 1024
+
+
+class _SilentStreams:
+    """Streams on one connection, which send only their first message."""
+
+    def __init__(self, address: str) -> None:
+        self._channel = open_channel(address)
+        self._calls: list[grpc.aio.StreamStreamCall[bytes, bytes]] = []
+
+    async def open(self, method: str, first: bytes) -> None:
+        for _ in range(_STREAMS // _AT_ONCE):
+            await asyncio.gather(*(self._open_one(method, first) for _ in range(_AT_ONCE)))
+
+    async def _open_one(self, method: str, first: bytes) -> None:
+        call: grpc.aio.StreamStreamCall[bytes, bytes] = self._channel.stream_stream(method)()
+        await call.write(first)
+        await call.initial_metadata()  # the server has accepted it
+        self._calls.append(call)

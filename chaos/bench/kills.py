@@ -1,14 +1,18 @@
-"""Kills masters, and measures how long clients wait and how long the next master needs to serve."""
+"""Kills or freezes masters, and measures how long clients wait and how long the next master needs to serve."""
 
 import os
 import random
 import signal
 import time
+from functools import partial
 
 from chaos.bare import FAULT_NS, wait_ms
 from chaos.bench.bench_context import BenchContext
-from chaos.bench.checked_traffic import single_author
+from chaos.bench.checked_traffic import one_author, posting
+from chaos.bench.freezable_master import FREEZE_SECONDS
+from chaos.bench.signpost import Signpost
 from chaos.bench.throughput import fill
+from chaos.helpers import Helper
 
 _EVERY_MS = 5.0
 _FAULT_FREE_SECONDS = 1.0  # with a healthy cluster, before the kill
@@ -23,15 +27,15 @@ def kill_available(session: BenchContext) -> None:
     """
     cluster = session.cluster
     kills: list[tuple[int, int, int]] = []  # times: before the kill, after it, and when the new master served
-    with single_author(session, "kills", _EVERY_MS, cluster.standby().host.master) as run:
+    with posting(session, "kills", one_author(_EVERY_MS)) as run:
         for n in range(session.effort.kills):
-            run.traffic.move_followers(cluster.standby(n).host.master)
+            run.move_followers(cluster.standby(n).host.master)
             victim = cluster.leader()
             time.sleep(_FAULT_FREE_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
             kills.append((*cluster.kill_leader(victim), cluster.wait_serving(victim)))
         time.sleep(_FAULT_FREE_SECONDS)  # until the wait after the last kill has ended
-    acknowledged = sorted(write.answered_ns for write in run.acknowledged)
-    delivered = sorted(delivery.at_ns for delivery in run.follower.deliveries)
+    acknowledged = run.seen.writers[0].answered_ns
+    delivered = run.seen.followers[0].received_ns
     writes = [wait_ms(acknowledged, asked, until_ns=killed + FAULT_NS) for asked, killed, _ in kills]
     timeline = [
         wait_ms(delivered, asked, until_ns=killed + FAULT_NS, within=acknowledged) for asked, killed, _ in kills
@@ -57,3 +61,22 @@ def restart_to_serving(session: BenchContext) -> None:
         values.append((session.cluster.wait_serving(victim) - killed_ns) / 1e6)
     session.sink.add("restart_to_serving_ms", "ms", values, parts={"posts in the state": session.posts})
     session.on_progress(f"restarts: {', '.join(f'{value:.0f}' for value in values)} ms")
+
+
+def frozen_python(session: BenchContext) -> None:
+    """Stop the leader's Python for 2 s. Add the number of new terms, and the longest wait of a writer on a standby."""
+    cluster = session.cluster
+    leader, standby = cluster.leader(), cluster.standby().host.master
+    with Helper("the signpost", partial(Signpost, [standby])) as signpost:
+        routers = [signpost.call(Signpost.listen)]
+        with posting(session, "frozen", one_author(_EVERY_MS), [standby], routers) as run:
+            time.sleep(_FAULT_FREE_SECONDS)  # posts without a fault
+            asked_ns = time.monotonic_ns()
+            os.kill(leader.pid, signal.SIGUSR2)  # freezable_master.py
+            time.sleep(FREEZE_SECONDS + _FAULT_FREE_SECONDS)  # the writer's waits in this time count
+    answers = run.seen.writers[0].answered_ns
+    waited = wait_ms(answers, asked_ns, until_ns=asked_ns + int((FREEZE_SECONDS + _FAULT_FREE_SECONDS / 2) * 1e9))
+    terms = cluster.leader().term - leader.term
+    session.sink.add("frozen_python_new_terms", "", [terms])
+    session.sink.add("frozen_python_write_gap", "ms", [waited])
+    session.on_progress(f"frozen_python: {terms} new terms, a writer on a standby waited {waited:.0f} ms")

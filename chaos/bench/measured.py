@@ -7,7 +7,7 @@ import signal
 import socket
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import grpc
@@ -150,6 +150,11 @@ class Local(BenchCluster):
 def is_master(name: str) -> bool:
     """Check whether a name from `BenchCluster.pids` means a master."""
     return name.startswith(("leader", "standby"))
+
+
+def of_masters(parts: Mapping[str, float]) -> float:
+    """Return the sum of the masters' parts."""
+    return sum(part for name, part in parts.items() if is_master(name))
 
 
 async def _serving(host: InventoryHost, pid_before: int, deadline: float) -> int:

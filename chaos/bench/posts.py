@@ -4,10 +4,10 @@ import time
 
 from chaos.bench import accounting
 from chaos.bench.bench_context import BenchContext
-from chaos.bench.checked_traffic import posting, single_author
-from chaos.bench.measured import is_master
+from chaos.bench.checked_traffic import one_author, posting
+from chaos.bench.measured import is_master, of_masters
+from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.traffic.writer import Pace
 
 _WARM_SECONDS = 1.5  # for connections and caches, before the measured time
 _FSYNC_SECONDS = 2.0
@@ -32,30 +32,28 @@ def _single_posts(session: BenchContext, per_second: int) -> None:
     servers = cluster.pids()
     masters = [name for name in servers if is_master(name)]
     fsyncs, fsync_begin_ns, fsync_end_ns = None, 0, 0
-    with single_author(session, f"lone-{per_second}", 1000 / per_second, cluster.standby().host.master) as run:
+    with posting(session, f"lone-{per_second}", one_author(1000 / per_second)) as run:
         time.sleep(_WARM_SECONDS)
-        span = accounting.watch(servers | run.pids, session.effort.posting_seconds)
+        span = accounting.watch(servers | run.pids(), session.effort.posting_seconds)
         if masters:  # afterwards, because counting takes CPU time
             fsync_begin_ns = time.monotonic_ns()
             fsyncs = accounting.count_fsyncs([servers[name] for name in masters], _FSYNC_SECONDS)
             fsync_end_ns = time.monotonic_ns()
-    acknowledged = run.acknowledged
+    acknowledged = run.seen.acknowledged
     posts = max(1, sum(write.answered_ns in span for write in acknowledged))
     if masters:
         cpu = span.cpu_ms_per(posts)
         wakeups = {name: span.used[name].wakeups / posts for name in masters}
-        sink.add(f"cpu_ms_per_post_{per_second}", "ms", [sum(cpu[name] for name in masters)], parts=cpu)
+        sink.add(f"cpu_ms_per_post_{per_second}", "ms", [of_masters(cpu)], parts=cpu)
         sink.add(f"wakeups_per_post_{per_second}", "", [sum(wakeups.values())], parts=wakeups)
-        session.on_progress(
-            f"{per_second} posts/s: masters {sum(cpu[name] for name in masters):.2f} ms of CPU per post"
-        )
+        session.on_progress(f"{per_second} posts/s: masters {of_masters(cpu):.2f} ms of CPU per post")
     if fsyncs is not None:
         counted = sum(fsync_begin_ns <= write.answered_ns < fsync_end_ns for write in acknowledged)
         sink.add(f"fsyncs_per_post_{per_second}", "", [fsyncs / max(1, counted)])
     elif masters:
         sink.note("fsyncs per post are not known: that needs root, perf and the kernel's tracepoints of system calls")
     sink.add(f"reached_per_second_{per_second}", "posts/s", [posts / span.seconds])
-    arrivals = {delivery.text: delivery.at_ns for delivery in run.follower.deliveries}
+    arrivals = {delivery.text: delivery.at_ns for delivery in run.seen.followers[0].deliveries}
     waits = [(arrivals[write.text] - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     suffix = "" if per_second == 100 else f"_{per_second}"
     sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
@@ -72,14 +70,14 @@ def busy_posts(session: BenchContext) -> None:
     standbys = [master.host.master for master in cluster.wait_healthy().masters if not master.leads]
     with posting(session, "busy-posts", _BUSY, standbys) as run:
         time.sleep(_WARM_SECONDS)
-        span = accounting.watch(cluster.pids() | run.pids, session.effort.posting_seconds)
-    acknowledged = run.acknowledged
+        span = accounting.watch(cluster.pids() | run.pids(), session.effort.posting_seconds)
+    acknowledged = run.seen.acknowledged
     answered = sum(write.answered_ns in span for write in acknowledged)
     cpu = span.cpu_ms_per(answered)
-    masters_ms = sum(cpu[name] for name in cpu if is_master(name))
+    masters_ms = of_masters(cpu)
     due = [write for write in acknowledged if write.waited_since_ns in span]
     answers = [(write.answered_ns - write.waited_since_ns) / 1e6 for write in due]
-    arrivals = [{delivery.text: delivery.at_ns for delivery in follower.deliveries} for follower in run.followers]
+    arrivals = [{delivery.text: delivery.at_ns for delivery in follower.deliveries} for follower in run.seen.followers]
     deliveries = [(at_ns[write.text] - write.waited_since_ns) / 1e6 for write in due for at_ns in arrivals]
     sink.add("busy_posts_acknowledged_ms", "ms", answers, of="floor_echo")
     sink.add("busy_posts_follower_ms", "ms", deliveries, of="floor_echo")

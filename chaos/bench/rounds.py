@@ -10,9 +10,8 @@ from pathlib import Path
 from chaos.bench.baselines import BASELINES
 from chaos.bench.bench_context import Bench, BenchContext, Effort
 from chaos.bench.busy import busy
-from chaos.bench.frozen import frozen_python
 from chaos.bench.idle import idle, idle_streams
-from chaos.bench.kills import kill_available, restart_to_serving
+from chaos.bench.kills import frozen_python, kill_available, restart_to_serving
 from chaos.bench.measure import Sink
 from chaos.bench.posts import busy_posts, posts_100, posts_500
 from chaos.bench.throughput import overload, posts_per_second

@@ -1,10 +1,9 @@
-"""A router that sends all clients to fixed masters: `python -m chaos.bench.signpost MASTER...` prints its address.
+"""A router that sends all clients to fixed masters.
 
 Tests and benchmarks use it to connect clients to a standby. A normal router sends them to the leader by default.
 """
 
 import asyncio
-import sys
 from collections.abc import Sequence
 from typing import Any, Self
 
@@ -25,10 +24,15 @@ class Signpost(router_pb2_grpc.RouterServicer):
         (port,) = free_ports(1)
         self.address = f"127.0.0.1:{port}"
 
-    async def __aenter__(self) -> Self:
+    async def listen(self) -> str:
+        """Start to serve, and return the address."""
         self._server = Server()
         router_pb2_grpc.add_RouterServicer_to_server(self, self._server.handlers)
         await self._server.start([self.address], ())
+        return self.address
+
+    async def __aenter__(self) -> Self:
+        await self.listen()
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -40,13 +44,3 @@ class Signpost(router_pb2_grpc.RouterServicer):
     async def Watch(self, request: router_pb2.RouteRequest, context: Context) -> None:
         await context.write(self._route)
         await asyncio.Event().wait()
-
-
-async def _serve(masters: Sequence[str]) -> None:
-    async with Signpost(masters) as signpost:
-        print(signpost.address, flush=True)
-        await asyncio.Event().wait()
-
-
-if __name__ == "__main__":
-    asyncio.run(_serve(sys.argv[1:]))

@@ -1,28 +1,22 @@
-"""Measures throughput: each author keeps 8 batches of 64 posts in flight. Then all masters are read and compared.
-
-This module is also the client process: `python -m chaos.bench.throughput AUTHOR BATCHES MASTERS ROUTERS`.
-"""
+"""Measures throughput: each author keeps 8 batches of 64 posts in flight. Then all masters are read and compared."""
 
 import asyncio
-import json
 import random
 import string
-import sys
 import time
 from collections.abc import Sequence
-from contextlib import aclosing
+from contextlib import ExitStack, aclosing
 from functools import partial
 from statistics import median
 from typing import NamedTuple
 
-import uvloop
-
 from chaos.bench import accounting
-from chaos.bench.bench_context import BenchContext, Lost
-from chaos.bench.measured import is_master
+from chaos.bench.bench_context import BenchContext, Lost, unique_name
+from chaos.bench.measured import of_masters
 from chaos.cannot_run import CannotRun
-from chaos.helpers import ask, end, start_module
-from tinysns.client import Client, SnsError
+from chaos.helpers import Helper
+from chaos.inventory import Inventory
+from tinysns.client import Client
 from tinysns.domain.writes import Answer, Outcome, Post
 
 BATCH = 64
@@ -55,7 +49,7 @@ def posts_per_second(session: BenchContext) -> None:
     if pids:
         used = accounting.between(before, accounting.usages(pids))
         cpu = {name: found.cpu_ns / 1e3 / (session.effort.batches * BATCH) for name, found in used.items()}
-        masters = sum(cpu[name] for name in cpu if is_master(name))
+        masters = of_masters(cpu)
         session.sink.add("cpu_us_per_post_in_batches", "µs", [masters], parts=cpu)
         session.on_progress(f"batches: the masters used {masters:.0f} µs of CPU per post")
 
@@ -87,56 +81,49 @@ def fill(session: BenchContext, posts: int) -> None:
 
 def post(session: BenchContext, batches: int, authors: int = 1) -> list[Posted]:
     """Post batches from several authors at once, one process each. Raises Lost if a master shows other posts."""
-    inventory = session.cluster.inventory
-    masters, routers = ",".join(host.master for host in inventory.masters), ",".join(inventory.router_addresses)
-    names = [session.new_run("batches")[0] for _ in range(authors)]
-    clients = [start_module("chaos.bench.throughput", name, str(batches), masters, routers) for name in names]
-    try:
-        answers = [json.loads(ask(client)) for client in clients]
-    finally:
-        end(clients)
-    for name, found in zip(names, answers, strict=True):
-        if found["problem"]:
-            raise CannotRun(f"{name}: {found['problem']}")
-        if found["wrong"]:
-            raise Lost(f"{name}: {found['wrong']}")
-    session.posts += authors * batches * BATCH
-    return [Posted(found["rate"], found["wait_ms"]) for found in answers]
+    with ExitStack() as stack:
+        results = []
+        for _ in range(authors):
+            client = stack.enter_context(Helper(unique_name("batches"), _BatchAuthor, seconds=None))
+            results.append(client.submit(_BatchAuthor.post, client.name, batches, session.cluster.inventory))
+        session.posts += authors * batches * BATCH
+        return [wait() for wait in results]
 
 
-async def _load(author: str, batches: int, masters: Sequence[str], routers: Sequence[str]) -> dict[str, str | float]:
-    reader = f"{author}-reader"
-    letters = string.ascii_letters + string.digits + " "
-    pool = ["".join(random.choices(letters, k=_TEXT_BYTES)) for _ in range(_POOL)]
-    texts = [f"{n:08d} {pool[n % len(pool)]}"[:_TEXT_BYTES] for n in range(batches * BATCH)]
-    times: list[float] = []
-    waits: list[float] = []
-    outcomes: set[str] = set()
+class _BatchAuthor:
+    async def post(self, author: str, batches: int, inventory: Inventory) -> Posted:
+        reader = f"{author}-reader"
+        letters = string.ascii_letters + string.digits + " "
+        pool = ["".join(random.choices(letters, k=_TEXT_BYTES)) for _ in range(_POOL)]
+        texts = [f"{n:08d} {pool[n % len(pool)]}"[:_TEXT_BYTES] for n in range(batches * BATCH)]
+        times: list[float] = []
+        waits: list[float] = []
+        outcomes: set[str] = set()
 
-    def answered(began: float, future: "asyncio.Future[Answer]") -> None:
-        times.append(time.monotonic())
-        waits.append(times[-1] - began)
-        error = future.exception()
-        outcomes.add(str(error) if error else future.result().outcome.name)
+        def answered(began: float, future: "asyncio.Future[Answer]") -> None:
+            times.append(time.monotonic())
+            waits.append(times[-1] - began)
+            error = future.exception()
+            outcomes.add(str(error) if error else future.result().outcome.name)
 
-    async with Client(routers) as client:
-        session = client.session(_IN_FLIGHT)
-        for user in (author, reader):
-            await session.login(user)
-        await session.follow(reader, author)
-        for n in range(batches):
-            await session.room(60)
-            batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
-            session.submit(Post(author, batch), 60).add_done_callback(partial(answered, time.monotonic()))
-        await session.drain()
-        if outcomes != {Outcome.DONE.name}:
-            return {"problem": f"batches were answered with {', '.join(sorted(outcomes))}"}
-        wrong = ""
-        for master in masters:
-            wrong = wrong or await _compare(client, reader, master, texts)
-    warm = int(len(times) * _WARM_PART)
-    rate = (len(times) - 1 - warm) * BATCH / (times[-1] - times[warm])
-    return {"problem": "", "wrong": wrong, "rate": rate, "wait_ms": 1000 * median(waits)}
+        async with Client(inventory.router_addresses) as client:
+            session = client.session(_IN_FLIGHT)
+            for user in (author, reader):
+                await session.login(user)
+            await session.follow(reader, author)
+            for n in range(batches):
+                await session.room(60)
+                batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
+                session.submit(Post(author, batch), 60).add_done_callback(partial(answered, time.monotonic()))
+            await session.drain()
+            if outcomes != {Outcome.DONE.name}:
+                raise CannotRun(f"received the answers {', '.join(sorted(outcomes))}")
+            for host in inventory.masters:
+                if wrong := await _compare(client, reader, host.master, texts):
+                    raise Lost(f"found that {wrong}")
+        warm = int(len(times) * _WARM_PART)
+        rate = (len(times) - 1 - warm) * BATCH / (times[-1] - times[warm])
+        return Posted(rate, 1000 * median(waits))
 
 
 async def _compare(client: Client, reader: str, master: str, texts: Sequence[str]) -> str:
@@ -152,16 +139,3 @@ async def _compare(client: Client, reader: str, master: str, texts: Sequence[str
                     return f"{master} shows {post.text[:8]} where {expected} was posted (lost, duplicated or reordered)"
                 seen, last = seen + 1, post.position
     return "" if seen == len(texts) else f"{len(texts) - seen} of {len(texts)} acknowledged posts are lost at {master}"
-
-
-def main(author: str, batches: str, masters: str, routers: str) -> None:
-    """Run one author, and print the result as a line of JSON."""
-    try:
-        found = uvloop.run(_load(author, int(batches), masters.split(","), routers.split(",")))
-    except SnsError as e:
-        found = {"problem": str(e)}
-    print(json.dumps({"wrong": "", **found}), flush=True)
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

@@ -20,7 +20,7 @@ def build(folder: Path) -> tuple[Run, Verdict]:
         raise CannotRun(f"{folder} is not a run directory: it has no plan.json")
     try:
         run = Run(folder, read_plan(folder / "plan.json"), read_record(folder), history.read_histories(folder))
-    except ValueError as e:
+    except (ValueError, KeyError) as e:
         raise CannotRun(f"the histories in {folder} are damaged: {e}") from e
     verdict = check_run(run.plan, run.record, run.seen)
     write_json(run, verdict)

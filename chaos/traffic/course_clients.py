@@ -1,18 +1,16 @@
-"""Course clients, written from the proto files alone. They ignore all results and status codes.
-
-`CourseClient` posts. When its timeline ends, it opens another one at the next router. `read_while_stopped` only reads.
-"""
+"""Course clients, written from the proto files alone. They ignore all results and status codes."""
 
 import asyncio
 import contextlib
 import itertools
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections import deque
+from dataclasses import dataclass
+from typing import Any, NamedTuple
 
 import grpc
 
-from chaos.history import Recorder, text_of
-from chaos.traffic.orders import Orders
+from chaos.history import text_of
+from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages
 from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 
@@ -39,8 +37,6 @@ _AGAIN_SECONDS = 0.2
 _SMALL_BUFFER = (("grpc.tcp_receive_buffer_size", 8192),)  # full within seconds; the default can take minutes
 _OWN_CONNECTION = (("grpc.use_local_subchannel_pool", 1),)
 
-Stream = grpc.aio.StreamStreamCall[Message, Message]
-
 
 def is_served(family: str, router: str) -> bool:
     """Return False if the router reports that it lacks this interface, as an older release may."""
@@ -53,112 +49,107 @@ def is_served(family: str, router: str) -> bool:
     return True
 
 
-class CourseClient:
-    """One user of a course client. `family`: the interface, as in FAMILIES."""
+@dataclass
+class CourseClient(RecordedClient):
+    """Posts until `stop`. When its timeline ends, it opens another one at the next router.
 
-    def __init__(self, run: str, author: str, recorder: Recorder, family: str = "csce438") -> None:
-        self._run, self._author, self._recorder, self._family = run, author, recorder, FAMILIES[family]
-        self._numbers = itertools.count(1)
-        self._stopped = asyncio.Event()
+    The timeline stays open until `finish`, because closing it could discard posts in flight.
+    """
 
-    async def use(self, routers: Sequence[str], orders: Orders) -> None:
-        """Post from `go` until `stop`, and keep the timeline open until `leave`. Raises Abandoned.
+    family: str  # the interface, as in FAMILIES
 
-        Closing the timeline earlier could discard posts in flight.
-        """
-        in_turn = itertools.cycle(routers)
-        router = next(in_turn)
-        while not await self._log_in(router):
-            await asyncio.sleep(_AGAIN_SECONDS)
-            router = next(in_turn)
-        orders.send("ready")
-        await orders.wait_for("go")
-        staying = asyncio.ensure_future(self._keep_timeline(itertools.chain((router,), in_turn)))
-        try:
-            await orders.wait_for("stop")
-            self._stopped.set()
-            await orders.wait_for("leave")
-        finally:
-            staying.cancel()
-            await asyncio.gather(staying, return_exceptions=True)
+    async def prepare(self) -> None:
+        self.record("course", run=self.run, author=self.user, family=self.family)
+        self._names, self._numbers = FAMILIES[self.family], itertools.count(1)
+        self._in_turn, self._leaving = deque(self.routers), asyncio.Event()
+        while not await self._log_in():
+            await self._change_router()
 
-    async def _log_in(self, router: str) -> bool:
-        async with grpc.aio.insecure_channel(router, _OWN_CONNECTION) as channel:
+    async def work(self) -> None:
+        staying = asyncio.create_task(self._keep_timeline())
+        await self._leaving.wait()
+        await cancel(staying)
+
+    async def finish(self) -> None:
+        self._leaving.set()
+        await super().finish()
+
+    async def _change_router(self) -> None:
+        await asyncio.sleep(_AGAIN_SECONDS)
+        self._in_turn.rotate(-1)
+
+    async def _log_in(self) -> bool:
+        async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
             login: grpc.aio.UnaryUnaryMultiCallable[Request, Reply] = channel.unary_unary(
-                f"/{self._family.service}/{self._family.login}", Request.SerializeToString, Reply.FromString
+                f"/{self._names.service}/{self._names.login}", Request.SerializeToString, Reply.FromString
             )
             try:
-                await login(Request(username=self._author), timeout=_CALL_SECONDS)
+                await login(Request(username=self.user), timeout=_CALL_SECONDS)
             except grpc.aio.AioRpcError:
                 return False
             return True
 
-    async def _keep_timeline(self, in_turn: "itertools.chain[str]") -> None:
-        """Keep a timeline open. When it ends, open another one at the next router."""
-        for router in in_turn:
-            async with grpc.aio.insecure_channel(router, _OWN_CONNECTION) as channel:
-                self._recorder.write("enter", door=router)
-                timeline: grpc.aio.StreamStreamMultiCallable[Message, Message] = channel.stream_stream(
-                    f"/{self._family.service}/{self._family.timeline}", Message.SerializeToString, Message.FromString
-                )
-                stream = timeline()
-                typing = asyncio.ensure_future(self._type(stream))
+    async def _keep_timeline(self) -> None:
+        path = f"/{self._names.service}/{self._names.timeline}"
+        while not self.stopped.done():
+            async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
+                self.record("enter", door=self._in_turn[0])
+                stream = channel.stream_stream(path, Message.SerializeToString, Message.FromString)()
+                typing = asyncio.create_task(self._type(stream))
                 try:
-                    await self._watch(stream)
-                    self._recorder.write("thrown out")
-                    await asyncio.sleep(_AGAIN_SECONDS)
+                    with contextlib.suppress(grpc.aio.AioRpcError):
+                        async for _ in stream:
+                            pass
+                    self.record("thrown out")
+                    await self._change_router()
                 finally:
                     typing.cancel()
-                    await asyncio.gather(
-                        typing, return_exceptions=True
-                    )  # ignores the error of a write to the ended stream
-            if self._stopped.is_set():
-                return
+                    await asyncio.gather(typing, return_exceptions=True)  # a write to the ended stream fails
 
-    async def _watch(self, stream: Stream) -> None:
-        """Wait until the timeline ends, for any reason."""
-        try:
-            async for _ in stream:
-                pass
-        except grpc.aio.AioRpcError:
-            return
-
-    async def _type(self, stream: Stream) -> None:
-        await stream.write(Message(username=self._author, msg="Set Stream"))
-        while not self._stopped.is_set():
+    async def _type(self, stream: "grpc.aio.StreamStreamCall[Any, Message]") -> None:
+        await stream.write(Message(username=self.user, msg="Set Stream"))
+        while not self.stopped.done():
             number = next(self._numbers)
-            self._recorder.write("typed", n=number)
-            text = text_of(self._run, self._author, number)
-            await stream.write(Message(username=self._author, msg=text))
+            self.record("typed", n=number)
+            await stream.write(Message(username=self.user, msg=text_of(self.run, self.user, number)))
             await asyncio.sleep(_EVERY_SECONDS)  # keeps the pace
 
 
-async def read_while_stopped(router: str, user: str, author: str, recorder: Recorder, orders: Orders) -> None:
-    """Read the posts of one author, up to the number in the order `until`. Raises Abandoned.
+@dataclass
+class StoppedReader(RecordedClient):
+    """Opens a timeline with the posts of one author. It reads them at `finish`, after it was stopped with SIGSTOP."""
 
-    The runner stops this process after `ready`, and continues it when it sends `until`.
-    """
-    async with grpc.aio.insecure_channel(router, _SMALL_BUFFER) as channel:
-        service = SNSServiceStub(channel)
-        await service.Login(Request(username=user), timeout=_CALL_SECONDS, wait_for_ready=True)
-        await service.Follow(Request(username=user, arguments=[author]), timeout=_CALL_SECONDS)
-        welcome = await service.Login(Request(username=user), timeout=_CALL_SECONDS)
-        stream = service.Timeline()
-        await stream.write(Message(username=user, msg="Set Stream"))
-        await stream.initial_metadata()
-        if await service.Login(Request(username=user), timeout=_CALL_SECONDS) != welcome:
-            orders.send("ready")
-            return  # with master_single_login, the service disconnects stopped clients on purpose
-        recorder.write("enter", door=router, author=author)
-        orders.send("ready")
-        last = int(await orders.wait_for("until"))
-        recorder.write("until", n=last)
+    router: str
+    author: str
+
+    async def prepare(self) -> None:
+        channel = await self.connections.enter_async_context(grpc.aio.insecure_channel(self.router, _SMALL_BUFFER))
+        service, login = SNSServiceStub(channel), Request(username=self.user)
+        await service.Login(login, timeout=_CALL_SECONDS, wait_for_ready=True)
+        await service.Follow(Request(username=self.user, arguments=[self.author]), timeout=_CALL_SECONDS)
+        welcome = await service.Login(login, timeout=_CALL_SECONDS)
+        self._stream = service.Timeline()
+        await self._stream.write(Message(username=self.user, msg="Set Stream"))
+        await self._stream.initial_metadata()
+        self._single_login = await service.Login(login, timeout=_CALL_SECONDS) != welcome
+        if not self._single_login:
+            self.record("enter", door=self.router, author=self.author)
+
+    async def finish(self, last_number: int = 0) -> None:
+        self._last_number = last_number
+        await super().finish()
+
+    async def work(self) -> None:
+        if self._single_login:
+            return  # the service disconnects stopped clients on purpose
+        await self.stopped
+        self.record("until", n=self._last_number)
         with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):
             async with asyncio.timeout(_CALL_SECONDS) as silence:
-                async for message in stream:
+                async for message in self._stream:
                     silence.reschedule(asyncio.get_running_loop().time() + _CALL_SECONDS)
                     number = int(message.msg.rpartition("/")[2])
-                    recorder.write("got", n=number)
-                    if number >= last:
+                    self.record("got", n=number)
+                    if number >= self._last_number:
                         return
-        recorder.write("thrown out")
+        self.record("thrown out")

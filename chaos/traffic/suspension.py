@@ -3,15 +3,18 @@
 Both happen between windows, because catching up takes CPU time. The reader ends once it has caught up.
 """
 
+import contextlib
 import signal
 import time
 from collections.abc import Callable, Sequence
 
+from chaos.cannot_run import CannotRun
+from chaos.helpers import Helper
 from chaos.history import StoppedReaderHistory, read_stopped_reader, read_writer
-from chaos.traffic.processes import ClientProcess, Traffic
+from chaos.traffic.course_clients import StoppedReader
+from chaos.traffic.processes import Traffic
 
 STOPPED_SECONDS = 45.0  # long enough to fill the reader's TCP buffer, and then to exceed the server's timeouts
-_CATCH_UP_SECONDS = 300.0
 
 
 class Suspension:
@@ -19,7 +22,7 @@ class Suspension:
 
     def __init__(self, traffic: Traffic, routers: Sequence[str], on_progress: Callable[[str], None]) -> None:
         self._traffic, self._untried, self._on_progress = traffic, list(routers), on_progress
-        self._reader: ClientProcess | None = None
+        self._reader: Helper[StoppedReader] | None = None
         self._number, self._stopped_at = 0, 0.0
 
     def before_window(self, seconds_left: float) -> None:
@@ -28,12 +31,12 @@ class Suspension:
             self.finish()
         if not self._reader and self._untried and seconds_left >= STOPPED_SECONDS:
             self._number += 1
-            reader = self._traffic.add_stopped_reader(self._number, self._untried.pop())
+            reader = self._traffic.add_stopped_reader(self._untried.pop())
             if self._history().opened_ns:
-                reader.send_signal(signal.SIGSTOP)
+                reader.process.send_signal(signal.SIGSTOP)
                 self._reader, self._stopped_at = reader, time.monotonic()
             else:
-                reader.wait_end(_CATCH_UP_SECONDS)
+                reader.call(StoppedReader.finish)
                 self._untried.clear()
                 self._on_progress("left out: the stopped reader, because master_single_login disconnects it")
 
@@ -42,10 +45,11 @@ class Suspension:
         if not self._reader:
             return
         seconds = time.monotonic() - self._stopped_at
-        acknowledged = read_writer(self._traffic.folder / "history/writer-1.jsonl").acknowledged
-        self._reader.send(f"until {max((write.number for write in acknowledged), default=0)}")
-        self._reader.send_signal(signal.SIGCONT)
-        self._reader.wait_end(_CATCH_UP_SECONDS)  # its history shows a failure
+        acknowledged = read_writer(self._traffic.history("writer-1")).acknowledged
+        self._reader.process.send_signal(signal.SIGCONT)
+        with contextlib.suppress(CannotRun):  # its history shows a failure
+            self._reader.call(StoppedReader.finish, max((write.number for write in acknowledged), default=0))
+        self._reader.kill()
         self._reader = None
         seen = self._history()
         if seen.caught_up:
@@ -54,4 +58,4 @@ class Suspension:
         self._on_progress(f"a reader was stopped for {seconds:.0f} s, and then {result}")
 
     def _history(self) -> StoppedReaderHistory:
-        return read_stopped_reader(self._traffic.folder / f"history/stopped-{self._number}.jsonl")
+        return read_stopped_reader(self._traffic.history(f"stopped-{self._number}"))

@@ -34,12 +34,12 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
         asyncio.run(service.ready())
         hosts = inventory(service)
         recorder = RunRecorder(folder)
-        load = Load(writers=3, followers=1, mixers=2)
+        load = Load(writers=3, followers=1, mixers=2, mix_every_seconds=0.04)
         with Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values())) as traffic:
             traffic.prepare()
             traffic.start()
             wait_until(lambda: missing(read_histories(folder)), 120.0, every_seconds=0.2)
-            finish(hosts, traffic, folder, recorder, print)
+            finish(hosts, traffic, recorder, print)
         recorder.close()
     finally:
         service.end()

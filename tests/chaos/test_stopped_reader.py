@@ -51,7 +51,7 @@ def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPa
             traffic.prepare()
             suspension = Suspension(traffic, service.routers, print)
             suspension.before_window(STOPPED_SECONDS - 1)
-            assert traffic.names == ["writer-1"], "a short run has no stopped reader"
+            assert list(traffic.clients) == ["writer-1"], "a short run has no stopped reader"
             suspension.before_window(STOPPED_SECONDS)
             status = Path(f"/proc/{traffic.pids()['stopped 1']}/status")
             traffic.start()

@@ -11,11 +11,11 @@ from chaos import history
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
 from chaos.checks.follows import check_follows
+from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load, Traffic
-from chaos.traffic.reread import reread
-from chaos.traffic.writer import Pace
 from tests.client.double import Cluster
 from tests.waiting import until
+from tinysns.local.ports import free_ports
 
 LOAD = Load(writers=2, followers=2, pace=Pace(every_ms=5), mixers=1, visitors=1)
 POSTS = 150  # of each writer, under faults
@@ -24,7 +24,8 @@ POSTS = 150  # of each writer, under faults
 async def test_what_clients_write_down_is_what_happened(tmp_path: Path) -> None:
     async with Cluster(seed=3) as cluster:
         await asyncio.to_thread(_run, cluster, tmp_path)
-    writers, readers = history.read_all(tmp_path)
+    seen = history.read_histories(tmp_path)
+    writers, readers = seen.writers, seen.readers
     assert [(w.name, w.author, w.ended) for w in writers] == [
         ("writer-1", "r-w1", True),
         ("writer-2", "r-w2", True),
@@ -37,12 +38,12 @@ async def test_what_clients_write_down_is_what_happened(tmp_path: Path) -> None:
     ]
     found = check_delivery(writers, readers)
     assert found.right, found
-    (mixer,) = history.read_histories(tmp_path).mixers
+    (mixer,) = seen.mixers
     assert mixer.ended
     assert mixer.listings
     assert sum(change.changed for change in mixer.changes) > 1
     assert check_follows([mixer], writers) == ()
-    (visitor,) = history.read_histories(tmp_path).visitors
+    (visitor,) = seen.visitors
     assert visitor.ended
     assert visitor.reads_ns
     assert all(begin < came for begin, came in visitor.arrivals_ns)
@@ -59,8 +60,8 @@ async def test_a_steady_writer_leaves_no_post_out_however_late_it_is(tmp_path: P
             time.sleep(0.1)  # noqa: ASYNC251  # nobody answers meanwhile
             await until(lambda: _posts_by(cluster, "r-w1") >= 100)
             stopped_ns = time.monotonic_ns()
-            assert await asyncio.to_thread(traffic.stop_writers) == []
-    ((writer, *_), _) = history.read_all(tmp_path)
+            assert await asyncio.to_thread(traffic.finish) == []
+    (writer,) = history.read_histories(tmp_path).writers
     dues_ns = [write.due_ns for write in writer.writes]
     assert {round((later - due) / 1e6, 3) for due, later in itertools.pairwise(dues_ns)} == {5}
     assert dues_ns[-1] > stopped_ns - 7_000_000, "it is behind, and sends all that was due"
@@ -78,14 +79,18 @@ async def test_clients_end_when_their_runner_is_gone(tmp_path: Path) -> None:
         traffic = Traffic(tmp_path, "r", cluster.router_addresses, LOAD, masters=_masters(cluster))
         with traffic:
             await asyncio.to_thread(traffic.prepare)
-            problems = await asyncio.to_thread(traffic.abandon)
-    assert len(problems) == LOAD.writers + LOAD.followers + LOAD.mixers + LOAD.visitors
-    assert all("the runner ended" in problem for problem in problems)
+            traffic.start()
+            for client in traffic.clients.values():
+                client.connection.close()  # as the death of the runner does
+            await until(lambda: all(client.process.poll() is not None for client in traffic.clients.values()))
+    assert len(traffic.clients) == LOAD.writers + LOAD.followers + LOAD.mixers + LOAD.visitors
+    assert all("the runner ended" in traffic.history(name).read_text() for name in traffic.clients)
 
 
-async def test_without_a_service_it_says_so(tmp_path: Path) -> None:
-    with Traffic(tmp_path, "r", ["127.0.0.1:9"], LOAD) as traffic, pytest.raises(CannotRun, match="writer 1 could not"):
-        await asyncio.to_thread(traffic.prepare)
+def test_without_a_service_it_says_so(tmp_path: Path) -> None:
+    routers = [f"127.0.0.1:{free_ports(1)[0]}"]
+    with Traffic(tmp_path, "r", routers, LOAD) as traffic, pytest.raises(CannotRun, match="writer 1 could not"):
+        traffic.prepare()
 
 
 def _masters(cluster: Cluster) -> list[str]:
@@ -112,11 +117,6 @@ def _run(cluster: Cluster, folder: Path) -> None:
         while min(_posts_by(cluster, user) for user in ("r-w1", "r-w2")) < POSTS or not _all_took_part(folder):
             time.sleep(0.05)  # they run as fast as this machine lets them
         cluster.faults = {}
-        assert traffic.stop_writers() == []
-        writers, _ = history.read_all(folder)
-        last = max(write.position for writer in writers for write in writer.acknowledged)
-        assert traffic.stop_followers(last) == []
-        recorder = history.Recorder(folder / "history" / "reread-h2.jsonl")
-        assert reread(cluster.router_addresses, traffic.users[0], cluster.masters[1].address, recorder) == ""
-        recorder = history.Recorder(folder / "history" / "mixed-1.jsonl")
-        assert reread(cluster.router_addresses, traffic.mixers[0], cluster.masters[1].address, recorder) == ""
+        assert traffic.finish() == []
+        assert traffic.reread("h2", cluster.masters[1].address) == ""
+        assert traffic.reread_mixers(cluster.masters[1].address) == []

@@ -1,0 +1,214 @@
+"""The clients that use the client library: writers, followers, mixers and visitors."""
+
+import asyncio
+import contextlib
+import itertools
+import random
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+import grpc
+
+from chaos.history import Recorder, Result, text_of
+from chaos.traffic.recorded_client import RecordedClient, cancel
+from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable, calls
+from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.v1 import sns_pb2
+
+_LIMITS = Limits(connect_seconds=10.0)  # all clients connect at the same time, which can take long on a busy machine
+_REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
+_IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
+_LOOK_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
+_SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
+_MIXER_SESSIONS = 2
+_LIST_SECONDS = 2.0
+_READ_EVERY_SECONDS = 0.05
+_LOGIN_EVERY_SECONDS = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """How fast a writer posts."""
+
+    every_ms: float = 5.0  # also the resolution of the measured downtime
+    steady: bool = False  # posts that are late are sent later, not left out
+
+
+class _LibraryUser(RecordedClient):
+    async def prepare(self) -> None:
+        self.client = await self.connections.enter_async_context(Client(self.routers, limits=_LIMITS))
+        self.session = self.client.session(_IN_FLIGHT)
+        await self.session.login(self.user)
+
+    def record_error(self, number: int, error: BaseException) -> None:
+        self.record(Result.FAIL if isinstance(error, Definite) else Result.UNKNOWN, n=number, why=str(error))
+
+
+@dataclass
+class PacedWriter(_LibraryUser):
+    """Posts every few milliseconds. At a steady pace, it also sends all posts that were due before `stop`."""
+
+    pace: Pace
+
+    async def work(self) -> None:
+        self.record("writer", run=self.run, author=self.user)
+        loop = asyncio.get_running_loop()
+        number, due = 0, loop.time()
+        while not self.stopped.done() or (self.pace.steady and due < self.stopped.result()):
+            try:
+                await self.session.room(_LOOK_SECONDS)  # posts that have passed their deadline still count as in flight
+            except Unreachable:
+                continue
+            number += 1
+            self.record("invoke", n=number, due=int(due * 1e9))
+            future = self.session.submit(Post(self.user, (text_of(self.run, self.user, number),)))
+            future.add_done_callback(partial(self._on_answer, number))
+            due += self.pace.every_ms / 1000
+            if not self.pace.steady:
+                due = max(due, loop.time())
+            await self.pause(due - loop.time())
+        await self.session.drain()
+
+    def _on_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
+        try:
+            answer = future.result()
+        except (SnsError, asyncio.CancelledError) as e:
+            self.record_error(number, e)
+            return
+        if answer.outcome is Outcome.DONE:
+            self.record(Result.OK, n=number, p=answer.position)
+        else:
+            self.record(Result.FAIL, n=number, why=answer.outcome.name)
+
+
+@dataclass
+class LiveFollower(_LibraryUser):
+    """Follows all authors before they post, and records each delivery."""
+
+    authors: Sequence[str]
+    master: str  # the one to read from; empty: any
+    _position: int = 0  # the highest one that it has received
+    _last_position: int = 0  # the one that it must reach after `stop`
+
+    async def prepare(self) -> None:
+        await super().prepare()
+        for author in self.authors:
+            await self.session.follow(self.user, author)
+        self._reading = asyncio.create_task(self._read(self.master))
+
+    async def move(self, master: str) -> None:
+        """Continue at another master, after the last post."""
+        await cancel(self._reading)
+        self._reading = asyncio.create_task(self._read(master))
+
+    async def finish(self, last_position: int = 0) -> None:
+        self._last_position = last_position
+        await super().finish()
+
+    async def work(self) -> None:
+        await self.stopped
+        while (before := self._position) < self._last_position:
+            await asyncio.wait((self._reading,), timeout=_SILENT_SECONDS)
+            if self._position == before:
+                self.record("late", last=self._last_position, seen=before)  # the checks find out what is missing
+                break
+        await cancel(self._reading)
+
+    async def _read(self, master: str) -> None:
+        batches = self.client.timeline_batches(self.user, self._position, only=(master,) if master else ())
+        async with contextlib.aclosing(batches):
+            async for batch in batches:
+                for post in batch:
+                    self.record("got", p=post.position, a=post.author, x=post.text)
+                    self._position = max(self._position, post.position)
+                if self.stopped.done() and self._position >= self._last_position:
+                    return
+        raise SnsError("the timeline ended unexpectedly")
+
+
+@dataclass
+class Mixer(_LibraryUser):
+    """Follows and unfollows authors all the time in two sessions, while every master lists the follows.
+
+    The masters are asked in turn and directly, because each must return the newest list, even if it does not lead.
+    """
+
+    authors: Sequence[str]
+    masters: Sequence[str]
+    every_seconds: float  # between the calls of each session, and between lists
+
+    async def work(self) -> None:
+        self.record("mixer", user=self.user)
+        self._numbers = itertools.count(1)
+        changes = [self._change(self.client.session(), random.Random(seed)) for seed in range(_MIXER_SESSIONS)]
+        await asyncio.gather(*changes, self._list())
+
+    async def _change(self, session: Session, chance: random.Random) -> None:
+        while not self.stopped.done():
+            author = chance.choice(self.authors)
+            number, follows = next(self._numbers), chance.random() < 0.5
+            self.record("invoke", n=number, call="follow" if follows else "unfollow", author=author)
+            try:
+                answer = await session.submit((Follow if follows else Unfollow)(self.user, author))
+            except SnsError as e:
+                self.record_error(number, e)
+            else:
+                self.record(Result.OK, n=number, changed=answer.outcome is Outcome.DONE, p=answer.position)
+            await asyncio.sleep(self.every_seconds)  # keeps the pace
+
+    async def _list(self) -> None:
+        channels = {master: await self.connections.enter_async_context(open_channel(master)) for master in self.masters}
+        in_turn, request = itertools.cycle(self.masters), sns_pb2.ListRequest(user=self.user)
+        while not self.stopped.done():
+            number, master = next(self._numbers), next(in_turn)
+            self.record("invoke", n=number, call="list", master=master)
+            try:
+                reply = await calls.list_users(channels[master])(request, timeout=_LIST_SECONDS)
+            except grpc.aio.AioRpcError as e:
+                self.record(Result.FAIL, n=number, why=e.code().name)
+            else:
+                self.record(Result.OK, n=number, follows=" ".join(reply.following))
+            await asyncio.sleep(self.every_seconds)  # keeps the pace
+
+
+class Visitor(_LibraryUser):
+    """Reads all the time, and logs in every second as a new client. It repeats failed calls, and records the others."""
+
+    async def work(self) -> None:
+        await asyncio.gather(self._read(), self._log_in())
+
+    async def _read(self) -> None:
+        while not self.stopped.done():
+            with contextlib.suppress(SnsError):
+                await self.client.list(self.user)
+                self.record("read")
+            await self.pause(_READ_EVERY_SECONDS)
+
+    async def _log_in(self) -> None:
+        while not self.stopped.done():
+            self.record("comes")
+            while not self.stopped.done():
+                with contextlib.suppress(SnsError):
+                    async with Client(self.routers) as client:
+                        await client.session().login(self.user)
+                        self.record("came")
+                        break
+            await self.pause(_LOGIN_EVERY_SECONDS)
+
+
+async def reread(history: Path, routers: Sequence[str], user: str, master: str) -> str:
+    """Record all posts that `master` shows to a new client of `user`. Return "", or why they could not be read."""
+    problem = ""
+    with contextlib.closing(Recorder(history)) as recorder:
+        recorder.write("reread", user=user, master=master)
+        try:
+            async with Client(routers, limits=_REREAD_LIMITS) as client:
+                for post in await client.history(user, only=(master,)):
+                    recorder.write("got", p=post.position, a=post.author, x=post.text)
+        except SnsError as e:
+            problem = str(e)
+        recorder.write("end", problem=problem)
+    return problem
