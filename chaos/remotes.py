@@ -11,7 +11,7 @@ import subprocess
 import textwrap
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Self
 
@@ -276,9 +276,3 @@ class Remotes:
 
     def __getitem__(self, name: str) -> Remote:
         return self._remotes[name]
-
-
-def first_line(text: str) -> str:
-    """Return the first line without the blanks around it; empty if there is none."""
-    lines: Sequence[str] = text.strip().splitlines()
-    return lines[0].strip() if lines else ""

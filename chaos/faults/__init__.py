@@ -2,16 +2,13 @@
 
 from collections.abc import Callable
 
-from chaos.faults.base import BaseFault, Injection
+from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentity, Target, Victim
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
-from chaos.faults.kill import KillAgain, KillOnce
 from chaos.faults.memory import Memory
 from chaos.faults.network import Clients, Deaf, Delay, LinkDown, Loss, Mute, Narrow, Partial, Partition, Split
-from chaos.faults.pause import Pause
 from chaos.faults.power import Blackout, Power
-from chaos.faults.restart import Restart, Rolling
-from chaos.faults.targets import CannotInject, ProcessIdentity, Target, Victim
+from chaos.faults.signals import KillAgain, KillOnce, Pause, Restart, Rolling
 
 __all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Victim"]
 

@@ -1,13 +1,89 @@
 """The interface of all faults: choose a target, inject the fault, prove it, undo it, and check the recovery."""
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
-from typing import ClassVar
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import ClassVar, TypeVar
 
 from chaos.cluster import ClusterView
-from chaos.faults import targets
-from chaos.faults.targets import ProcessIdentity, Target, Victim
 from chaos.remotes import Remotes
+from tinysns.client.status import MasterState, RouterState, SlaveState
+
+_One = TypeVar("_One")
+State = MasterState | SlaveState | RouterState
+
+
+class CannotInject(Exception):
+    """The fault cannot be injected now; str() says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessIdentity:
+    """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
+
+    pid: int = 0
+    incarnation: int = 0
+    term: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Victim:
+    """The target of a fault."""
+
+    host: str
+    before: ProcessIdentity
+    bystander: ProcessIdentity = field(default_factory=ProcessIdentity)  # must not change: the master of a killed slave
+    apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
+    together_with: tuple[str, ...] = ()  # more hosts that get the fault
+
+
+class Target(StrEnum):
+    """The role of a process. For faults of a whole host, it selects the host."""
+
+    AVAILABLE = "available"
+    STANDBY = "standby"
+    SLAVE = "slave"
+    ROUTER = "router"
+
+    @property
+    def is_master(self) -> bool:
+        return self in (Target.AVAILABLE, Target.STANDBY)
+
+    @property
+    def unit(self) -> str:
+        """The systemd unit of the process. Masters run in the unit of their slave."""
+        return "tinysns-router" if self is Target.ROUTER else "tinysns-slave"
+
+    @property
+    def module(self) -> str:
+        """The module in its command line."""
+        return "tinysns.master" if self.is_master else f"tinysns.{self}"
+
+    @property
+    def noun(self) -> str:
+        return "master" if self.is_master else str(self)
+
+    def candidates(self, cluster: ClusterView) -> Sequence[State]:
+        """Return the processes that have this role."""
+        if self.is_master:
+            return [master for master in cluster.masters if (master is cluster.available) == (self is Target.AVAILABLE)]
+        return cluster.slaves if self is Target.SLAVE else cluster.routers
+
+    def process_on(self, cluster: ClusterView, host: str) -> ProcessIdentity:
+        """Return the master, slave or router of a host; all zero if it does not answer."""
+        if self.is_master:
+            found = {m.name: ProcessIdentity(m.pid, m.incarnation, m.term) for m in cluster.masters}
+        else:
+            found = {state.name: ProcessIdentity(state.pid) for state in self.candidates(cluster)}
+        return found.get(host, ProcessIdentity())
+
+
+def pick(several: Sequence[_One], choice: float) -> _One:
+    """Return one of several, as `choice` (0 to 1) selects. Raises CannotInject if there is none."""
+    if not several:
+        raise CannotInject("no process has this role")
+    return several[int(choice * len(several)) % len(several)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,14 +107,26 @@ class BaseFault(ABC):
     kind: ClassVar[str]
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
+    also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
 
     def available(self, remotes: Remotes) -> str:
         """Return "", or why the hosts do not support this fault. This changes nothing on them."""
-        return targets.why_no_standby(self.target, remotes.inventory)
+        if self.target is Target.STANDBY and len(remotes.inventory.masters) < 3:
+            return "a fault of a standby needs at least three masters"
+        return ""
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         """Choose the target process. `choice` (0 to 1) selects one of several. Raises CannotInject."""
-        return targets.choose(self.target, cluster, choice)
+        if cluster.available is None:
+            raise CannotInject("no master leads")
+        host = pick(self.target.candidates(cluster), choice).name
+        if not (before := self.target.process_on(cluster, host)).pid:
+            raise CannotInject(f"the {self.target.noun} of {host} does not answer")
+        master = Target.STANDBY.process_on(cluster, host) if self.target is Target.SLAVE else ProcessIdentity()
+        if self.target is Target.SLAVE and not master.pid:  # its pid is needed to check that it outlives its slave
+            raise CannotInject(f"the master of {host} does not answer")
+        others = dict.fromkeys(state.name for role in self.also_affects for state in role.candidates(cluster))
+        return Victim(host, before, master, together_with=tuple(name for name in others if name != host))
 
     @abstractmethod
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
@@ -56,11 +144,22 @@ class BaseFault(ABC):
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
         """Return "" once the target has recovered, and the fault is proved. Until then, return what is missing."""
-        return targets.successor_missing(self.target, cluster, victim)
+        after, who = self.after(cluster, victim), f"the {self.target.noun} of {victim.host}"
+        was = victim.before
+        if not after.pid or (after.pid, after.incarnation) == (
+            was.pid,
+            was.incarnation,
+        ):  # pids can repeat after a boot
+            return f"{who} is not back"
+        if self.target.is_master and after.incarnation <= was.incarnation:
+            return f"{who} has a new pid but not a higher incarnation than {was.incarnation}"
+        if self.target is Target.AVAILABLE and after.term <= was.term:
+            return f"the cluster is not in a higher term than {was.term}"
+        return "; ".join(cluster.problems())
 
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""
-        return targets.now(self.target, cluster, victim.host)
+        return self.target.process_on(cluster, victim.host)
 
     def harm(self, cluster: ClusterView, victim: Victim) -> str:
         """Return "", or what the fault has done to other processes than its target."""

@@ -29,7 +29,7 @@ put_ahead() {{
   fi
 }}
 """
-_PREPARE = f"""{_CLOCK}
+_PREPARE = f"""\
 for unit in systemd-timesyncd chrony chronyd ntp ntpd ntpsec ntpd-rs openntpd; do
   systemctl is-active --quiet $unit || continue
   echo $unit >> {FOLDER}/time-services
@@ -41,13 +41,15 @@ begin > {FOLDER}/began"""
 class Clock(Lasting):
     """The clock is one hour ahead."""
 
-    kind: ClassVar[str] = "clock"
+    kind = "clock"
     ahead_seconds: ClassVar[int] = 3600
-    if_ended_early: ClassVar[str] = "another program corrected the clock; stop that time service for the run"
+    if_ended_early = "another program corrected the clock; stop that time service for the run"
+
+    def prelude(self, host: InventoryHost) -> str:
+        return _CLOCK
 
     def possible(self, host: InventoryHost) -> str:
-        return f"""{_CLOCK}
-test -n "$file" && exit
+        return f"""test -n "$file" && exit
 capabilities=$(sed -n 's/^CapEff:[[:space:]]*/0x/p' /proc/self/status)
 test $((capabilities >> {_MAY_SET_CLOCK} & 1)) = 1 && exit
 echo "root may not set the clock; containers share it with their machine" >&2
@@ -58,15 +60,13 @@ exit 1"""
 put_ahead {self.ahead_seconds}"""
 
     def proof(self, place: Place) -> str:
-        return f"""{_CLOCK}
-ahead=$(ahead)
+        return f"""ahead=$(ahead)
 echo "the clock is $ahead s ahead"
 wrong=$((ahead - {self.ahead_seconds}))
 test "${{wrong#-}}" -lt 10"""
 
     def undo(self, place: Place) -> str:
-        return f"""{_CLOCK}
-test ! -e {FOLDER}/began || put_ahead 0
+        return f"""test ! -e {FOLDER}/began || put_ahead 0
 test ! -e {FOLDER}/time-services || systemctl start $(cat {FOLDER}/time-services)
 rm -f {FOLDER}/began {FOLDER}/time-services"""
 
@@ -74,14 +74,14 @@ rm -f {FOLDER}/began {FOLDER}/time-services"""
 class ClockBehind(Clock):
     """The clock is one hour behind."""
 
-    kind: ClassVar[str] = "clock-behind"
+    kind = "clock-behind"
     ahead_seconds: ClassVar[int] = -3600
 
 
 class ClockDrift(Clock):
     """The clock gains one minute every second."""
 
-    kind: ClassVar[str] = "clock-drift"
+    kind = "clock-drift"
 
     def do(self, place: Place) -> str:
         drift = f"{_CLOCK}\nn=0; while sleep 0.5; do n=$((n + 30)); put_ahead $n; done"
@@ -89,8 +89,7 @@ class ClockDrift(Clock):
 systemd-run --quiet --collect --unit={_DRIFTS} sh -c {shlex.quote(drift)}"""
 
     def proof(self, place: Place) -> str:
-        return f"""{_CLOCK}
-ahead=$(ahead)
+        return """ahead=$(ahead)
 echo "the clock is $ahead s ahead"
 test "$ahead" -gt 10"""
 

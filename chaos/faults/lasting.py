@@ -7,61 +7,63 @@ even if the runner, its machine or the network fails. The runner uses the same s
 import shlex
 import time
 from abc import abstractmethod
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults.base import BaseFault, Injection
-from chaos.faults.targets import CannotInject, Target, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
 from chaos.inventory import InventoryHost
-from chaos.remotes import Remote, RemoteError, Remotes, first_line
+from chaos.remotes import Remote, RemoteError, Remotes
 
 FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
 DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk
 _UNDO_SECONDS = 30.0
 
+# `_run` sets the variables of these scripts, and adds one of the two kinds of timers.
 _SYSTEMD_TIMER = """\
-systemd-run --quiet --collect --unit={name} --property=Type=oneshot \\
-  --on-active={undo_seconds:.1f} --timer-property=AccuracySec=100ms /bin/sh {folder}/{name}.sh
+start_timer() {
+  systemd-run --quiet --collect --unit="$name" --property=Type=oneshot \\
+    --on-active="$seconds" --timer-property=AccuracySec=100ms /bin/sh "$folder/$name.sh"
+}
+stop_timer() { systemctl stop "$name.timer"; }
 """
 # A later fault writes another pid, so the timer of an earlier one has no effect.
 _PLAYGROUND_TIMER = """\
-echo $$ > {folder}/{name}.timer
-(
-  sleep {undo_seconds:.1f}
-  test "$(cat {folder}/{name}.timer)" = $$ && sh {folder}/{name}.sh
-) </dev/null >/dev/null 2>&1 &
+start_timer() {
+  echo $$ > "$folder/$name.timer"
+  (sleep "$seconds"; test "$(cat "$folder/$name.timer")" = $$ && sh "$folder/$name.sh") </dev/null >/dev/null 2>&1 &
+}
+stop_timer() { rm -f "$folder"/$name.timer; }
 """
 _INJECT = """\
-mkdir -p {folder}
-printf %s {undo} > {folder}/{name}.sh
-{timer}
+mkdir -p "$folder"
+printf '%s\\nrm -f "$0"\\n' "$undo" > "$folder/$name.sh"
+start_timer
 date +%s.%N
-if sh -euc {do}; then
+if sh -euc "$fault"; then
   for _ in 1 2 3 4 5 6 7 8 9 10; do
-    sh -euc {proof} 2>/dev/null && exit
+    sh -euc "$proof" 2>/dev/null && exit
     sleep 0.2
   done
-  sh -euc {proof} && exit
+  sh -euc "$proof" && exit
 fi
-sh {folder}/{name}.sh
-{stop_timer}
+sh "$folder/$name.sh"
+stop_timer
 exit 3
 """
 _REVERT = """\
-test -e {folder}/{name}.sh || exit 0
-sh -euc {proof} 2>/dev/null || echo {if_ended_early}
-sh {folder}/{name}.sh
-{stop_timer}
+test -e "$folder/$name.sh" || exit 0
+sh -euc "$proof" 2>/dev/null || echo "$if_ended_early"
+sh "$folder/$name.sh"
+stop_timer
 """
 _UNDO_ALL = """\
-for script in {folder}/*.sh; do
+for script in "$folder"/*.sh; do
   test -e "$script" || continue
   basename "$script" .sh
   sh "$script"
 done
-{stop_timer}
+stop_timer
 """
 
 
@@ -84,9 +86,13 @@ class Lasting(BaseFault):
     To add one, define `kind`, `do`, `proof` and `undo`, and register it in __init__.py.
     """
 
-    lasts: ClassVar[bool] = True
+    lasts = True
     do_seconds: ClassVar[float] = 0.0  # how long `do` may take; the timer of the host waits that much longer
     if_ended_early: ClassVar[str] = ""  # the error if `proof` fails at the end of the fault; empty: it may fail then
+
+    def prelude(self, host: InventoryHost) -> str:
+        """Return the lines with which all scripts of this fault begin."""
+        return ""
 
     def possible(self, host: InventoryHost) -> str:
         """Return a script that fails on a host without support for this fault, with the reason on standard error."""
@@ -113,59 +119,42 @@ class Lasting(BaseFault):
         inventory = remotes.inventory
         for host in inventory.routers if self.target is Target.ROUTER else inventory.masters:
             try:
-                remotes[host.name].as_root(self.possible(host))
+                remotes[host.name].as_root(f"{self.prelude(host)}\n{self.possible(host)}")
             except RemoteError as e:
                 return f"on {host.name}, {e.stderr.strip() or e}"
         return ""
 
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 60) -> Injection:
         """Inject the fault on all its hosts, on that of the target last."""
-        for name in victim.together_with:
-            self._inject(remotes, replace(victim, host=name), undo_seconds)
-        return self._inject(remotes, victim, undo_seconds)
-
-    def _inject(self, remotes: Remotes, victim: Victim, undo_seconds: float) -> Injection:
-        place = _place(remotes, victim)
-        folder, undo_seconds = folder_of(place.host), undo_seconds + self.do_seconds
-        timer = _PLAYGROUND_TIMER if place.host.playground else _SYSTEMD_TIMER
-        script = _INJECT.format(
-            folder=folder,
-            name=self._name,
-            timer=timer.format(folder=folder, name=self._name, undo_seconds=undo_seconds),
-            stop_timer=_stop_timer(place.host, self._name),
-            undo=shlex.quote(f'{self.undo(place)}\nrm -f "$0"\n'),
-            do=shlex.quote(self.do(place)),
-            proof=shlex.quote(self.proof(place)),
-        )
-        asked_ns = time.monotonic_ns()
-        output = place.remote.as_root(script, seconds=DO_SECONDS)
-        return Injection(asked_ns, time.monotonic_ns(), first_line(output), _sentence(output.splitlines()[1:]))
+        seconds = f"{undo_seconds + self.do_seconds:.1f}"
+        for name in (*victim.together_with, victim.host):
+            place = _place(remotes, replace(victim, host=name))
+            scripts = self._scripts(place, fault=self.do(place), undo=self.undo(place))
+            asked_ns = time.monotonic_ns()
+            clock, *evidence = _run(place.remote, _INJECT, DO_SECONDS, name=self._name, seconds=seconds, **scripts)
+        return Injection(asked_ns, time.monotonic_ns(), clock, "; ".join(evidence))
 
     def revert(self, remotes: Remotes, victim: Victim) -> str:
         """Undo the fault on all its hosts, even if one of them fails."""
         outputs, failed = [], None
         for name in (victim.host, *victim.together_with):
+            place = _place(remotes, replace(victim, host=name))
+            variables = {"name": self._name, "if_ended_early": self.if_ended_early, **self._scripts(place)}
             try:
-                outputs.append(self._revert(remotes, replace(victim, host=name)))
+                outputs.append("; ".join(_run(place.remote, _REVERT, _UNDO_SECONDS, **variables)))
             except RemoteError as e:
                 failed = e
         if failed:
             raise failed
-        return "; ".join(dict.fromkeys(filter(None, outputs)))
-
-    def _revert(self, remotes: Remotes, victim: Victim) -> str:
-        place = _place(remotes, victim)
-        script = _REVERT.format(
-            if_ended_early=shlex.quote(self.if_ended_early),
-            folder=folder_of(place.host),
-            name=self._name,
-            proof=shlex.quote(self.proof(place)),
-            stop_timer=_stop_timer(place.host, self._name),
-        )
-        evidence = _sentence(place.remote.as_root(script, seconds=_UNDO_SECONDS).splitlines())
+        evidence = "; ".join(dict.fromkeys(filter(None, outputs)))
         if self.if_ended_early and self.if_ended_early in evidence:
             raise CannotInject(f"on {victim.host}, {self.if_ended_early}")
         return evidence
+
+    def _scripts(self, place: Place, **others: str) -> dict[str, str]:
+        """Return the proof and the other scripts, each after the prelude."""
+        scripts = {"proof": self.proof(place), **others}
+        return {name: f"{self.prelude(place.host)}\n{script}" for name, script in scripts.items()}
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
         return "; ".join(cluster.problems())
@@ -180,17 +169,19 @@ def folder_of(host: InventoryHost) -> str:
     return shlex.quote(f"{host.playground}/{host.name}/chaos" if host.playground else FOLDER)
 
 
-def _stop_timer(host: InventoryHost, names: str) -> str:
-    """Return the command that stops the timers with these names, which may be a pattern."""
-    return f"rm -f {folder_of(host)}/{names}.timer" if host.playground else f"systemctl stop '{names}.timer'"
+def _run(remote: Remote, script: str, limit_seconds: float, **variables: str) -> list[str]:
+    """Run one of the scripts of this module as root, and return the lines of its output. Raises RemoteError."""
+    values = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
+    timer = _PLAYGROUND_TIMER if remote.host.playground else _SYSTEMD_TIMER
+    output = remote.as_root(f"folder={folder_of(remote.host)} {values}\n{timer}{script}", seconds=limit_seconds)
+    return [line.strip() for line in output.splitlines() if line.strip()]
 
 
 def undo_all(remotes: Remotes) -> list[str]:
     """Undo all faults that a runner has left on the hosts. Return a sentence for each. Raises RemoteError."""
     found = []
     for host in remotes.inventory.hosts:
-        script = _UNDO_ALL.format(folder=folder_of(host), stop_timer=_stop_timer(host, "sns-chaos-*"))
-        names = remotes[host.name].as_root(script, seconds=_UNDO_SECONDS).split()
+        names = _run(remotes[host.name], _UNDO_ALL, _UNDO_SECONDS, name="sns-chaos-*")
         found += [f"{name.removeprefix('sns-chaos-')} on {host.name} was undone" for name in names]
     return found
 
@@ -199,7 +190,3 @@ def _place(remotes: Remotes, victim: Victim) -> Place:
     hosts = (host for host in remotes.inventory.hosts if host.name != victim.host)
     others = tuple(host for host in hosts if not victim.apart_from or host.name in victim.apart_from)
     return Place(remotes[victim.host], victim, others)
-
-
-def _sentence(lines: Sequence[str]) -> str:
-    return "; ".join(line.strip() for line in lines if line.strip())

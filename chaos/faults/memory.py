@@ -1,41 +1,19 @@
 """Limits the memory of the slave and the master on one host."""
 
-from typing import ClassVar
-
 from chaos.faults.lasting import DO_SECONDS, FOLDER, Lasting, Place
+from chaos.inventory import InventoryHost
+
+_BEFORE = f"{FOLDER}/memory"  # the number of killed processes, and the limit
 
 
 class Memory(Lasting):
     """Slave and master get no more memory, and the kernel kills one of them."""
 
-    kind: ClassVar[str] = "memory"
-    do_seconds: ClassVar[float] = DO_SECONDS
+    kind = "memory"
+    do_seconds = DO_SECONDS
 
-    def do(self, place: Place) -> str:
-        return f"""{self._group}
-echo "$(killed) $(cat "$limit") $limit" > {_BEFORE}
-for _ in $(seq 200); do
-  test "$(killed)" = "$(cut -d' ' -f1 {_BEFORE})" || exit 0
-  # Lower the limit in steps, because cgroup v1 rejects a limit below the memory in use.
-  echo $(($(cat "$usage") - 1048576)) > "$limit" || true
-  # An idle service allocates nothing. This command does, and the kernel kills the largest process of the group.
-  sh -c 'echo $$ > "$0/cgroup.procs"; head -c 16M /dev/zero | tail -n 1 >/dev/null' "$group" || true
-done 2>/dev/null"""
-
-    def proof(self, place: Place) -> str:
-        return f"""{self._group}
-killed=$(($(killed) - $(cut -d' ' -f1 {_BEFORE})))
-echo "processes killed for lack of memory: $killed"
-test "$killed" -gt 0"""
-
-    def undo(self, place: Place) -> str:
-        return f"""test ! -e {_BEFORE} || read -r _ value limit < {_BEFORE}
-test ! -e "${{limit:-}}" || echo "$value" > "$limit"
-rm -f {_BEFORE}"""
-
-    @property
-    def _group(self) -> str:
-        """A script that sets the paths of the unit's control group, for cgroup v2 or v1."""
+    def prelude(self, host: InventoryHost) -> str:
+        """Set the paths of the unit's control group, for cgroup v2 or v1."""
         return f"""unit=$(systemctl show -P ControlGroup {self.target.unit})
 group=/sys/fs/cgroup$unit
 usage=$group/memory.current limit=$group/memory.max events=$group/memory.events
@@ -45,5 +23,22 @@ if test ! -e "$limit"; then
 fi
 killed() {{ sed -n 's/^oom_kill //p' "$events"; }}"""
 
+    def do(self, place: Place) -> str:
+        return f"""echo "$(killed) $(cat "$limit") $limit" > {_BEFORE}
+for _ in $(seq 200); do
+  test "$(killed)" = "$(cut -d' ' -f1 {_BEFORE})" || exit 0
+  # Lower the limit in steps, because cgroup v1 rejects a limit below the memory in use.
+  echo $(($(cat "$usage") - 1048576)) > "$limit" || true
+  # An idle service allocates nothing. This command does, and the kernel kills the largest process of the group.
+  sh -c 'echo $$ > "$0/cgroup.procs"; head -c 16M /dev/zero | tail -n 1 >/dev/null' "$group" || true
+done 2>/dev/null"""
 
-_BEFORE = f"{FOLDER}/memory"  # the number of killed processes, and the limit
+    def proof(self, place: Place) -> str:
+        return f"""killed=$(($(killed) - $(cut -d' ' -f1 {_BEFORE})))
+echo "processes killed for lack of memory: $killed"
+test "$killed" -gt 0"""
+
+    def undo(self, place: Place) -> str:
+        return f"""test ! -e {_BEFORE} || read -r _ value limit < {_BEFORE}
+test ! -e "${{limit:-}}" || echo "$value" > "$limit"
+rm -f {_BEFORE}"""

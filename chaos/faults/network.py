@@ -7,9 +7,8 @@ from dataclasses import replace
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults import targets
+from chaos.faults.base import Victim, pick
 from chaos.faults.lasting import Lasting, Place
-from chaos.faults.targets import Victim
 from chaos.inventory import InventoryHost
 
 _LOST_PERCENT = 10  # of the packets in each direction
@@ -66,7 +65,7 @@ ALONE"""
 class Partition(Filtered):
     """The host cannot exchange packets with other hosts. Clients still reach it."""
 
-    kind: ClassVar[str] = "partition"
+    kind = "partition"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), _drop("daddr", others)
@@ -75,7 +74,7 @@ class Partition(Filtered):
 class Deaf(Filtered):
     """The host receives nothing from other hosts. They still receive its packets."""
 
-    kind: ClassVar[str] = "deaf"
+    kind = "deaf"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), ""
@@ -84,7 +83,7 @@ class Deaf(Filtered):
 class Mute(Filtered):
     """Other hosts receive nothing from the host. It still receives their packets."""
 
-    kind: ClassVar[str] = "mute"
+    kind = "mute"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return "", _drop("daddr", others)
@@ -93,19 +92,19 @@ class Mute(Filtered):
 class Partial(Partition):
     """The host and one standby cannot exchange packets. Both still reach all others."""
 
-    kind: ClassVar[str] = "partial"
+    kind = "partial"
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
         leader = cluster.available
         others = [m.host.name for m in cluster.masters if m != leader and m.host.name != victim.host]
-        return replace(victim, apart_from=(targets.pick(others, choice),))
+        return replace(victim, apart_from=(pick(others, choice),))
 
 
 class Split(Partition):
     """Half of the hosts cannot reach the other half. With four hosts, neither half is a quorum."""
 
-    kind: ClassVar[str] = "split"
+    kind = "split"
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
@@ -117,7 +116,7 @@ class Split(Partition):
 class Clients(Filtered):
     """Only other hosts reach the host. It keeps running, and its clients must change to another one."""
 
-    kind: ClassVar[str] = "clients"
+    kind = "clients"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         family, hosts = _family(host), _addresses((host, *others))
@@ -130,7 +129,7 @@ class Clients(Filtered):
 class Loss(Filtered):
     """10 % of all packets from and to the host are lost."""
 
-    kind: ClassVar[str] = "loss"
+    kind = "loss"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         lost = f"numgen random mod 100 < {_LOST_PERCENT} counter drop"
@@ -141,10 +140,15 @@ class Loss(Filtered):
         )
 
 
-class Delay(Lasting):
+class _OfCard(Lasting):
+    def prelude(self, host: InventoryHost) -> str:
+        return f"card=$(ip -o address show to {host.service_ip} | awk '{{print $2; exit}}')"
+
+
+class Delay(_OfCard):
     """All packets from the host are delayed by 80 to 120 ms."""
 
-    kind: ClassVar[str] = "delay"
+    kind = "delay"
     discipline: ClassVar[str] = "netem delay 100ms 20ms"
 
     def possible(self, host: InventoryHost) -> str:
@@ -154,62 +158,50 @@ echo "the kernel has no {self.discipline.split()[0]}" >&2
 exit 1"""
 
     def do(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-tc qdisc replace dev "$card" root {self.discipline}"""
+        return f'tc qdisc replace dev "$card" root {self.discipline}'
 
     def proof(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-tc qdisc show dev "$card" | grep netem"""
+        return 'tc qdisc show dev "$card" | grep netem'
 
     def undo(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-tc qdisc delete dev "$card" root 2>/dev/null || true"""
+        return 'tc qdisc delete dev "$card" root 2>/dev/null || true'
 
 
 class Narrow(Delay):
     """The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped."""
 
-    kind: ClassVar[str] = "narrow"
+    kind = "narrow"
     discipline: ClassVar[str] = "tbf rate 1mbit burst 4kb latency 400ms"
 
     def proof(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-tc -s qdisc show dev "$card" | tr '\\n' ' ' |
+        return """tc -s qdisc show dev "$card" | tr '\\n' ' ' |
   sed -nE 's/.*qdisc tbf.* overlimits ([0-9]+).*/\\1 packets delayed/p' | grep ."""
 
 
-class LinkDown(Lasting):
+class LinkDown(_OfCard):
     """The network card is off. Only SSH reaches the host, through another card."""
 
-    kind: ClassVar[str] = "link"
+    kind = "link"
 
     def possible(self, host: InventoryHost) -> str:
-        return f"""{_card(host)}
-test -n "$card" || {{ echo "no network card has the address {host.service_ip}" >&2; exit 1; }}
+        return f"""test -n "$card" || {{ echo "no network card has the address {host.service_ip}" >&2; exit 1; }}
 ip -o address show dev "$card" | grep -qwF {host.address} || exit 0
 echo "SSH uses the same network card; use the fault partition instead" >&2
 exit 1"""
 
     def do(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-ip route show dev "$card" | grep -v 'proto kernel' > /run/sns-chaos/routes || true
+        return """ip route show dev "$card" | grep -v 'proto kernel' > /run/sns-chaos/routes || true
 ip link set dev "$card" down"""
 
     def proof(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-ip -brief link show dev "$card" | grep -w DOWN"""
+        return 'ip -brief link show dev "$card" | grep -w DOWN'
 
     def undo(self, place: Place) -> str:
-        return f"""{_card(place.host)}
-ip link set dev "$card" up
+        return """ip link set dev "$card" up
 test ! -e /run/sns-chaos/routes || while read -r route; do
   ip route replace $route dev "$card"
 done < /run/sns-chaos/routes
 rm -f /run/sns-chaos/routes"""
-
-
-def _card(host: InventoryHost) -> str:
-    return f"card=$(ip -o address show to {host.service_ip} | awk '{{print $2; exit}}')"
 
 
 def _drop(side: str, hosts: Sequence[InventoryHost]) -> str:

@@ -14,7 +14,7 @@ import signal
 import sys
 import time
 
-_SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (kill.py)
+_SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (signals.py)
 _FAILOVER_SECONDS = 0.1
 _EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
 

@@ -7,12 +7,8 @@ without power cannot undo this fault itself. If the runner is killed, switch the
 import shlex
 import subprocess
 import time
-from typing import ClassVar
 
-from chaos.cluster import ClusterView
-from chaos.faults import targets
-from chaos.faults.base import BaseFault, Injection
-from chaos.faults.targets import CannotInject, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
 from chaos.inventory import InventoryHost
 from chaos.remotes import RemoteError, Remotes
 
@@ -22,8 +18,8 @@ _SWITCH_SECONDS = 120.0  # until a host has booted
 class Power(BaseFault):
     """The host loses its power, and all data that is not on its disk."""
 
-    kind: ClassVar[str] = "power"
-    lasts: ClassVar[bool] = True
+    kind = "power"
+    lasts = True
 
     def available(self, remotes: Remotes) -> str:
         if why := super().available(remotes):
@@ -46,10 +42,8 @@ class Power(BaseFault):
 class Blackout(Power):
     """All hosts lose their power, one right after the other. Only the data on their disks is left."""
 
-    kind: ClassVar[str] = "blackout"
-
-    def choose(self, cluster: ClusterView, choice: float) -> Victim:
-        return targets.everywhere(super().choose(cluster, choice), cluster.masters)
+    kind = "blackout"
+    also_affects = (Target.STANDBY,)
 
 
 def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:

@@ -15,7 +15,7 @@ import pytest
 
 from chaos.cluster import ClusterView, MasterView
 from chaos.faults import FAULTS, CannotInject, ProcessIdentity, on_host
-from chaos.faults.kill import KillAgain
+from chaos.faults.signals import KillAgain
 from chaos.remotes import RemoteError, Remotes
 from tests.chaos.here import HOSTS, Here, cluster, here
 from tinysns.client.status import RouterState, SlaveState

@@ -8,8 +8,8 @@ from typing import Any, ClassVar, cast
 import pytest
 
 from chaos.faults import FAULTS, lasting
+from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place, undo_all
-from chaos.faults.targets import Target
 from chaos.inventory import InventoryHost
 from chaos.remotes import RemoteError
 from tests.chaos.here import cluster, here
@@ -96,9 +96,8 @@ def test_every_script_is_one_that_a_shell_understands(name: tuple[str, str]) -> 
     fault = cast(Lasting, FAULTS[name])
     victim = fault.choose(cluster(), 0.5)
     place = lasting._place(here(victim.before.pid), victim)
-    scripts = [fault.possible(place.host), fault.do(place), fault.proof(place), fault.undo(place)]
-    for script in scripts:
-        subprocess.run(("sh", "-n", "-c", script), check=True)
+    for script in (fault.possible(place.host), fault.do(place), fault.proof(place), fault.undo(place)):
+        subprocess.run(("sh", "-n", "-c", f"{fault.prelude(place.host)}\n{script}"), check=True)
 
 
 def test_the_fault_that_the_docs_show_how_to_write_does_what_it_says() -> None:

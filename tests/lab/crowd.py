@@ -19,8 +19,8 @@ from pathlib import Path
 
 from chaos.cluster import ClusterView, observe
 from chaos.faults import BaseFault, ProcessIdentity, Victim
-from chaos.faults.kill import KillOnce
-from chaos.faults.targets import Target
+from chaos.faults.base import Target
+from chaos.faults.signals import KillOnce
 from chaos.inventory import Inventory, read_inventory
 from chaos.remotes import Remotes
 from tinysns.client import Client, Limits, TimelinePost
