@@ -5,7 +5,6 @@ import dataclasses
 import random
 import sys
 import traceback
-from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -17,9 +16,9 @@ from chaos.cannot_run import CannotRun
 from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
 from chaos.cluster_lock import stop
-from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, run_cli
+from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, output_option, run_cli
 from chaos.faults import FAULTS
-from chaos.inventory import Inventory, read_inventory
+from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
 from chaos.plan import Plan, make_plan, make_rounds, read_plan
 from chaos.preflight import check_plan, read_budgets, read_faults, split_by_support
@@ -32,7 +31,6 @@ from chaos.run import Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.window import Timeouts
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
@@ -94,14 +92,7 @@ def cli() -> None:
     show_default=True,
     help="Fail if a recovery takes more seconds than this. The limit grows on a slow machine.",
 )
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    default=Path("build/chaos"),
-    show_default=True,
-    help="Create the run directory in this folder.",
-)
+@output_option("build/chaos", "Create the run directory in this folder.")
 def run_command(
     inventory: Path,
     local: bool,
@@ -127,36 +118,36 @@ def run_command(
     console = ReportConsole()
     hosts = read_playground() if local else read_inventory(inventory)
     left_out: tuple[str, ...] = ()
-    with Remotes(hosts) as remotes:
-        if plan_file:
-            plan = read_plan(plan_file)
-            check_plan(remotes, plan)
+    remotes = click.get_current_context().with_resource(Remotes(hosts))
+    if plan_file:
+        plan = read_plan(plan_file)
+        check_plan(remotes, plan)
+    else:
+        wanted = read_faults(faults)
+        if local and faults == "all":
+            wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
+        possible, left_out = split_by_support(remotes, wanted)
+        if not possible:
+            raise CannotRun(f"the hosts support none of these faults: {'; '.join(left_out)}")
+        seed = random.randrange(1_000_000) if seed is None else seed
+        if each:
+            plan = make_rounds(seed, each, window_seconds, possible)
         else:
-            wanted = read_faults(faults)
-            if local and faults == "all":
-                wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
-            possible, left_out = split_by_support(remotes, wanted)
-            if not possible:
-                raise CannotRun(f"the hosts support none of these faults: {'; '.join(left_out)}")
-            seed = random.randrange(1_000_000) if seed is None else seed
-            if each:
-                plan = make_rounds(seed, each, window_seconds, possible)
-            else:
-                plan = make_plan(seed, windows or max(_WINDOWS, len(possible)), window_seconds, possible)
+            plan = make_plan(seed, windows or max(_WINDOWS, len(possible)), window_seconds, possible)
     if budgets:
         plan = dataclasses.replace(plan, budgets_ms=read_budgets(budgets))
     families = tuple(family for family in FAMILIES if dry_run or is_served(family, hosts.router_addresses[0]))
     left_out += tuple(f"{name} clients: the deployed release lacks them" for name in FAMILIES if name not in families)
     console.print(f"seed {plan.seed}, {len(plan.steps)} windows of {plan.window_seconds:g} s")
     for sentence in left_out:
-        console.print(f"left out: {sentence}", markup=False, soft_wrap=True)
+        console.out(f"left out: {sentence}")
     if dry_run:
         _show_plan(console, plan)
         return
     load = _fit_to_machine(console, Load(writers, followers, Pace(every_ms)))
     load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families)
-    options = Options(plan, load, Timeouts(recover_seconds))
-    sys.exit(_run(console, hosts, options, new_folder(output), left_out))
+    options = Options(plan, load, recover_seconds, left_out)
+    sys.exit(_run(console, remotes, options, new_folder(output)))
 
 
 @cli.command("stop")
@@ -219,11 +210,11 @@ def _fit_to_machine(console: Console, given: Load) -> Load:
     return choose_load(meter.cores, idle)
 
 
-def _run(console: Console, hosts: Inventory, options: Options, folder: Path, left_out: Sequence[str]) -> int:
+def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> int:
     """Run the plan, and return the exit status. If the run fails, still report what was recorded."""
     problem = ""
     try:
-        run(hosts, options, folder, lambda line: console.print(line, markup=False, soft_wrap=True), left_out)
+        run(remotes, options, folder, console.out)
     except CannotRun as e:
         problem = str(e)
     except KeyboardInterrupt:

@@ -2,7 +2,9 @@
 
 import signal
 import sys
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import click
 from rich.console import Console
@@ -11,6 +13,7 @@ from chaos.cannot_run import CannotRun
 from chaos.remotes import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
+from tinysns.runtime.process import CannotStart
 
 COULD_NOT_RUN = 4  # differs from the exit status of every verdict
 
@@ -24,6 +27,12 @@ inventory_option = click.option(
     show_envvar=True,
     help="Read the hosts from this Ansible inventory.",
 )
+
+
+def output_option(default: str, help: str, **checks: Any) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Return the option --output. `checks`: those of click.Path."""
+    path = click.Path(path_type=Path, **checks)
+    return click.option("-o", "--output", type=path, default=Path(default), show_default=True, help=help)
 
 
 class ReportConsole(Console):
@@ -61,7 +70,7 @@ def run_cli(name: str, command: click.Command) -> None:
         sys.exit(COULD_NOT_RUN)
     except (click.Abort, KeyboardInterrupt):
         problem = "interrupted"
-    except (CannotRun, RemoteError, SnsError) as e:
+    except (CannotRun, CannotStart, RemoteError, SnsError) as e:
         problem = str(e)
     except OSError as e:
         problem = f"system error: {e}"

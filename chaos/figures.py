@@ -15,7 +15,7 @@ from chaos import helpers
 from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import EXIT
-from chaos.command import inventory_option, run_cli
+from chaos.command import inventory_option, output_option, run_cli
 from chaos.inventory import beside_python
 from chaos.report.markdown import render_page
 
@@ -46,14 +46,7 @@ class ResultFile:
 @click.option("--bench", type=_EXISTING, help="Use this summary.json of `make bench` instead of measuring.")
 @click.option("--loopback", type=_EXISTING, help="Use this summary.json of `make bench-loopback` instead of measuring.")
 @click.option("--hour", type=_EXISTING, help="Add this run directory of `make chaos-hour`.")
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path, dir_okay=False),
-    default=Path("docs/figures.md"),
-    show_default=True,
-    help="Write the page to this file.",
-)
+@output_option("docs/figures.md", "Write the page to this file.", dir_okay=False)
 def figures(inventory: Path, output: Path, **given: Path | None) -> None:
     """Measure the deployed lab and a local cluster, and write the page of figures.
 

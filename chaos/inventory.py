@@ -60,15 +60,15 @@ class InventoryHost:
     groups: frozenset[str]
     rank: int  # position among the masters, from 1; 0: has no master
     address: str  # for SSH
-    port: int  # 0: from the SSH configuration
-    user: str  # empty: from the SSH configuration
-    key_file: str  # empty: from the SSH configuration
-    ssh_arguments: tuple[str, ...]  # more options for ssh
     service_ip: str
     master_port: int
     slave_port: int
     router_port: int
-    service_user: str
+    service_user: str = ""
+    port: int = 0  # for SSH; 0: from the SSH configuration
+    user: str = ""  # empty: from the SSH configuration
+    key_file: str = ""  # empty: from the SSH configuration
+    ssh_arguments: tuple[str, ...] = ()  # more options for ssh
     data: str = "/srv/data/tinysns"  # the data folder of its master
     power_off: str = ""  # a command on this machine that switches the host off; empty: none
     power_on: str = ""
@@ -122,10 +122,7 @@ class Inventory:
 
     def host(self, name: str) -> InventoryHost:
         """Return the host with this name. Raises KeyError."""
-        for host in self.hosts:
-            if host.name == name:
-                return host
-        raise KeyError(name)
+        return {host.name: host for host in self.hosts}[name]
 
 
 def read_inventory(path: Path) -> Inventory:

@@ -1,4 +1,4 @@
-"""Makes an inventory of the playground: the cluster that `sns play` runs on this machine."""
+"""Makes an inventory of a cluster on this machine, such as the playground of `sns play`."""
 
 import os
 import tomllib
@@ -7,6 +7,7 @@ from pathlib import Path
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import Inventory, InventoryHost
+from tinysns.local.local_cluster import LocalCluster
 from tinysns.play import registration
 
 
@@ -30,27 +31,19 @@ def read_playground() -> Inventory:
     return Inventory(folder, tuple(_host(folder, user, member, router) for member, router in members))
 
 
+def inventory_of(cluster: LocalCluster) -> Inventory:
+    hosts = (_host_here(host.name, host.node, host.master, host.slave, host.router) for host in cluster.hosts.values())
+    return Inventory(cluster.folder, tuple(hosts))
+
+
 def _host(folder: Path, user: str, member: dict[str, str | int], router: str) -> InventoryHost:
     name = str(member["name"])
-    host = host_here(name, int(member["node"]), str(member["address"]), str(member["slave"]), router)
+    host = _host_here(name, int(member["node"]), str(member["address"]), str(member["slave"]), router)
     return replace(host, service_user=user, data=str(folder / name / "data"), playground=str(folder))
 
 
-def host_here(name: str, node: int, master: str, slave: str, router: str) -> InventoryHost:
+def _host_here(name: str, node: int, master: str, slave: str, router: str) -> InventoryHost:
     """Return a host of a cluster on this machine, from the addresses of its processes. The first one has the router."""
     master_port, slave_port, router_port = (int(address.rpartition(":")[2]) for address in (master, slave, router))
-    return InventoryHost(
-        name=name,
-        groups=frozenset({"masters", "router"} if node == 1 else {"masters"}),
-        rank=node,
-        address="127.0.0.1",
-        port=0,
-        user="",
-        key_file="",
-        ssh_arguments=(),
-        service_ip="127.0.0.1",
-        master_port=master_port,
-        slave_port=slave_port,
-        router_port=router_port,
-        service_user="",
-    )
+    groups = frozenset({"masters", "router"} if node == 1 else {"masters"})
+    return InventoryHost(name, groups, node, "127.0.0.1", "127.0.0.1", master_port, slave_port, router_port)

@@ -7,11 +7,11 @@ from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS
 from chaos.inventory import ANY, Inventory
 from chaos.plan import KILLS, Plan
-from chaos.remotes import Deadline, Remotes, wait_until
+from chaos.remotes import Remotes
+from chaos.waiting import NotYet, retry
 
 Name = tuple[str, str]  # kind and target, as in the registry
 
-_LOOK_EVERY_SECONDS = 0.25
 _UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
 
 
@@ -44,23 +44,17 @@ def read_budgets(words: Iterable[str]) -> dict[str, float]:
     return found
 
 
-def split_by_support(remotes: Remotes, wanted: Iterable[Name]) -> tuple[tuple[Name, ...], tuple[str, ...]]:
+def split_by_support(remotes: Remotes, wanted: Sequence[Name]) -> tuple[tuple[Name, ...], tuple[str, ...]]:
     """Return the faults that the hosts support, and a sentence for each of the others.
 
     Raises CannotRun for faults that are impossible in the playground.
     """
-    wanted = tuple(wanted)
-    if remotes.inventory.is_playground:
-        _check_playground(wanted)
+    of_hosts = dict.fromkeys(kind for kind, target in wanted if FAULTS[kind, target].needs_real_host)
+    if of_hosts and remotes.inventory.is_playground:
+        raise CannotRun(f"{', '.join(of_hosts)}: only possible on real hosts; start some with `make demo`")
     reasons = {name: FAULTS[name].available(remotes) for name in dict.fromkeys(wanted)}
     possible = tuple(name for name in wanted if not reasons[name])
     return possible, tuple(f"{kind} of {target}: {why}" for (kind, target), why in reasons.items() if why)
-
-
-def _check_playground(wanted: Iterable[Name]) -> None:
-    kinds = dict.fromkeys(kind for kind, target in wanted if FAULTS[kind, target].needs_real_host)
-    if kinds:
-        raise CannotRun(f"{', '.join(kinds)}: only possible on real hosts; start some with `make demo`")
 
 
 def check_plan(remotes: Remotes, plan: Plan) -> None:
@@ -80,33 +74,26 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     Raises CannotRun, for example if the inventory does not allow faults in this cluster.
     """
     silent = 0
-    cluster: ClusterView  # the newest status
     remedy = "start `sns play` again" if inventory.is_playground else "deploy first (ansible-playbook deploy.yml)"
 
-    def missing() -> str:
-        nonlocal silent, cluster
+    def attempt() -> ClusterView:
+        nonlocal silent
         cluster = look(inventory)
-        silent = 0 if _any_process_answers(cluster) else silent + 1
+        kinds = (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)
+        silent = 0 if any(process.pid for processes in kinds for process in processes) else silent + 1
         if silent == _UNANSWERED_ATTEMPTS:
             where = "; for the lab, put `lab/hosts exec` before the command"
             raise CannotRun(f"no process of the service answers; {remedy}{'' if inventory.is_playground else where}")
-        return "; ".join(cluster.problems())
+        return cluster.healthy()
 
     try:
-        wait_until(missing, seconds, every_seconds=_LOOK_EVERY_SECONDS)
-    except Deadline as e:
+        cluster = retry(attempt, seconds)
+    except NotYet as e:
         raise CannotRun(f"the cluster is not healthy {e}; {remedy}") from e
-    for master in cluster.masters:
-        if master.host.allowed_cluster not in (ANY, master.cluster_id):
+    for host, master in zip(inventory.masters, cluster.masters, strict=True):
+        if host.allowed_cluster not in (ANY, master.cluster_id):
             raise CannotRun(
                 f"{inventory.path} does not allow faults in this cluster;"
                 f" to allow them, add `chaos_cluster: {master.cluster_id}` to its vars"
             )
     return cluster
-
-
-def _any_process_answers(cluster: ClusterView) -> bool:
-    return any(
-        any(process.pid for process in processes)
-        for processes in (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)
-    )

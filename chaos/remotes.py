@@ -9,7 +9,6 @@ import logging
 import shlex
 import subprocess
 import textwrap
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -45,28 +44,6 @@ class RemoteError(Exception):
         status = "without an exit status" if self.exit_status < 0 else f"with exit status {self.exit_status}"
         command = textwrap.shorten(self.command, _SHOWN_CHARACTERS, placeholder=" ...")
         return f"on {self.host}, `{command}` ended {status}: {self.stderr.strip() or 'no output'}"
-
-
-class Deadline(Exception):
-    """A condition was not met in time. str() says what was missing."""
-
-
-def wait_until(
-    condition: Callable[[], str],
-    seconds: float,
-    *,
-    every_seconds: float = 0.1,
-    clock: Callable[[], float] = time.monotonic,
-) -> None:
-    """Poll `condition` until it returns "". Until then, it returns what is missing. Raises Deadline.
-
-    Use this only if no event reports the change. `clock` measures the seconds.
-    """
-    end = clock() + seconds
-    while missing := condition():
-        if clock() + every_seconds > end:
-            raise Deadline(f"after {seconds:g} s: {missing}")
-        time.sleep(every_seconds)
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
@@ -22,12 +22,13 @@ from chaos.early_stop import EarlyStop
 from chaos.inventory import Inventory
 from chaos.journal import fetch_journals
 from chaos.plan import Plan
-from chaos.preflight import check_healthy, check_plan
+from chaos.preflight import check_healthy
 from chaos.record import RunRecorder
-from chaos.remotes import Deadline, Remotes, wait_until
+from chaos.remotes import Remotes
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import Suspension
-from chaos.window import FaultWindow, Timeouts
+from chaos.waiting import NotYet, complete, retry
+from chaos.window import HEALTHY_SECONDS, FaultWindow
 from tinysns.client.status import Digest
 
 _COMPARE_SECONDS = 60.0
@@ -38,8 +39,9 @@ OnProgress = Callable[[str], None]
 @dataclass(frozen=True, slots=True)
 class Options:
     plan: Plan
-    load: Load = field(default_factory=Load)
-    timeouts: Timeouts = field(default_factory=Timeouts)
+    load: Load
+    recover_seconds: float
+    left_out: Sequence[str]  # a sentence for each fault that the hosts do not support
 
 
 def new_folder(parent: Path) -> Path:
@@ -52,19 +54,11 @@ def new_folder(parent: Path) -> Path:
     return folder
 
 
-def run(
-    inventory: Inventory, options: Options, folder: Path, on_progress: OnProgress, left_out: Sequence[str] = ()
-) -> None:
-    """Run a plan, and write all records to `folder`. An interrupt ends the run in order. Raises CannotRun.
-
-    `left_out`: a sentence for each fault that the hosts do not support.
-    """
-    plan = options.plan
-    with contextlib.ExitStack() as stack:
-        remotes = stack.enter_context(Remotes(inventory))
-        check_plan(remotes, plan)
-        stack.enter_context(ClusterLock(remotes))
-        check_healthy(inventory, options.timeouts.healthy_seconds)
+def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgress) -> None:
+    """Run a plan, and write all records to `folder`. An interrupt ends the run in order. Raises CannotRun."""
+    plan, inventory = options.plan, remotes.inventory
+    with ClusterLock(remotes), contextlib.ExitStack() as stack:
+        check_healthy(inventory, HEALTHY_SECONDS)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         bare = stack.enter_context(Baseline())
@@ -72,7 +66,7 @@ def run(
         recorder = RunRecorder(folder)
         stack.callback(recorder.close)
         _write_start(recorder, inventory, name)
-        for sentence in left_out:
+        for sentence in options.left_out:
             recorder.write("left out", sentence=sentence)
         (folder / "plan.json").write_text(plan.to_json() + "\n")
         on_progress(f"clients: {options.load}; report in {folder}")
@@ -85,7 +79,8 @@ def run(
         bare.begin()
         steps = enumerate(plan.steps, 1)
         windows = (
-            FaultWindow(n, step, plan, options.timeouts, remotes, recorder, bare, on_progress) for n, step in steps
+            FaultWindow(n, step, plan, options.recover_seconds, remotes, recorder, bare, on_progress)
+            for n, step in steps
         )
         suspension, meter = Suspension(traffic, inventory.router_addresses, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
@@ -105,7 +100,7 @@ def _run_windows(windows: Iterable[FaultWindow], watch: EarlyStop, suspension: S
             suspension.before_window(window.seconds_left)
             if why := watch.why_stop(window.run()):
                 return why
-    except Deadline as e:
+    except NotYet as e:
         return f"the cluster was still unhealthy {e}"
     except CannotRun as e:
         return str(e)
@@ -124,7 +119,7 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
         hosts=len(inventory.hosts),
         masters=" ".join(host.name for host in inventory.masters),
         doors=" ".join(f"{host.router}={host.name}" for host in (*inventory.routers, *inventory.backup_routers)),
-        policy=routing_policy(inventory),
+        policy=complete(routing_policy(inventory)),
         revision=_revision(),
         release=available.release if available else "",
         command=shlex.join(("sns-chaos", *sys.argv[1:])),
@@ -161,15 +156,12 @@ def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
     """Record a checksum of each master's state, if possible at the same log index."""
     found: dict[str, Digest] = {}
 
-    def apart() -> str:
-        found.update(digests(inventory))
-        return (
-            ""
-            if len({one.applied_index for one in found.values()}) == 1
-            else "the masters are at different log indexes"
-        )
+    def attempt() -> None:
+        found.update(complete(digests(inventory)))
+        if len({one.applied_index for one in found.values()}) != 1:
+            raise NotYet("the masters are at different log indexes")
 
-    with contextlib.suppress(Deadline):  # the verdict reports it
-        wait_until(apart, _COMPARE_SECONDS)
+    with contextlib.suppress(NotYet):  # the verdict reports it
+        retry(attempt, _COMPARE_SECONDS)
     for host, one in found.items():
         recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)

@@ -1,31 +1,23 @@
 """Runs one window: injects a fault, undoes it, and waits until the cluster is healthy again."""
 
-import dataclasses
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from chaos.bare import KILL_SECONDS, Baseline
-from chaos.cluster import CatchingUp, ClusterView, look
+from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Victim
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
-from chaos.remotes import Deadline, RemoteError, Remotes, wait_until
+from chaos.remotes import RemoteError, Remotes
+from chaos.waiting import NotYet, retry
 
 # Before the first health check, because it would compete with the clients for CPU time.
 _QUIET_SECONDS = 1.0
-_LOOK_EVERY_SECONDS = 0.25
+HEALTHY_SECONDS = 120.0  # the longest wait for a healthy cluster before a fault
 _UNDO_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
 _LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
 _BASELINE_KILLS = 5  # kills of the baseline server in a run
-
-
-@dataclass(frozen=True, slots=True)
-class Timeouts:
-    """How long the runner waits for the cluster, in seconds of `Baseline.clock`."""
-
-    recover_seconds: float = 120.0  # after a fault; later counts as never
-    healthy_seconds: float = 120.0  # before a fault
 
 
 @dataclass(slots=True)
@@ -35,7 +27,7 @@ class FaultWindow:
     number: int
     step: Step
     plan: Plan
-    timeouts: Timeouts
+    recover_seconds: float  # of `Baseline.clock`; a later recovery counts as none
     remotes: Remotes
     recorder: RunRecorder
     bare: Baseline
@@ -47,16 +39,16 @@ class FaultWindow:
         return (len(self.plan.steps) - self.number + 1) * self.plan.window_seconds
 
     def run(self) -> FaultRecord:
-        """Run the window, and return its fault. Raises Deadline if the cluster is not healthy at the beginning."""
+        """Run the window, and return its fault. Raises NotYet if the cluster is not healthy at the beginning."""
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
-        self._wait_until(lambda: "; ".join(self._look().problems()), self.timeouts.healthy_seconds)
+        retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.bare.clock)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
-        except (CannotInject, RemoteError, Deadline) as e:
+        except (CannotInject, RemoteError, NotYet) as e:
             fault = FaultRecord(self.number, self.step.kind, self.step.target, problem=str(e))
         now_ns = time.monotonic_ns()
-        fault = dataclasses.replace(
+        fault = replace(
             fault,
             bare_ms=self.bare.longest_wait_ms(fault.asked_ns or begin_ns, fault.recovered_ns or now_ns),
             pace=self.bare.pace(begin_ns, now_ns),
@@ -74,47 +66,36 @@ class FaultWindow:
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]
         _pause_until(at)
-        victim = self._choose(fault)
+        # On a busy machine, a healthy master may answer too late.
+        victim = retry(
+            lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
+        )
         record = self._inject_and_undo(fault, victim)
-        _pause_until(time.monotonic() + _QUIET_SECONDS)
-        catching_up, waited_for = CatchingUp(), ""
-        cluster: ClusterView  # the newest status; on a busy machine, another request could fail
+        time.sleep(_QUIET_SECONDS)
+        goal, waited_for = 0, ""  # goal: what the leader had applied when the target was back
 
-        def missing() -> str:
-            nonlocal waited_for, cluster
+        def recovered() -> ClusterView:
+            nonlocal goal, waited_for
             cluster = self._look()
-            found = fault.missing(cluster, victim) or catching_up.missing(cluster)
-            waited_for = found or waited_for
-            return found
+            if not (missing := fault.missing(cluster, victim)):
+                goal = goal or (cluster.available.applied_index if cluster.available else 0)
+                missing = _not_caught_up(cluster, goal)
+            if missing:
+                waited_for = missing
+                raise NotYet(missing)
+            return cluster
 
         try:
-            self._wait_until(missing, self.timeouts.recover_seconds)
-        except Deadline as e:
-            return dataclasses.replace(record, problem=str(e))
-        return dataclasses.replace(
+            cluster = retry(recovered, self.recover_seconds, clock=self.bare.clock)
+        except NotYet as e:
+            return replace(record, problem=str(e))
+        return replace(
             record,
             recovered_ns=time.monotonic_ns(),
             after=fault.after(cluster, victim),
             waited_for=waited_for,
             problem=fault.harm(cluster, victim),
         )
-
-    def _choose(self, fault: BaseFault) -> Victim:
-        """Choose the target. Raises Deadline.
-
-        This tries more than once, because a healthy master may answer too late on a busy machine.
-        """
-        found: list[Victim] = []
-
-        def missing() -> str:
-            try:
-                found.append(fault.choose(self._look(), self.step.choice))
-            except CannotInject as e:
-                return str(e)
-            return ""
-
-        self._wait_until(missing, self.timeouts.healthy_seconds)
-        return found[0]
 
     def _inject_and_undo(self, fault: BaseFault, victim: Victim) -> FaultRecord:
         """Inject the fault, let it last, and undo it even if something fails in between."""
@@ -134,35 +115,21 @@ class FaultWindow:
                 evidence=injection.evidence,
             )
             self.recorder.fault(record)
-            _pause_until(time.monotonic() + seconds)
+            time.sleep(seconds)
         finally:
             evidence = self._revert(fault, victim) if fault.lasts else ""
         if not fault.lasts:
             return record
-        return dataclasses.replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
+        return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
 
     def _revert(self, fault: BaseFault, victim: Victim) -> str:
         """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""
-        evidence = ""
-
-        def failure() -> str:
-            nonlocal evidence
-            try:
-                evidence = fault.revert(self.remotes, victim)
-            except RemoteError as e:
-                return str(e)
-            return ""
-
         try:
-            wait_until(failure, _UNDO_SECONDS)
-        except Deadline as e:
+            return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
+        except NotYet as e:
             sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
             self.recorder.write("problem", sentence=sentence)
-        return evidence
-
-    def _wait_until(self, condition: Callable[[], str], seconds: float) -> None:
-        """Poll `condition` on the baseline's clock. Raises Deadline."""
-        wait_until(condition, seconds, every_seconds=_LOOK_EVERY_SECONDS, clock=self.bare.clock)
+            return ""
 
     def _look(self) -> ClusterView:
         cluster = look(self.remotes.inventory)
@@ -184,3 +151,9 @@ class FaultWindow:
 def _pause_until(at: float) -> None:
     """Sleep until a planned time."""
     time.sleep(max(0.0, at - time.monotonic()))
+
+
+def _not_caught_up(cluster: ClusterView, goal: int) -> str:
+    if behind := [master.name for master in cluster.masters if master.applied_index < goal]:
+        return f"the masters of {', '.join(behind)} have not caught up"
+    return "" if goal else "no master leads"

@@ -19,7 +19,7 @@ from chaos.bench.summary import write_summary
 from chaos.bench.throughput import posts_per_second
 from chaos.cannot_run import CannotRun
 from chaos.cluster_lock import ClusterLock
-from chaos.command import inventory_option, run_cli
+from chaos.command import inventory_option, output_option, run_cli
 from chaos.inventory import read_inventory
 from chaos.preflight import check_healthy
 from chaos.remotes import Remotes
@@ -45,14 +45,7 @@ _HEALTHY_SECONDS = 10.0
 @click.command()
 @inventory_option
 @click.option("--only", type=click.Choice(list(BENCHES)), multiple=True, help="Run only this benchmark. Repeatable.")
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    default=Path("build/bench"),
-    show_default=True,
-    help="Write the figures to this folder.",
-)
+@output_option("build/bench", "Write the figures to this folder.")
 def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
     """Measure a deployed cluster, and write the figures to files."""
     measures = []

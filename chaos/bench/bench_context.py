@@ -9,7 +9,7 @@ from typing import TypeAlias
 from chaos.bench.measure import Sink
 from chaos.bench.measured import BenchCluster
 from chaos.cannot_run import CannotRun
-from chaos.loop import complete
+from chaos.waiting import complete
 from tinysns.client import Client
 
 

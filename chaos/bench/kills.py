@@ -29,7 +29,7 @@ def kill_available(session: BenchContext) -> None:
     kills: list[tuple[int, int, int]] = []  # times: before the kill, after it, and when the new master served
     with posting(session, "kills", one_author(_EVERY_MS)) as run:
         for n in range(session.effort.kills):
-            run.move_followers(cluster.standby(n).host.master)
+            run.move_followers(cluster.standby(n).address)
             victim = cluster.leader()
             time.sleep(_FAULT_FREE_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
             kills.append((*cluster.kill_leader(victim), cluster.wait_serving(victim)))
@@ -66,7 +66,7 @@ def restart_to_serving(session: BenchContext) -> None:
 def frozen_python(session: BenchContext) -> None:
     """Stop the leader's Python for 2 s. Add the number of new terms, and the longest wait of a writer on a standby."""
     cluster = session.cluster
-    leader, standby = cluster.leader(), cluster.standby().host.master
+    leader, standby = cluster.leader(), cluster.standby().address
     with Helper("the signpost", partial(Signpost, [standby])) as signpost:
         routers = [signpost.call(Signpost.listen)]
         with posting(session, "frozen", one_author(_EVERY_MS), [standby], routers) as run:

@@ -15,32 +15,22 @@ import grpc
 from chaos.bench import freezable_master
 from chaos.bench.checkout import Checkout
 from chaos.cannot_run import CannotRun
-from chaos.cluster import ClusterView, MasterView, look
+from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS
 from chaos.inventory import Inventory, InventoryHost
-from chaos.local_inventory import host_here
-from chaos.loop import complete
+from chaos.local_inventory import inventory_of
 from chaos.remotes import Remotes
+from chaos.waiting import NotYet, complete, retry
 from tinysns.client import calls
+from tinysns.client.status import MasterState
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.channels import open_channel
-from tinysns.runtime.process import CannotStart
 from tinysns.wire.v1 import master_pb2
 
 _HEALTHY_SECONDS = 120.0
 _SERVING_SECONDS = 60.0
-_LOOK_SECONDS = 0.3
 _TRY_SECONDS = 0.005
 _SILENCE_SECONDS = 3.0  # as in a deployment
-
-
-@contextlib.contextmanager
-def _cannot_run() -> Iterator[None]:
-    """Turn CannotStart into CannotRun."""
-    try:
-        yield
-    except CannotStart as e:
-        raise CannotRun(str(e)) from e
 
 
 class BenchCluster(ABC):
@@ -50,31 +40,29 @@ class BenchCluster(ABC):
         self.inventory = inventory
 
     def running(self) -> contextlib.AbstractContextManager[None]:
-        """Let the cluster run during a `with` block. A deployed one always runs. Raises CannotRun."""
+        """Let the cluster run during a `with` block. A deployed one always runs. Raises CannotRun, CannotStart."""
         return contextlib.nullcontext()
 
-    def wait_healthy(self, seconds: float = _HEALTHY_SECONDS) -> ClusterView:
-        """Wait until the cluster is healthy, and return its status. Raises CannotRun after `seconds`."""
-        deadline = time.monotonic() + seconds
-        while problems := (view := look(self.inventory)).problems():
-            if time.monotonic() > deadline:
-                raise CannotRun(f"the cluster of {self.inventory.path} is not healthy: {problems[0]}")
-            time.sleep(_LOOK_SECONDS)  # no event reports it
-        return view
+    def wait_healthy(self) -> ClusterView:
+        """Wait until the cluster is healthy, and return its status. Raises CannotRun."""
+        try:
+            return retry(lambda: look(self.inventory).healthy(), _HEALTHY_SECONDS)
+        except NotYet as e:
+            raise CannotRun(f"the cluster of {self.inventory.path} is not healthy {e}") from e
 
-    def leader(self) -> MasterView:
+    def leader(self) -> MasterState:
         """Wait until the cluster is healthy, and return its leader. Raises CannotRun."""
         leader = self.wait_healthy().available
         assert leader is not None  # a healthy cluster has one
         return leader
 
-    def standby(self, turn: int = 0) -> MasterView:
+    def standby(self, turn: int = 0) -> MasterState:
         """Return a standby, a different one for each `turn`. Raises CannotRun."""
         others = [master for master in self.wait_healthy().masters if not master.leads]
         return others[turn % len(others)]
 
     @abstractmethod
-    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
         """Send SIGKILL to the leader. Return the times (CLOCK_MONOTONIC, ns) before and after that."""
 
     def pids(self) -> dict[str, int]:
@@ -85,9 +73,9 @@ class BenchCluster(ABC):
         """Return the log file of each host, if it is on this machine. It contains the lines of slave and master."""
         return {}
 
-    def wait_serving(self, killed: MasterView) -> int:
+    def wait_serving(self, killed: MasterState) -> int:
         """Wait until the next master of that host serves. Return the time (CLOCK_MONOTONIC, ns). Raises CannotRun."""
-        return complete(_serving(killed.host, killed.pid, time.monotonic() + _SERVING_SECONDS))
+        return complete(_serving(self.inventory.host(killed.name), killed.pid, time.monotonic() + _SERVING_SECONDS))
 
 
 class Deployed(BenchCluster):
@@ -97,7 +85,7 @@ class Deployed(BenchCluster):
         super().__init__(remotes.inventory)
         self.remotes = remotes
 
-    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
         kill = FAULTS["kill", "available"]
         injection = kill.inject(self.remotes, kill.choose(self.wait_healthy(), 0))
         return injection.asked_ns, injection.done_ns
@@ -106,7 +94,6 @@ class Deployed(BenchCluster):
 class Local(BenchCluster):
     """A cluster on this machine. It keeps its data and addresses when it is stopped."""
 
-    @_cannot_run()
     def __init__(self, checkout: Checkout, folder: Path) -> None:
         self._cluster = LocalCluster(
             folder,
@@ -115,24 +102,17 @@ class Local(BenchCluster):
             python=checkout.python,
             adapt=checkout.adapt,
         )
-        hosts = tuple(
-            host_here(host.name, host.node, host.master, host.slave, host.router)
-            for host in self._cluster.hosts.values()
-        )
-        super().__init__(Inventory(folder, hosts))
+        super().__init__(inventory_of(self._cluster))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         with self._cluster:
-            with _cannot_run():
-                self._cluster.start()
+            self._cluster.start()
             self.wait_healthy()
             yield
 
     def pids(self) -> dict[str, int]:
-        masters = sorted(
-            self.wait_healthy().masters, key=lambda master: not master.leads
-        )  # keeps the order of the standbys
+        masters = sorted(self.wait_healthy().masters, key=lambda master: not master.leads)  # a stable sort
         names = ["leader", *(f"standby {n}" for n in range(1, len(masters)))]
         slaves = {f"slave {name}": self._cluster.pid(name) for name in self._cluster.names}
         found = {name: master.pid for name, master in zip(names, masters, strict=True)}
@@ -141,7 +121,7 @@ class Local(BenchCluster):
     def logs(self) -> dict[str, Path]:
         return {name: self._cluster.folder / f"{name}.log" for name in self._cluster.names}
 
-    def kill_leader(self, leader: MasterView) -> tuple[int, int]:
+    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
         asked_ns = time.monotonic_ns()
         os.kill(leader.pid, signal.SIGKILL)
         return asked_ns, time.monotonic_ns()

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from chaos.bench.bench_context import BenchContext
 from chaos.bench.measured import Deployed
 from chaos.inventory import Inventory
-from chaos.loop import complete
 from chaos.remotes import Remotes
+from chaos.waiting import complete
 from tinysns.client import Client
 
 _UNIT = "tinysns-router"

@@ -67,7 +67,7 @@ def busy_posts(session: BenchContext) -> None:
     Add the latency of each post, and the CPU time of all masters per post.
     """
     cluster, sink = session.cluster, session.sink
-    standbys = [master.host.master for master in cluster.wait_healthy().masters if not master.leads]
+    standbys = [master.address for master in cluster.wait_healthy().masters if not master.leads]
     with posting(session, "busy-posts", _BUSY, standbys) as run:
         time.sleep(_WARM_SECONDS)
         span = accounting.watch(cluster.pids() | run.pids(), session.effort.posting_seconds)

@@ -16,7 +16,7 @@ from chaos.bench.bench_context import BenchContext
 from chaos.cannot_run import CannotRun
 from chaos.cluster import observe
 from chaos.inventory import Inventory
-from chaos.loop import complete
+from chaos.waiting import complete
 from tinysns.client import Client, calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import router_pb2, sns_pb2
@@ -70,4 +70,4 @@ async def _open(
 
 async def _open_streams(inventory: Inventory) -> dict[str, int]:
     """Return the number of open streams on each host."""
-    return {master.host.name: master.open_streams for master in (await observe(inventory)).masters}
+    return {master.name: master.open_streams for master in (await observe(inventory)).masters}

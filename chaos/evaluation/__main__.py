@@ -11,7 +11,7 @@ from chaos.bench.bench_context import Effort
 from chaos.bench.measure import Sink
 from chaos.cluster import look
 from chaos.cluster_lock import ClusterLock
-from chaos.command import inventory_option, run_cli
+from chaos.command import inventory_option, output_option, run_cli
 from chaos.evaluation.evaluation_page import write_report
 from chaos.evaluation.experiment import FAULT_FREE_SECONDS, Evaluation
 from chaos.evaluation.latencies import figures, posts_per_second
@@ -26,14 +26,7 @@ _KILL_SECONDS = 8.0  # between two kills
 @click.command()
 @inventory_option
 @click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path, exists=True),
-    default=Path("docs"),
-    show_default=True,
-    help="Write the page to this folder.",
-)
+@output_option("docs", "Write the page to this folder.", exists=True)
 def evaluate(inventory: Path, kills: int, output: Path) -> None:
     """Evaluate a deployed cluster as the assignment asks, and write evaluation.md."""
     hosts = read_inventory(inventory)

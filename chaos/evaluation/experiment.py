@@ -14,9 +14,9 @@ from chaos.cluster import ClusterView
 from chaos.evaluation.talker import LATE_SECONDS, OURS
 from chaos.faults import FAULTS
 from chaos.inventory import Inventory
-from chaos.loop import complete
 from chaos.preflight import check_healthy
 from chaos.remotes import Remote, Remotes, Running
+from chaos.waiting import complete
 from tinysns.client import Client
 
 TARGETS = ("available", "slave", "router")
@@ -124,7 +124,7 @@ def _answer(client: Running) -> Any:
 def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
     leader = cluster.available
     assert leader is not None  # the cluster is healthy
-    masters = (leader.host.master, *(host.master for host in inventory.masters if host != leader.host))
+    masters = (leader.address, *(host.master for host in inventory.masters if host.name != leader.name))
     routers, others = inventory.router_addresses, (*masters[1:], masters[0])
     return [
         ClientSetup("csce438, through the router", "csce438", routers, routers),

@@ -97,7 +97,7 @@ class Partial(Partition):
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
         leader = cluster.available
-        others = [m.host.name for m in cluster.masters if m != leader and m.host.name != victim.host]
+        others = [m.name for m in cluster.masters if m != leader and m.name != victim.host]
         return replace(victim, apart_from=(pick(others, choice),))
 
 
@@ -108,7 +108,7 @@ class Split(Partition):
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
-        others = [m.host.name for m in cluster.masters if m.host.name != victim.host]
+        others = [m.name for m in cluster.masters if m.name != victim.host]
         half = len(cluster.masters) // 2
         return replace(victim, together_with=tuple(others[: half - 1]), apart_from=tuple(others[half - 1 :]))
 

@@ -11,10 +11,10 @@ from typing import Self, TypeVar
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.history import history_files, read_writer
-from chaos.loop import complete
 from chaos.traffic.course_clients import CourseClient, StoppedReader
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
 from chaos.traffic.recorded_client import RecordedClient
+from chaos.waiting import complete
 
 _Client = TypeVar("_Client", bound=RecordedClient)
 

@@ -5,10 +5,10 @@ import subprocess
 from pathlib import Path
 from typing import cast
 
-from chaos.cluster import ClusterView, MasterView
+from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
 from chaos.remotes import RemoteError, Remotes
-from tinysns.client.status import KnownMaster, RouterState, SlaveState
+from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 
 HOSTS = tuple(
     InventoryHost(
@@ -16,10 +16,6 @@ HOSTS = tuple(
         groups=frozenset({"masters", "router"} if n == 1 else {"masters"}),
         rank=n,
         address=f"10.1.0.{n}",
-        port=0,
-        user="",
-        key_file="",
-        ssh_arguments=(),
         service_ip=f"10.0.0.{n}",
         master_port=3011,
         slave_port=3012,
@@ -33,7 +29,7 @@ HOSTS = tuple(
 def cluster(leader: int = 2, term: int = 5) -> ClusterView:
     """Return the status of four healthy hosts."""
     masters = tuple(
-        MasterView(
+        MasterState(
             host.master,
             name=host.name,
             node=n,
@@ -43,7 +39,6 @@ def cluster(leader: int = 2, term: int = 5) -> ClusterView:
             role="leader" if n == leader else "follower",
             leader=leader,
             term=term,
-            host=host,
         )
         for n, host in enumerate(HOSTS, 1)
     )

@@ -23,8 +23,8 @@ async def test_each_process_is_asked_where_the_inventory_says() -> None:
         )
         await service.masters[1].kill()
         cluster = await observe(Inventory(Path("inventory.yml"), hosts))
-    assert [(m.host, m.name, m.pid) for m in cluster.masters] == [
-        (hosts[0], "h1", 4000), (hosts[1], "h2", 0), (hosts[2], "h3", 4000),
+    assert [(m.address, m.name, m.pid) for m in cluster.masters] == [
+        (hosts[0].master, "h1", 4000), (hosts[1].master, "h2", 0), (hosts[2].master, "h3", 4000),
     ]  # fmt: skip
     assert [(s.name, s.master_pid) for s in cluster.slaves] == [("h1", 4000), ("h2", 4000), ("h3", 4000)]
     assert (cluster.available, cluster.term) == (cluster.masters[0], 1)

@@ -13,12 +13,12 @@ from typing import cast
 
 import pytest
 
-from chaos.cluster import ClusterView, MasterView
+from chaos.cluster import ClusterView
 from chaos.faults import FAULTS, CannotInject, ProcessIdentity, on_host
 from chaos.faults.signals import KillAgain
 from chaos.remotes import RemoteError, Remotes
 from tests.chaos.here import HOSTS, Here, cluster, here
-from tinysns.client.status import RouterState, SlaveState
+from tinysns.client.status import MasterState, RouterState, SlaveState
 
 
 def like_a_router(settings: str = "x.toml") -> "subprocess.Popen[bytes]":
@@ -59,7 +59,7 @@ def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
     well = cluster()
     h1, why = HOSTS[0], "no answer in time"
     silent = {
-        "standby": dataclasses.replace(well, masters=(MasterView(h1.master, why, h1.name, host=h1), *well.masters[1:])),
+        "standby": dataclasses.replace(well, masters=(MasterState(h1.master, why, h1.name), *well.masters[1:])),
         "slave": dataclasses.replace(well, slaves=(SlaveState(h1.slave, why, h1.name), *well.slaves[1:])),
         "router": dataclasses.replace(well, routers=(RouterState(h1.router, why, h1.name),)),
     }
@@ -156,7 +156,7 @@ def test_a_pid_that_systemd_does_not_know_is_not_killed(sleeper: "subprocess.Pop
 def restarted(view: ClusterView, host: str, **change: int) -> ClusterView:
     """The same cluster after its master there has changed."""
     masters = tuple(
-        dataclasses.replace(m, **change) if m.host.name == host else m  # type: ignore[arg-type]
+        dataclasses.replace(m, **change) if m.name == host else m  # type: ignore[arg-type]
         for m in view.masters
     )
     slaves = tuple(dataclasses.replace(s, master_pid=m.pid) for s, m in zip(view.slaves, masters, strict=True))

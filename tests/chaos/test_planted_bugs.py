@@ -1,20 +1,19 @@
 """The checker finds each planted bug of a real service, and nothing else."""
 
 import asyncio
-import dataclasses
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.history import Histories, read_histories
-from chaos.inventory import Inventory
+from chaos.local_inventory import inventory_of
 from chaos.plan import Plan
 from chaos.record import RunRecorder, read_record
-from chaos.remotes import wait_until
 from chaos.run import finish
 from chaos.traffic.processes import Load, Traffic
-from tests.chaos.here import HOSTS
+from chaos.waiting import retry
 from tests.chaos.lying_master import UNLUCKY
 from tinysns.local.local_cluster import LocalCluster
 
@@ -26,46 +25,23 @@ CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     """Return the result of a run without any fault."""
     folder = tmp_path_factory.mktemp("run")
-    service = LocalCluster(
-        tmp_path_factory.mktemp("service"), 3, run_master=(str(Path(__file__).with_name("lying_master.py")),)
-    )
-    try:
+    master = str(Path(__file__).with_name("lying_master.py"))
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_master=(master,)) as service:
         service.start()
         asyncio.run(service.ready())
-        hosts = inventory(service)
-        recorder = RunRecorder(folder)
         load = Load(writers=3, followers=1, mixers=2, mix_every_seconds=0.04)
-        with Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values())) as traffic:
+        traffic = Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values()))
+        with traffic, closing(RunRecorder(folder)) as recorder:
             traffic.prepare()
             traffic.start()
-            wait_until(lambda: missing(read_histories(folder)), 120.0, every_seconds=0.2)
-            finish(hosts, traffic, recorder, print)
-        recorder.close()
-    finally:
-        service.end()
+            retry(lambda: all_have_met_their_bug(read_histories(folder)), 120.0, AssertionError)
+            finish(inventory_of(service), traffic, recorder, print)
     return check_run(Plan(1, 1.0, ()), read_record(folder), read_histories(folder))
 
 
-def missing(seen: Histories) -> str:
-    """Empty once everybody has met their bug."""
-    late = [writer.name for writer in seen.writers if len(writer.writes) <= UNLUCKY]
-    late += [mixer.name for mixer in seen.mixers if len(mixer.changes) < CHANGES]
-    return f"{', '.join(late)} did not get that far" if late else ""
-
-
-def inventory(service: LocalCluster) -> Inventory:
-    """So that what a runner asks of hosts can be asked of this service."""
-    ports = [
-        [int(address.rpartition(":")[2]) for address in addresses]
-        for addresses in (service.masters.values(), service.slaves.values(), service.routers)
-    ]
-    return Inventory(
-        service.folder,
-        tuple(
-            dataclasses.replace(host, service_ip="127.0.0.1", master_port=master, slave_port=slave, router_port=router)
-            for host, master, slave, router in zip(HOSTS, *ports, strict=False)
-        ),
-    )
+def all_have_met_their_bug(seen: Histories) -> None:
+    assert min(len(writer.writes) for writer in seen.writers) > UNLUCKY
+    assert min(len(mixer.changes) for mixer in seen.mixers) >= CHANGES
 
 
 def unlucky(author: int) -> str:

@@ -11,11 +11,11 @@ from chaos.checks.course_posts import check_stopped_readers
 from chaos.checks.verdict import Word, check_run
 from chaos.history import StoppedReaderHistory, read_histories
 from chaos.record import RunRecord
-from chaos.remotes import wait_until
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
 from tests.chaos.making import PLAN, RECORD, SEEN, S
+from tests.waiting import until
 from tinysns.local.local_cluster import LocalCluster
 
 
@@ -55,7 +55,7 @@ def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPa
             suspension.before_window(STOPPED_SECONDS)
             status = Path(f"/proc/{traffic.pids()['stopped 1']}/status")
             traffic.start()
-            wait_until(lambda: "" if posts() >= 50 and "(stopped)" in status.read_text() else "not yet", 120)
+            asyncio.run(until(lambda: posts() >= 50 and "(stopped)" in status.read_text()))
             suspension.finish()
     seen = read_histories(tmp_path)
     assert seen.stopped_readers[0].caught_up

@@ -181,7 +181,7 @@ async def run(inventory: Inventory, policy: str, stubs: str, remotes: Remotes, r
             stack.push_async_callback(client.stop_reading)
         await raw.order("follow " + ",".join([*users, *raw_users]))
         view = await _all_well(inventory)
-        result.spread.update({master.host.name: master.open_streams for master in view.masters})
+        result.spread.update({master.name: master.open_streams for master in view.masters})
         for target in (Target.AVAILABLE, Target.ROUTER, Target.SLAVE, Target.STANDBY):
             await _post_and_kill(inventory, remotes, ours, target, result)
         last = max(result.acknowledged)
@@ -196,7 +196,7 @@ async def _start_reading(inventory: Inventory, policy: str, ours: Sequence[OurCl
     """Under `available` nobody would be on a standby: two read from one only, of which one remains a standby."""
     leader = (await _all_well(inventory)).available
     assert leader is not None  # all is well
-    standbys = [host.master for host in inventory.masters if host != leader.host][-2:]
+    standbys = [host.master for host in inventory.masters if host.name != leader.name][-2:]
     pinned = dict(zip(ours, standbys, strict=False)) if policy == "available" else {}
     for client in ours:
         client.start_reading([pinned[client]] if client in pinned else ())
@@ -209,7 +209,7 @@ async def _post_and_kill(
     fault, acknowledged = KillOnce(target), asyncio.Queue[None]()
     view = await _all_well(inventory)
     victim = _busiest_standby(view) if target is Target.STANDBY else fault.choose(view, 0.99)  # the last slave
-    streams = {m.host.name: m.open_streams for m in view.masters}[victim.host]
+    streams = {m.name: m.open_streams for m in view.masters}[victim.host]
     posting = asyncio.gather(*(client.post(POSTS // 4 // CLIENTS, acknowledged) for client in ours))
     for _ in range(_BEFORE_THE_KILL):
         await acknowledged.get()
@@ -223,7 +223,7 @@ def _busiest_standby(view: ClusterView) -> Victim:
     """Where our clients are."""
     standbys = [master for master in view.masters if master is not view.available]
     busiest = max(standbys, key=lambda master: master.open_streams)
-    return Victim(busiest.host.name, ProcessIdentity(busiest.pid, busiest.incarnation, busiest.term))
+    return Victim(busiest.name, ProcessIdentity(busiest.pid, busiest.incarnation, busiest.term))
 
 
 async def _recovered(inventory: Inventory, fault: BaseFault, victim: Victim) -> None:
