@@ -25,7 +25,7 @@ from chaos.preflight import check_plan, read_budgets, read_faults, split_by_supp
 from chaos.record import read_record
 from chaos.remotes import Remotes
 from chaos.report import build, publish
-from chaos.report.compare import compare, read_report, show_comparison
+from chaos.report.compare import compare, got_worse, read_report, show_comparison
 from chaos.report.console import show
 from chaos.run import Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
@@ -196,7 +196,7 @@ def compare_command(before: Path, after: Path) -> None:
     if not rows:
         raise CannotRun("these runs have no fault in common; repeat the first one with `sns-chaos run --plan`")
     show_comparison(ReportConsole(), rows)
-    sys.exit(EXIT[Word.TOO_SLOW] if any(row.got_worse for row in rows) else 0)
+    sys.exit(EXIT[Word.TOO_SLOW] if got_worse(rows) else 0)
 
 
 def _fit_to_machine(console: Console, given: Load) -> Load:
@@ -234,10 +234,10 @@ def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> 
 
 
 def _report(console: Console, folder: Path) -> int:
-    found, verdict = build(folder)
+    found = build(folder)
     publish(folder)
-    show(console, found, verdict)
-    return EXIT[verdict.word]
+    show(console, found)
+    return EXIT[found.verdict.word]
 
 
 def _show_plan(console: Console, plan: Plan) -> None:

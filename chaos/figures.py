@@ -17,7 +17,7 @@ from chaos.checks.verdict import Word
 from chaos.cli import EXIT
 from chaos.command import inventory_option, output_option, run_cli
 from chaos.inventory import beside_python
-from chaos.report.markdown import render_page
+from chaos.report.rendering import render_page
 
 _RESULTS = Path("build/figures")
 _FAULTS = "sns-chaos run --faults all --each 1 --window-seconds 4 --seed 17"

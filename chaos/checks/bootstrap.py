@@ -1,13 +1,17 @@
-"""Estimates how precise a median is, with the bootstrap method: from the medians of many random samples."""
+"""Estimates how precise a median is, and whether two differ by more than noise, from many random samples."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
 
 import numpy
 
-LEAST_VALUES = 10  # fewer give no useful interval
+_LEAST_FOR_INTERVAL = 10  # fewer give no useful interval
 _DRAWS = 10_000
 
 Array = numpy.ndarray[tuple[int, ...], numpy.dtype[numpy.float64]]
+_LEAST_FOR_TREND = 5  # on each side
+_CONFIDENCE = 0.99  # high, because a table has many comparisons; about one in fifty still finds a false difference
 
 
 def medians(values: Sequence[float], random: numpy.random.Generator) -> Array:
@@ -18,7 +22,41 @@ def medians(values: Sequence[float], random: numpy.random.Generator) -> Array:
 
 def interval(values: Sequence[float]) -> tuple[float, float] | None:
     """Return the interval that contains the median with 95 % confidence; None if there are too few values."""
-    if len(values) < LEAST_VALUES:
+    if len(values) < _LEAST_FOR_INTERVAL:
         return None
     low, high = numpy.quantile(medians(values, numpy.random.default_rng(1)), (0.025, 0.975))  # a fixed seed
     return float(low), float(high)
+
+
+class Trend(StrEnum):
+    BETTER = "better"
+    WORSE = "worse"
+    NOISE = "no more than noise"
+    TOO_FEW = "too few values"
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """The medians of both sides. With 99 % confidence, their ratio (after / before) lies between `low` and `high`."""
+
+    before: float
+    after: float
+    low: float
+    high: float
+    change: Trend
+
+
+def difference(before: Sequence[float], after: Sequence[float], *, more_is_better: bool = False) -> Difference:
+    """Compare two sets of positive values. Raises ValueError if one is empty."""
+    if not before or not after:
+        raise ValueError("nothing was measured")
+    random = numpy.random.default_rng(1)  # a fixed seed
+    old, new = medians(before, random), medians(after, random)
+    low, high = map(float, numpy.quantile(new / old, ((1 - _CONFIDENCE) / 2, (1 + _CONFIDENCE) / 2)))
+    if min(len(before), len(after)) < _LEAST_FOR_TREND:
+        change = Trend.TOO_FEW
+    elif low <= 1 <= high:
+        change = Trend.NOISE
+    else:
+        change = Trend.BETTER if (low > 1) == more_is_better else Trend.WORSE
+    return Difference(float(numpy.median(before)), float(numpy.median(after)), low, high, change)

@@ -4,21 +4,12 @@ Every post that a client types into an open timeline must be stored. There is on
 timeline together with its router, the last posts may be lost. All posts before the last stored one must be there.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from chaos.checks.delivery import Finding
-from chaos.history import (
-    CourseHistory,
-    CourseTimeline,
-    Histories,
-    ReaderHistory,
-    Result,
-    StoppedReaderHistory,
-    Write,
-    WriterHistory,
-)
-from chaos.record import RunRecord
+from chaos.history import CourseHistory, CourseTimeline, Histories, StoppedReaderHistory, Write, WriterHistory
+from chaos.record import FaultRecord, RunRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,38 +21,28 @@ class CoursePosts:
     lost_with_router: int  # last posts of timelines whose router was a target
 
 
-def check_course(
-    clients: Sequence[CourseHistory], readers: Sequence[ReaderHistory], excused: Callable[[CourseTimeline], bool]
-) -> CoursePosts:
-    """Check the posts of all course clients. `excused`: whether a fault of the router explains a timeline's end."""
-    whole = [reader for reader in readers if reader.ended and not reader.live]
+def check_course(record: RunRecord, seen: Histories) -> CoursePosts:
+    """Check the posts of all course clients, if a master was read in full."""
+    whole = [reader for reader in seen.readers if reader.ended and not reader.live]
     stored = {delivery.text for reader in whole for delivery in reader.deliveries}
-    typed = lost_with_router = 0
-    lost: list[Finding] = []
-    for client in clients:
+    lost, lost_with_router = [], 0
+    for client in seen.courses if whole else ():
         for timeline in client.timelines:
-            typed += len(timeline.typed)
-            missing = [text for text in timeline.typed if text not in stored] if whole else []
-            end = _end(timeline, stored) if excused(timeline) else len(timeline.typed)
-            tail = set(timeline.typed[end:])
-            lost_with_router += len(tail.intersection(missing))
-            lost += [
-                Finding(
-                    text, f"{client.name} typed it into an open timeline at {timeline.router}, but no master stored it"
-                )
-                for text in missing
-                if text not in tail
-            ]
-    return CoursePosts(typed, tuple(lost), lost_with_router)
+            due, excused = list(timeline.typed), _router_had_fault(record, timeline)
+            while excused and due and due[-1] not in stored:
+                due.pop()
+                lost_with_router += 1
+            sentence = f"{client.name} typed it into an open timeline at {timeline.router}, but no master stored it"
+            lost += [Finding(text, sentence) for text in due if text not in stored]
+    return CoursePosts(sum(client.typed for client in seen.courses), tuple(lost), lost_with_router)
 
 
 def as_writers(clients: Sequence[CourseHistory]) -> Iterator[WriterHistory]:
     """Return the posts as writes with an unknown result: they may be missing, but not duplicated or out of order."""
     for client in clients:
-        for n, timeline in enumerate(
-            client.timelines, 1
-        ):  # a post in flight may be stored after those of the next timeline
-            writes = (Write(text, number, 0, result=Result.UNKNOWN) for number, text in enumerate(timeline.typed, 1))
+        # A post in flight may be stored after those of the next timeline.
+        for n, timeline in enumerate(client.timelines, 1):
+            writes = (Write(text, number, 0) for number, text in enumerate(timeline.typed, 1))
             yield WriterHistory(f"{client.name}, timeline {n}", client.author, tuple(writes), client.ended)
 
 
@@ -89,6 +70,21 @@ def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:
     )
 
 
-def _end(timeline: CourseTimeline, stored: set[str]) -> int:
-    """Return the number of the last stored post of this timeline, or 0."""
-    return max((number for number, text in enumerate(timeline.typed, 1) if text in stored), default=0)
+def _router_had_fault(record: RunRecord, timeline: CourseTimeline) -> bool:
+    """Check whether a fault on the host of its router explains the end of this timeline."""
+    return any(
+        fault.asked_ns <= timeline.ended_ns <= _noticed_by_ns(fault, timeline)
+        for fault in record.faults
+        if fault.asked_ns and record.doors.get(timeline.router) in (fault.host, *fault.others.split())
+    )
+
+
+def _noticed_by_ns(fault: FaultRecord, timeline: CourseTimeline) -> int:
+    """Return the latest time at which a client notices that this fault has broken its connection.
+
+    If the host was silent, the client notices at its next retransmission after the fault was undone. TCP increases the
+    time between retransmissions, up to the length of the silence.
+    """
+    if not fault.recovered_ns:
+        return timeline.ended_ns
+    return max(fault.recovered_ns, 2 * fault.healed_ns - fault.asked_ns)

@@ -49,10 +49,6 @@ class Delivered:
         }
         return {kind: findings for kind, findings in kinds.items() if findings}
 
-    @property
-    def right(self) -> bool:
-        return not self.wrong
-
 
 def check_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
     """Compare the answers that writers received with the posts that readers received."""

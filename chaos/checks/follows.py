@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from chaos.checks.delivery import Finding
 from chaos.checks.linearizable import Call, wrong_answer
-from chaos.history import Change, MixerHistory, Result, Write, WriterHistory
+from chaos.history import MixerHistory, Result, Write, WriterHistory
 
 _NEVER_NS = 1 << 62
 
@@ -58,7 +58,7 @@ def _wrong_timeline_posts(mixer: MixerHistory, writers: Sequence[WriterHistory])
             key=lambda change: change.position,
         )
         for write in _certain(mixer, writer):
-            before = bisect_left(changes, write.position, key=_position)
+            before = bisect_left(changes, write.position, key=lambda change: change.position)
             entitled = before > 0 and changes[before - 1].follows
             if entitled != (write.text in received):
                 so = "follows" if entitled else "does not follow"
@@ -78,7 +78,3 @@ def _certain(mixer: MixerHistory, writer: WriterHistory) -> Iterator[Write]:
     )
     end_ns = min(unknown, default=_NEVER_NS)
     return (write for write in writer.acknowledged if write.answered_ns < end_ns)
-
-
-def _position(change: Change) -> int:
-    return change.position

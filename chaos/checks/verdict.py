@@ -27,7 +27,7 @@ from chaos.checks.downtime import (
 )
 from chaos.checks.follows import check_follows
 from chaos.checks.phases import Phases, phases
-from chaos.history import CourseTimeline, Histories
+from chaos.history import Histories
 from chaos.plan import Plan
 from chaos.record import FaultRecord, RunRecord, WindowRecord
 
@@ -77,7 +77,7 @@ class Verdict:
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     """Check the records of a run, and return the verdict."""
     delivered = check_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers)
-    course = check_course(seen.courses, seen.readers, lambda timeline: _router_had_fault(record, timeline))
+    course = check_course(record, seen)
     follows = check_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     faults = tuple(_check_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
@@ -100,7 +100,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
 def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> CheckedFault:
     window = next((w for w in record.windows if w.number == fault.window), None)
     if window is None:  # the runner ended during this window
-        last = max((w.answered_ns for writer in seen.writers for w in writer.acknowledged), default=fault.done_ns)
+        last = max((w.answered_ns for w in seen.acknowledged), default=fault.done_ns)
         window = WindowRecord(fault.window, fault.asked_ns, max(last, fault.done_ns))
     end_ns = fault.recovered_ns or window.end_ns
     return CheckedFault(
@@ -123,26 +123,6 @@ def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
         for what, findings in found.items()
         if findings
     ]
-
-
-def _router_had_fault(record: RunRecord, timeline: CourseTimeline) -> bool:
-    """Check whether a fault on the host of its router explains the end of this timeline."""
-    return any(
-        fault.asked_ns <= timeline.ended_ns <= _noticed_by_ns(fault, timeline)
-        for fault in record.faults
-        if fault.asked_ns and record.doors.get(timeline.router) in (fault.host, *fault.others.split())
-    )
-
-
-def _noticed_by_ns(fault: FaultRecord, timeline: CourseTimeline) -> int:
-    """Return the latest time at which a client notices that this fault has broken its connection.
-
-    If the host was silent, the client notices at its next retransmission after the fault was undone. TCP increases the
-    time between retransmissions, up to the length of the silence.
-    """
-    if not fault.recovered_ns:
-        return timeline.ended_ns
-    return max(fault.recovered_ns, 2 * fault.healed_ns - fault.asked_ns)
 
 
 def _not_recovered(record: RunRecord) -> list[str]:

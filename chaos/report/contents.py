@@ -1,44 +1,68 @@
 """What all reports share: the records of a run, the waits for each kind of fault, and the checked guarantees."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from chaos.capacity import RESERVE
 from chaos.checks.bootstrap import interval
 from chaos.checks.downtime import visible_ms
 from chaos.checks.percentiles import Summary, summarise
-from chaos.checks.verdict import Verdict
-from chaos.history import Histories, ReaderHistory, WriterHistory
+from chaos.checks.verdict import CheckedFault, Verdict, check_run
+from chaos.history import Histories
 from chaos.plan import Plan
 from chaos.record import RunRecord
 
 
-@dataclass(frozen=True, slots=True)
+class Downtime:
+    """The waits of clients for all faults of one kind and target, in ms."""
+
+    def __init__(self, faults: Sequence[CheckedFault]) -> None:
+        self.kind, self.target = faults[0].fault.kind, faults[0].fault.target
+        self.writes = summarise([checked.writes_ms for checked in faults])
+        self.writes_p50_between = interval([checked.writes_ms for checked in faults])
+        self.timeline = summarise([checked.timeline_ms for checked in faults])
+        self.reads_ms = max(checked.reads_ms for checked in faults)
+        self.arrivals_ms = max(checked.arrivals_ms for checked in faults)
+        self.bare_ms = max(checked.fault.bare_ms for checked in faults)  # of the baseline's client; 0: not measured
+
+
+@dataclass(frozen=True)
 class Run:
-    """All records of a run."""
+    """All records of a run, and the results that follow from them."""
 
     folder: Path
     plan: Plan
     record: RunRecord
     seen: Histories
 
-    @property
-    def writers(self) -> tuple[WriterHistory, ...]:
-        return self.seen.writers
+    @cached_property
+    def verdict(self) -> Verdict:
+        return check_run(self.plan, self.record, self.seen)
+
+    @cached_property
+    def downtimes(self) -> dict[str, Downtime]:
+        """The waits by "kind target", in the order in which these first occurred."""
+        groups: dict[str, list[CheckedFault]] = {}
+        for checked in self.verdict.faults:
+            groups.setdefault(f"{checked.fault.kind} {checked.fault.target}", []).append(checked)
+        return {name: Downtime(faults) for name, faults in groups.items()}
 
     @property
-    def readers(self) -> tuple[ReaderHistory, ...]:
-        return self.seen.readers
+    def calm(self) -> Summary | None:
+        """The longest waits of writers before the faults, in ms; None: there was no fault."""
+        return summarise([checked.calm_ms for checked in self.verdict.faults]) if self.verdict.faults else None
 
     @property
     def baseline(self) -> Summary | None:
         """How long the baseline's client waits when its server is killed, in ms; None: not measured."""
         return summarise(self.record.baseline_kills_ms) if self.record.baseline_kills_ms else None
 
-    @property
+    @cached_property
     def visible(self) -> Summary | None:
         """How long posts took to their followers, in ms; None: there were no posts."""
-        found_ms = visible_ms(self.readers, self.writers)
+        found_ms = visible_ms(self.seen.readers, self.seen.writers)
         return summarise(found_ms) if found_ms else None
 
     @property
@@ -56,41 +80,6 @@ class Run:
 
 
 @dataclass(frozen=True, slots=True)
-class Downtime:
-    """The waits of clients for all faults of one kind and target, in ms."""
-
-    kind: str
-    target: str
-    writes: Summary
-    writes_p50_between: tuple[float, float] | None  # with 95 % confidence; None: too few faults
-    timeline: Summary
-    reads_ms: float  # the longest
-    arrivals_ms: float  # the longest
-    bare: Summary | None  # waits of the baseline's client in the same time
-
-
-def downtimes(run: Run, verdict: Verdict) -> list[Downtime]:
-    """Summarise the waits by kind and target, in the order in which these first occurred."""
-    found = []
-    for kind, target in dict.fromkeys((checked.fault.kind, checked.fault.target) for checked in verdict.faults):
-        faults = [checked for checked in verdict.faults if (checked.fault.kind, checked.fault.target) == (kind, target)]
-        bare = [checked.fault.bare_ms for checked in faults if checked.fault.bare_ms]
-        found.append(
-            Downtime(
-                kind=kind,
-                target=target,
-                writes=summarise([checked.writes_ms for checked in faults]),
-                writes_p50_between=interval([checked.writes_ms for checked in faults]),
-                timeline=summarise([checked.timeline_ms for checked in faults]),
-                reads_ms=max(checked.reads_ms for checked in faults),
-                arrivals_ms=max(checked.arrivals_ms for checked in faults),
-                bare=summarise(bare) if bare else None,
-            )
-        )
-    return found
-
-
-@dataclass(frozen=True, slots=True)
 class Check:
     """One guarantee. `problem`: empty if it was kept."""
 
@@ -100,8 +89,9 @@ class Check:
     problem: str
 
 
-def checks(run: Run, verdict: Verdict) -> list[Check]:
+def checks(run: Run) -> list[Check]:
     """Return all guarantees, kept or broken."""
+    verdict = run.verdict
     seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
@@ -112,8 +102,7 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
-            _count(delivered.acknowledged, "posts")
-            and f"{delivered.acknowledged:,} posts, {len(seen.readers)} readers",
+            f"{delivered.acknowledged:,} posts, {len(seen.readers)} readers" if delivered.acknowledged else "",
             ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
         ),
         Check(
@@ -125,7 +114,7 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
         Check(
             "follows are linearizable, and timelines hold just what they entitle to",
             "follows are linearizable, and timelines match them",
-            _together(_count(changes, "change"), _count(listings, "list")),
+            f"{_count(changes, 'change')}, {_count(listings, 'list')}" if changes and listings else "",
             "; ".join(finding.sentence for finding in verdict.follows[:3]),
         ),
         Check(
@@ -158,8 +147,3 @@ def checks(run: Run, verdict: Verdict) -> list[Check]:
 def _count(number: int, noun: str) -> str:
     """Return a number with its noun; empty for 0."""
     return f"{number:,} {noun}{'s' if number > 1 else ''}" if number else ""
-
-
-def _together(*counts: str) -> str:
-    """Join the counts; empty if one of them is."""
-    return ", ".join(counts) if all(counts) else ""

@@ -4,18 +4,16 @@ import json
 from dataclasses import asdict
 
 from chaos.checks.delivery import Finding
-from chaos.checks.percentiles import summarise
-from chaos.checks.verdict import CheckedFault, Verdict
-from chaos.report.contents import Run, checks, downtimes
+from chaos.checks.verdict import CheckedFault
+from chaos.report.contents import Run, checks
 
 VERSION = 2
 _MOST_FINDINGS = 100
 
 
-def write_json(run: Run, verdict: Verdict) -> None:
+def write_json(run: Run) -> None:
     """Write report.json. docs/chaos.md describes its fields."""
-    record, delivered = run.record, verdict.delivered
-    found = {f"{downtime.kind} {downtime.target}": downtime for downtime in downtimes(run, verdict)}
+    record, verdict, delivered = run.record, run.verdict, run.verdict.delivered
     report = {
         "version": VERSION,
         "verdict": str(verdict.word),
@@ -28,21 +26,21 @@ def write_json(run: Run, verdict: Verdict) -> None:
         "faults": [_fault(run, checked) for checked in verdict.faults],
         "downtime_ms": {
             name: asdict(downtime.writes) | {"p50_between": downtime.writes_p50_between}
-            for name, downtime in found.items()
+            for name, downtime in run.downtimes.items()
         },
-        "timeline_downtime_ms": {name: asdict(downtime.timeline) for name, downtime in found.items()},
-        "calm_ms": asdict(summarise([checked.calm_ms for checked in verdict.faults])) if verdict.faults else None,
+        "timeline_downtime_ms": {name: asdict(downtime.timeline) for name, downtime in run.downtimes.items()},
+        "calm_ms": asdict(run.calm) if run.calm else None,
         "floor_ms": asdict(run.baseline) if run.baseline else None,
-        "visible_ms": asdict(visible) if (visible := run.visible) else None,
-        "checks": [asdict(check) for check in checks(run, verdict)],
+        "visible_ms": asdict(run.visible) if run.visible else None,
+        "checks": [asdict(check) for check in checks(run)],
         "left_out": record.left_out,
         "writers": [
             {"name": w.name, "author": w.author, "attempted": len(w.writes), "acknowledged": len(w.acknowledged)}
-            for w in run.writers
+            for w in run.seen.writers
         ],
         "readers": [
             {"name": r.name, "live": r.live, "received": len(r.deliveries), "ended": r.ended, "problem": r.problem}
-            for r in run.readers
+            for r in run.seen.readers
         ],
         "findings": {
             "lost": _findings(delivered.lost),

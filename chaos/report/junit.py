@@ -2,13 +2,13 @@
 
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
-from chaos.checks.verdict import Verdict, Word
+from chaos.checks.verdict import Word
 from chaos.report.contents import Run, checks
 
 
-def write_junit(run: Run, verdict: Verdict) -> None:
+def write_junit(run: Run) -> None:
     """Write junit.xml. A run without a verdict is an error, not a failure."""
-    suite = TestSuite("chaos")
+    verdict, suite = run.verdict, TestSuite("chaos")
     for checked in verdict.faults:
         fault = checked.fault
         case = TestCase(f"window {fault.window}: {fault.kind} of {fault.target} on {fault.host}", "chaos.faults")
@@ -16,7 +16,7 @@ def write_junit(run: Run, verdict: Verdict) -> None:
         if fault.problem:
             case.result = [Failure(fault.problem)]
         suite.add_testcase(case)
-    for check in checks(run, verdict):
+    for check in checks(run):
         case = TestCase(check.name, "chaos.checks")
         if check.problem:
             case.result = [Failure(check.problem)]

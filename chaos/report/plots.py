@@ -5,72 +5,95 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-import matplotlib
-
-matplotlib.use("svg")  # no display
-
+import matplotlib.ticker
 import numpy
-from matplotlib import pyplot
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 
-from chaos.checks.verdict import Verdict
+from chaos.checks.verdict import CheckedFault
 from chaos.report.contents import Run
-from chaos.report.values import Values, leaders, step_seconds, values
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
 _LEAST_GAP_MS = 1.0
 _MOST_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
 _MOST_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
+_MOMENTS = 800  # about the width of the picture in pixels
+_LEAST_SECONDS = 0.1
 
 
 @dataclass(frozen=True, slots=True)
-class Picture:
-    """An <svg> element, and where in its width (0 to 1) the time line begins and ends."""
+class Values:
+    """The values that the page shows for the moment under the pointer. Times are in seconds."""
 
-    svg: str
-    left: float
+    left: float  # where in the width of the picture (0 to 1) the time line begins
     right: float
     seconds: float  # the length of the time line
-    values: Values
+    step: float  # the next three lists have one value for each step
+    posts: list[int]  # acknowledged, per second
+    writes_ms: list[float]  # the longest wait of a writer that overlaps the step
+    deliveries_ms: list[float]  # the longest wait of a follower that overlaps the step
+    faults: list[tuple[float, float, str]]  # (begin, end, name)
+    leaders: list[tuple[float, str]]  # (since, host)
 
 
-def timeline(run: Run, verdict: Verdict) -> Picture:
-    """Draw the picture, and return it with its values."""
-    pyplot.rcParams.update(
-        {"svg.fonttype": "none", "font.family": "sans-serif", "font.size": 9, "svg.hashsalt": "chaos"}
-    )
-    figure, (leads, rate, writes, timelines) = pyplot.subplots(
-        4, 1, sharex=True, figsize=(12, 8.4), height_ratios=(1, 2, 3, 3), layout="constrained"
-    )
-    acknowledged = [sorted(run.seconds(w.answered_ns) for w in writer.acknowledged) for writer in run.writers]
-    deliveries = [[run.seconds(d.at_ns) for d in reader.deliveries] for reader in run.readers if reader.live]
+def timeline(run: Run) -> tuple[str, Values]:
+    """Draw the picture, and return its <svg> element and its values."""
+    acknowledged = [[*map(run.seconds, writer.answered_ns)] for writer in run.seen.writers]
+    deliveries = [[*map(run.seconds, follower.received_ns)] for follower in run.seen.followers]
     end = max((times[-1] for times in (*acknowledged, *deliveries) if times), default=1.0)
+    step = max(_LEAST_SECONDS, end / _MOMENTS)  # long runs get longer steps, so that the page stays small
+    moments = int(end / step) + 1
+    counts = numpy.bincount(_moments([at for times in acknowledged for at in times], step), minlength=moments)
+    posts = [round(count / step) for count in counts]
+    figure = new_figure(12, 8.4)
+    leads, rate, writes, timelines = figure.subplots(4, 1, sharex=True, height_ratios=(1, 2, 3, 3))
     _leaders(leads, run, end)
-    _rate(rate, [at for times in acknowledged for at in times], end)
+    _rate(rate, posts, step)
     _gaps(writes, acknowledged, "between two acknowledgements\nof one writer, ms")
     _gaps(timelines, deliveries, "between two deliveries\nto one follower, ms")
-    for axes in (leads, rate, writes, timelines):
-        _faults(axes, run, verdict)
+    faults = [_fault(figure, run, checked) for checked in run.verdict.faults]
+    for axes in figure.axes:
         axes.set_xlim(0, end)
         axes.grid(True, axis="y", color="#e5e8e8", linewidth=0.6)
         axes.set_axisbelow(True)
-        axes.spines[["top", "right"]].set_visible(False)
-    if len(verdict.faults) <= _MOST_NAMES:
-        _names(leads, run, verdict)
     timelines.set_xlabel("seconds since the clients began")
     file = io.StringIO()
     figure.savefig(file, format="svg", transparent=True, metadata={"Date": None})
-    place = rate.get_position()  # final only after drawing
-    pyplot.close(figure)
-    text = file.getvalue()
-    return Picture(
-        svg=text[text.index("<svg") :],
-        left=round(place.x0, 4),
-        right=round(place.x1, 4),
-        seconds=end,
-        values=values(run, verdict, acknowledged, deliveries, end),
-    )
+    text, place = file.getvalue(), rate.get_position()  # final only after drawing
+    waits_ms = _longest_ms(acknowledged, step, moments), _longest_ms(deliveries, step, moments)
+    values = Values(round(place.x0, 4), round(place.x1, 4), end, step, posts, *waits_ms, faults, leaders(run))
+    return text[text.index("<svg") :], values
+
+
+def new_figure(width_inches: float, height_inches: float) -> Figure:
+    """Return an empty picture in the style of all reports."""
+    matplotlib.rc("svg", fonttype="none", hashsalt="chaos")
+    matplotlib.rc("font", family="sans-serif", size=9)
+    matplotlib.rc("axes.spines", top=False, right=False)
+    return Figure((width_inches, height_inches), layout="constrained")
+
+
+def _fault(figure: Figure, run: Run, checked: CheckedFault) -> tuple[float, float, str]:
+    """Draw a line at the fault, and a shade until the cluster had recovered. Return both times, and its name."""
+    fault = checked.fault
+    at, back = run.seconds(fault.asked_ns), run.seconds(fault.recovered_ns or checked.window.end_ns)
+    name, colour = f"{fault.kind} {fault.target}", COLOURS.get(fault.target, _OTHER)
+    for axes in figure.axes:
+        axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
+        axes.axvline(at, color=colour, linewidth=1)
+    if len(run.verdict.faults) <= _MOST_NAMES:
+        above = figure.axes[0].get_xaxis_transform()
+        figure.axes[0].text(at, 1.02, f"{name}\n{fault.host}", transform=above, fontsize=7, rotation=40, color=colour)
+    return round(at, 2), round(back, 2), f"{name} on {fault.host}"
+
+
+def _rate(axes: Axes, posts: Sequence[int], step: float) -> None:
+    seconds = numpy.arange(len(posts)) * step
+    axes.fill_between(seconds, posts, step="post", color="#aed6c1", linewidth=0)
+    axes.step(seconds, posts, where="post", color="#1e8449", linewidth=0.7)
+    axes.set_ylim(bottom=0)
+    axes.set_ylabel("acknowledged\nposts/s")
 
 
 def _leaders(axes: Axes, run: Run, end: float) -> None:
@@ -81,16 +104,6 @@ def _leaders(axes: Axes, run: Run, end: float) -> None:
     axes.set_yticks(range(len(hosts)), hosts)
     axes.set_ylim(max(1, len(hosts)) - 0.5, -0.5)
     axes.set_ylabel("leader")
-
-
-def _rate(axes: Axes, acknowledged: Sequence[float], end: float) -> None:
-    step = step_seconds(end)
-    bins = numpy.arange(0, end + step, step)
-    counts, edges = numpy.histogram(numpy.asarray(acknowledged), bins=bins)
-    axes.fill_between(edges[:-1], counts / step, step="post", color="#aed6c1", linewidth=0)
-    axes.step(edges[:-1], counts / step, where="post", color="#1e8449", linewidth=0.7)
-    axes.set_ylim(bottom=0)
-    axes.set_ylabel("acknowledged\nposts/s")
 
 
 def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
@@ -108,25 +121,24 @@ def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
     axes.set_ylabel(label)
 
 
-def _faults(axes: Axes, run: Run, verdict: Verdict) -> None:
-    """Draw a line at each fault, and a shade until the cluster had recovered."""
-    for checked in verdict.faults:
-        fault = checked.fault
-        at, colour = run.seconds(fault.asked_ns), COLOURS.get(fault.target, _OTHER)
-        back = run.seconds(fault.recovered_ns or checked.window.end_ns)
-        axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
-        axes.axvline(at, color=colour, linewidth=1)
+def leaders(run: Run) -> list[tuple[float, str]]:
+    """Return (since, host) for each leader, sorted by term. The times are those at which the runner noticed it."""
+    return [
+        (round(max(0.0, run.seconds(leader.at_ns)), 2), leader.host)
+        for leader in sorted(run.record.leaders, key=lambda leader: leader.term)
+        if leader.host
+    ]
 
 
-def _names(axes: Axes, run: Run, verdict: Verdict) -> None:
-    for checked in verdict.faults:
-        fault = checked.fault
-        axes.annotate(
-            f"{fault.kind} {fault.target}\n{fault.host}",
-            (run.seconds(fault.asked_ns), 1.02),
-            xycoords=("data", "axes fraction"),
-            fontsize=7,
-            rotation=40,
-            color=COLOURS.get(fault.target, _OTHER),
-            annotation_clip=False,
-        )
+def _moments(times: Sequence[float], step: float) -> "numpy.ndarray[tuple[int], numpy.dtype[numpy.int64]]":
+    return (numpy.asarray(times) / step).astype(numpy.int64)
+
+
+def _longest_ms(clients: Sequence[Sequence[float]], step: float, moments: int) -> list[float]:
+    longest = numpy.zeros(moments)
+    for times in clients:
+        waits, at = numpy.diff(times) * 1000, _moments(times, step)
+        numpy.maximum.at(longest, at[1:], waits)
+        for n in numpy.flatnonzero(numpy.diff(at)):  # a wait that began in an earlier step
+            longest[at[n] : at[n + 1]] = numpy.maximum(longest[at[n] : at[n + 1]], waits[n])
+    return [round(float(wait), 1) for wait in longest]

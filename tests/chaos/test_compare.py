@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from chaos.checks.difference import Trend, difference
+from chaos.checks.bootstrap import Trend, difference
 from chaos.cli import cli
 from chaos.report.json import VERSION
 

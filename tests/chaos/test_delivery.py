@@ -12,7 +12,7 @@ OTHERS = READERS[1:]
 
 def test_a_run_in_which_all_is_well_has_no_findings() -> None:
     found = check_delivery(WRITERS, READERS)
-    assert found.right
+    assert not found.wrong
     assert found.acknowledged == 2 * POSTS
 
 
@@ -86,9 +86,9 @@ def test_readers_that_see_different_posts_at_one_position_are_found() -> None:
 
 def test_an_unknown_write_may_be_there_or_not() -> None:
     writers = (spoil_writer(WRITERS[0], 200, result=Result.UNKNOWN, position=0), WRITERS[1])
-    assert check_delivery(writers, READERS).right
+    assert not check_delivery(writers, READERS).wrong
     without = [d for d in ALL if d.text != "r/w0/200"]
-    assert check_delivery(writers, [with_deliveries(reader, without) for reader in READERS]).right
+    assert not check_delivery(writers, [with_deliveries(reader, without) for reader in READERS]).wrong
 
 
 def test_an_unknown_write_must_not_be_there_twice() -> None:

@@ -13,14 +13,14 @@ from chaos.checks.verdict import Word
 from chaos.cli import cli
 from chaos.record import RunRecorder
 from chaos.report import build, publish
-from chaos.report.values import leaders
+from chaos.report.plots import leaders
 from tests.chaos.here import cluster
 from tests.chaos.making import PLAN, RECORD, append, write_run
 
 
 def test_report_json_says_what_programs_need(tmp_path: Path) -> None:
     write_run(tmp_path)
-    _, verdict = build(tmp_path)
+    verdict = build(tmp_path).verdict
     report = json.loads((tmp_path / "report.json").read_text())
     assert verdict.reasons == ()
     assert report["verdict"] == "pass"
@@ -65,7 +65,7 @@ def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Pat
     recorder = RunRecorder(tmp_path)
     recorder.leaders(dataclasses.replace(view, masters=masters))
     recorder.close()
-    run, _ = build(tmp_path)
+    run = build(tmp_path)
     assert [host for _, host in leaders(run)] == ["h1"]
 
 
@@ -82,7 +82,7 @@ def test_what_a_crashed_runner_left_can_be_reported_but_does_not_pass(tmp_path: 
     for name in ("run.jsonl", "history/writer-1.jsonl", "history/follower-1.jsonl"):
         text = (tmp_path / name).read_text()
         (tmp_path / name).write_text(text[: len(text) * 2 // 3])  # torn within a line
-    _, verdict = build(tmp_path)
+    verdict = build(tmp_path).verdict
     assert verdict.word is Word.NO_VERDICT
     assert "the runner did not finish" in verdict.reasons
     assert not verdict.delivered.lost
@@ -90,7 +90,7 @@ def test_what_a_crashed_runner_left_can_be_reported_but_does_not_pass(tmp_path: 
 
 def test_a_run_that_had_hardly_begun_can_be_reported(tmp_path: Path) -> None:
     (tmp_path / "plan.json").write_text(PLAN.to_json())
-    _, verdict = build(tmp_path)
+    verdict = build(tmp_path).verdict
     assert verdict.word is Word.NO_VERDICT
     assert (tmp_path / "report.html").exists()
 

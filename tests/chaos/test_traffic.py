@@ -37,7 +37,7 @@ async def test_what_clients_write_down_is_what_happened(tmp_path: Path) -> None:
         ("reread-h2", False, True),
     ]
     found = check_delivery(writers, readers)
-    assert found.right, found
+    assert not found.wrong, found
     (mixer,) = seen.mixers
     assert mixer.ended
     assert mixer.listings

@@ -1,8 +1,7 @@
-"""Renders the pages of docs/ that contain measured figures."""
+"""Renders the templates of reports, and of the pages in docs/ that contain measured figures."""
 
 import os
 import platform
-from importlib.resources import files
 from pathlib import Path
 
 import jinja2
@@ -11,10 +10,14 @@ import jinja2
 def render_page(package: str, template: str, **values: object) -> str:
     """Render a template of a package. It also receives `machine`, a description of this machine."""
     environment = jinja2.Environment(
-        undefined=jinja2.StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True
+        loader=jinja2.PackageLoader(package, ""),
+        autoescape=jinja2.select_autoescape(["html.j2"]),
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        keep_trailing_newline=True,
     )
-    source = (files(package) / template).read_text(encoding="utf-8")
-    return environment.from_string(source).render(machine=_machine(), **values)
+    return environment.get_template(template).render(machine=_machine(), **values)
 
 
 def _machine() -> str:
