@@ -9,7 +9,7 @@ The checks have a model of correct behaviour of their own, so that a bug in the 
     traffic/       the clients, one process each
     history.py     the records of the clients
     bare*.py       the baseline: a bare gRPC server, called and killed beside the service
-    helpers.py     helper processes that end with the runner
+    helpers.py     runs an object, such as a client, in a process of its own
     early_stop.py  whether the run continues
     journal.py     the journals of the hosts
     checks/        histories in, verdict out; no IO

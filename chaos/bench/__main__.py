@@ -7,15 +7,12 @@ from pathlib import Path
 import click
 
 from chaos.bench.bench_context import Bench, BenchContext, Effort, Lost
-from chaos.bench.deploys import deploy_fresh, deploy_second
+from chaos.bench.deployment import balanced_spread, deploy_fresh, deploy_second, new_client
 from chaos.bench.idle import idle
 from chaos.bench.kills import kill_available
-from chaos.bench.measure import Sink
+from chaos.bench.measure import Sink, write_summary
 from chaos.bench.measured import Deployed
-from chaos.bench.newcomers import new_client
-from chaos.bench.posts import posts_100
-from chaos.bench.spread import balanced_spread
-from chaos.bench.summary import write_summary
+from chaos.bench.posts import single_posts
 from chaos.bench.throughput import posts_per_second
 from chaos.cannot_run import CannotRun
 from chaos.cluster_lock import ClusterLock
@@ -27,7 +24,7 @@ from chaos.remotes import Remotes
 # Memory comes first, before the other benchmarks load the masters.
 BENCHES: dict[str, Bench] = {
     "idle_master_mib": idle,
-    "post_to_follower": posts_100,
+    "post_to_follower": single_posts,
     "posts_per_second": posts_per_second,
     "new_client_without_router": new_client,
     "available_kill_write_gap": kill_available,
@@ -56,9 +53,8 @@ def bench(inventory: Path, only: tuple[str, ...], output: Path) -> None:
             # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
             check_healthy(cluster.inventory, _HEALTHY_SECONDS)
             stack.enter_context(ClusterLock(remotes))
-        session = BenchContext(cluster, _EFFORT, output / "runs", click.echo)
         for name in only or (name for name in BENCHES if name not in _ONLY_WHEN_ASKED):
-            session.sink = Sink()
+            session = BenchContext(cluster, _EFFORT, output / "runs", Sink(click.echo))
             try:
                 BENCHES[name](session)
             except Lost as e:

@@ -1,7 +1,7 @@
 """Reads from the kernel what processes use: CPU time, memory, context switches and fsyncs."""
 
 import contextlib
-import shutil
+import re
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -53,11 +53,6 @@ class Span:
         return {name: found.cpu_ns / 1e6 / max(1, count) for name, found in self.used.items()}
 
 
-def cpu_ns(pid: int) -> int:
-    """Return the CPU time of all threads of a process, also of ended ones. Raises OSError if the process has ended."""
-    return time.clock_gettime_ns((~pid << 3) | _CPU_CLOCK)
-
-
 def resident_bytes(pid: int) -> int:
     """Return the resident memory of a process. Raises OSError if it has ended."""
     fields = _fields(Path(f"/proc/{pid}/status"))
@@ -72,7 +67,8 @@ def usage(pid: int) -> Usage:
             fields = _fields(task / "status")
             wakeups += fields.get(_VOLUNTARY, 0)
             switches += fields.get(_VOLUNTARY, 0) + fields.get(_INVOLUNTARY, 0)
-    return Usage(cpu_ns(pid), wakeups, switches)
+    cpu_ns = time.clock_gettime_ns((~pid << 3) | _CPU_CLOCK)  # of all threads, also of ended ones
+    return Usage(cpu_ns, wakeups, switches)
 
 
 def usages(pids: Mapping[str, int]) -> dict[str, Usage]:
@@ -100,11 +96,8 @@ def watch(pids: Mapping[str, int], seconds: float) -> Span:
 
 def count_fsyncs(pids: Sequence[int], seconds: float) -> int | None:
     """Count the fsyncs of all these processes for `seconds`, with perf. Return None if this machine cannot do that."""
-    perf = shutil.which("perf")
-    if perf is None:
-        return None
     events = ",".join(f"syscalls:sys_enter_{call}" for call in _FSYNCS)
-    command = (perf, "stat", "-x", ";", "-e", events, "-p", ",".join(map(str, pids)), "--", "sleep", f"{seconds:g}")
+    command = ("perf", "stat", "-x", ";", "-e", events, "-p", ",".join(map(str, pids)), "--", "sleep", f"{seconds:g}")
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=seconds + 30)
     except (OSError, subprocess.TimeoutExpired):
@@ -115,10 +108,5 @@ def count_fsyncs(pids: Sequence[int], seconds: float) -> int | None:
     return sum(map(int, counts))
 
 
-def _fields(path: Path) -> dict[str, int]:
-    found = {}
-    for line in path.read_text().splitlines():
-        words = line.split()
-        if len(words) >= 2 and words[1].isdigit():
-            found[words[0]] = int(words[1])
-    return found
+def _fields(status: Path) -> dict[str, int]:
+    return {name: int(value) for name, value in re.findall(r"(?m)^(\w+:)\s+(\d+)\b", status.read_text())}

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
@@ -56,8 +56,7 @@ class BenchContext:
     cluster: BenchCluster
     effort: Effort
     histories: Path
-    on_progress: Callable[[str], None]
-    sink: Sink = field(default_factory=Sink)
+    sink: Sink
     posts: int = 0  # least number of posts in its state
 
     def log_in(self, user: str) -> None:

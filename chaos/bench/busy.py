@@ -30,7 +30,7 @@ _AGAIN_SECONDS = 0.2
 def busy(session: BenchContext) -> None:
     """Run the scenario, and add one value for each measure. Raises Lost if a post was lost."""
     cluster, seconds = session.cluster, session.effort.busy_minutes * 60
-    session.on_progress(f"busy: {_HOGS} CPU-bound processes and 500 posts/s for {seconds:g} s")
+    session.sink.on_progress(f"busy: {_HOGS} CPU-bound processes and 500 posts/s for {seconds:g} s")
     before = cluster.wait_healthy()
     sizes = {name: path.stat().st_size for name, path in cluster.logs().items()}
     with posting(session, "busy", one_author(_EVERY_MS)) as traffic, ExitStack() as stack:
@@ -49,22 +49,13 @@ def busy(session: BenchContext) -> None:
             log.seek(sizes[name])
             lines = log.read().decode(errors="replace").splitlines()
             blamed += sum(isinstance(events.read(line)[1], events.DiskStalled) for line in lines)
-    restarts = after.restarts_since(before)
-    posts = len(traffic.seen.acknowledged)
-    for name, value in (
-        ("busy_leader_changes", after.term - before.term),
-        ("busy_streams_ended", ended),
-        ("busy_disk_blamed", blamed),
-        ("busy_masters_restarted", restarts),
-        ("busy_posts_per_second", posts / seconds),
-    ):
-        session.sink.add(name, "", [value])
-    waits = [(w.answered_ns - w.invoked_ns) / 1e6 for w in traffic.seen.acknowledged]
-    session.sink.add("busy_write_ms", "ms", waits)
-    session.on_progress(
-        f"busy: {after.term - before.term} new terms, {ended} streams ended, {blamed} disk stalls reported,"
-        f" {restarts} masters restarted, {posts / seconds:.0f} posts/s"
-    )
+    posts, sink = traffic.seen.acknowledged, session.sink
+    sink.add("busy_leader_changes", "", [after.term - before.term])
+    sink.add("busy_streams_ended", "", [ended])
+    sink.add("busy_disk_blamed", "", [blamed])
+    sink.add("busy_masters_restarted", "", [after.restarts_since(before)])
+    sink.add("busy_posts_per_second", "", [len(posts) / seconds])
+    sink.add("busy_write_ms", "ms", [(write.answered_ns - write.invoked_ns) / 1e6 for write in posts])
 
 
 class _EndedStreams:

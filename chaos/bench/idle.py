@@ -29,7 +29,6 @@ def idle(session: BenchContext) -> None:
     """
     resident = [master.resident_bytes / 2**20 for master in session.cluster.wait_healthy().masters]
     session.sink.add("idle_master_mib", "MiB", resident)
-    session.on_progress(f"idle: masters hold {', '.join(f'{mib:.0f}' for mib in resident)} MiB")
     if not (pids := session.cluster.pids()):
         return
     time.sleep(_FAULT_FREE_SECONDS)  # no event reports the end of that work
@@ -42,9 +41,6 @@ def idle(session: BenchContext) -> None:
     session.sink.add("idle_switches_per_second", "1/s", [sum(switches.values())], parts=switches)
     others = busy_cores * 100 - sum(cpu.values())
     session.sink.add("others_cpu_percent", "% of core", [max(0.0, others)])
-    session.on_progress(
-        f"idle: {sum(cpu.values()):.1f} % of a core, {sum(switches.values()):,.0f} context switches a second"
-    )
 
 
 def idle_streams(session: BenchContext) -> None:
@@ -60,7 +56,6 @@ def idle_streams(session: BenchContext) -> None:
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
     session.sink.add("floor_stream", "KiB", [floor])
     session.sink.add("idle_stream_kib", "KiB", [found], of="floor_stream")
-    session.on_progress(f"idle_stream_kib: {found:.1f}, of the baseline server {floor:.1f}")
 
 
 def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:

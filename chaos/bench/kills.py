@@ -1,5 +1,6 @@
 """Kills or freezes masters, and measures how long clients wait and how long the next master needs to serve."""
 
+import math
 import os
 import random
 import signal
@@ -11,7 +12,7 @@ from chaos.bench.bench_context import BenchContext
 from chaos.bench.checked_traffic import one_author, posting
 from chaos.bench.freezable_master import FREEZE_SECONDS
 from chaos.bench.signpost import Signpost
-from chaos.bench.throughput import fill
+from chaos.bench.throughput import BATCH, post
 from chaos.helpers import Helper
 
 _EVERY_MS = 5.0
@@ -44,14 +45,13 @@ def kill_available(session: BenchContext) -> None:
     session.sink.add("available_kill_write_gap", "ms", writes, of=_BASELINE)
     session.sink.add("available_kill_timeline_gap", "ms", timeline, of=_BASELINE)
     session.sink.add("available_kill_write_gap_until_back", "ms", back, of=_BASELINE)
-    session.on_progress(f"kills: a writer waited {', '.join(f'{value:.0f}' for value in writes)} ms")
 
 
 def restart_to_serving(session: BenchContext) -> None:
     """Kill standbys, and add how long each one needs to serve again, with at least `state_posts` posts in its state."""
     if (missing := session.effort.state_posts - session.posts) > 0:
-        session.on_progress(f"restart: {missing:,} posts first, so that there are {session.effort.state_posts:,}")
-        fill(session, missing)
+        session.sink.on_progress(f"restart: {missing:,} posts first, so that there are {session.effort.state_posts:,}")
+        post(session, math.ceil(missing / BATCH))
     values = []
     for n in range(session.effort.restarts):
         victim = session.cluster.standby(n)
@@ -60,7 +60,6 @@ def restart_to_serving(session: BenchContext) -> None:
         os.kill(victim.pid, signal.SIGKILL)
         values.append((session.cluster.wait_serving(victim) - killed_ns) / 1e6)
     session.sink.add("restart_to_serving_ms", "ms", values, parts={"posts in the state": session.posts})
-    session.on_progress(f"restarts: {', '.join(f'{value:.0f}' for value in values)} ms")
 
 
 def frozen_python(session: BenchContext) -> None:
@@ -79,4 +78,3 @@ def frozen_python(session: BenchContext) -> None:
     terms = cluster.leader().term - leader.term
     session.sink.add("frozen_python_new_terms", "", [terms])
     session.sink.add("frozen_python_write_gap", "ms", [waited])
-    session.on_progress(f"frozen_python: {terms} new terms, a writer on a standby waited {waited:.0f} ms")

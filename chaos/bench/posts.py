@@ -17,17 +17,8 @@ _BUSY_PER_SECOND = 1000 / _BUSY.pace.every_ms * _BUSY.writers
 _CARRIED_PART = 0.95  # of the pace; below it a queue grows
 
 
-def posts_100(session: BenchContext) -> None:
-    """Post 100 times a second. Add the latency of each post to a follower on another master, and the cost per post."""
-    _single_posts(session, 100)
-
-
-def posts_500(session: BenchContext) -> None:
-    """Post 500 times a second, and add the same measures as `posts_100`."""
-    _single_posts(session, 500)
-
-
-def _single_posts(session: BenchContext, per_second: int) -> None:
+def single_posts(session: BenchContext, per_second: int = 100) -> None:
+    """Add the latency of each post to a follower on another master, and the cost per post."""
     cluster, sink = session.cluster, session.sink
     servers = cluster.pids()
     masters = [name for name in servers if is_master(name)]
@@ -46,19 +37,18 @@ def _single_posts(session: BenchContext, per_second: int) -> None:
         wakeups = {name: span.used[name].wakeups / posts for name in masters}
         sink.add(f"cpu_ms_per_post_{per_second}", "ms", [of_masters(cpu)], parts=cpu)
         sink.add(f"wakeups_per_post_{per_second}", "", [sum(wakeups.values())], parts=wakeups)
-        session.on_progress(f"{per_second} posts/s: masters {of_masters(cpu):.2f} ms of CPU per post")
     if fsyncs is not None:
         counted = sum(fsync_begin_ns <= write.answered_ns < fsync_end_ns for write in acknowledged)
         sink.add(f"fsyncs_per_post_{per_second}", "", [fsyncs / max(1, counted)])
     elif masters:
-        sink.note("fsyncs per post are not known: that needs root, perf and the kernel's tracepoints of system calls")
+        sink.notes.append(
+            "fsyncs per post are not known: that needs root, perf and the kernel's tracepoints of system calls"
+        )
     sink.add(f"reached_per_second_{per_second}", "posts/s", [posts / span.seconds])
     arrivals = {delivery.text: delivery.at_ns for delivery in run.seen.followers[0].deliveries}
     waits = [(arrivals[write.text] - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     suffix = "" if per_second == 100 else f"_{per_second}"
     sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
-    median_ms = sorted(waits)[len(waits) // 2]
-    session.on_progress(f"{per_second} posts/s: reached {posts / span.seconds:.0f}, to the follower {median_ms:.1f} ms")
 
 
 def busy_posts(session: BenchContext) -> None:
@@ -85,9 +75,6 @@ def busy_posts(session: BenchContext) -> None:
     reached = answered / span.seconds
     sink.add("busy_posts_reached_per_second", "posts/s", [reached])
     if reached < _CARRIED_PART * _BUSY_PER_SECOND:
-        sink.note(f"busy_posts: this machine is too slow for {_BUSY_PER_SECOND:g} posts/s; the times include queueing")
-    session.on_progress(
-        f"{_BUSY_PER_SECOND:g} posts/s of three authors: reached {reached:.0f},"
-        f" masters {masters_ms:.2f} ms of CPU per post, acknowledged after {sorted(answers)[len(answers) // 2]:.1f} ms,"
-        f" at followers after {sorted(deliveries)[len(deliveries) // 2]:.1f} ms"
-    )
+        sink.notes.append(
+            f"busy_posts: this machine is too slow for {_BUSY_PER_SECOND:g} posts/s; the times include queueing"
+        )

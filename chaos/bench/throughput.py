@@ -45,13 +45,11 @@ def posts_per_second(session: BenchContext) -> None:
     before = accounting.usages(pids)
     ((rate, _),) = post(session, session.effort.batches)
     session.sink.add("posts_per_second", "posts/s", [rate])
-    session.on_progress(f"batches of {BATCH} x {_IN_FLIGHT} in flight: {rate:,.0f} posts/s")
     if pids:
         used = accounting.between(before, accounting.usages(pids))
         cpu = {name: found.cpu_ns / 1e3 / (session.effort.batches * BATCH) for name, found in used.items()}
         masters = of_masters(cpu)
         session.sink.add("cpu_us_per_post_in_batches", "µs", [masters], parts=cpu)
-        session.on_progress(f"batches: the masters used {masters:.0f} µs of CPU per post")
 
 
 def overload(session: BenchContext) -> None:
@@ -72,11 +70,6 @@ def overload(session: BenchContext) -> None:
         ("overload_largest_master", "MiB", max(master.resident_bytes for master in after.masters) / 2**20),
     ):
         session.sink.add(name, unit, [value])
-
-
-def fill(session: BenchContext, posts: int) -> None:
-    """Add at least `posts` posts to the cluster."""
-    post(session, -(-posts // BATCH))
 
 
 def post(session: BenchContext, batches: int, authors: int = 1) -> list[Posted]:

@@ -31,14 +31,13 @@ def evaluate(inventory: Path, kills: int, output: Path) -> None:
     """Evaluate a deployed cluster as the assignment asks, and write evaluation.md."""
     hosts = read_inventory(inventory)
     load = os.getloadavg()[0]
-    sink = Sink()
+    sink = Sink(click.echo)
     with tempfile.TemporaryDirectory(dir=output) as folder:  # on the disk of the page
-        for name, floor in BASELINES.items():
-            click.echo(f"baseline: {name}")
+        for floor in BASELINES.values():
             floor(Effort(), sink, Path(folder))
     with Remotes(hosts) as remotes, ClusterLock(remotes):
         evaluation = Evaluation(remotes, click.echo)
-        setups = [*evaluation.setups, evaluation.bare]
+        setups = evaluation.setups
         rates = []
         for setup in setups:
             (seen,), _ = evaluation.talk([setup], _FULL_SECONDS, 0)

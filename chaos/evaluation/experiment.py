@@ -60,7 +60,7 @@ class Evaluation:
     def __init__(self, remotes: Remotes, on_progress: Callable[[str], None]) -> None:
         self._remotes, self._inventory, self._on_progress = remotes, remotes.inventory, on_progress
         cluster = check_healthy(self._inventory, _HEALTHY_SECONDS)
-        self.setups, self.bare = _setups(self._inventory, cluster), _bare_setup(self._inventory)
+        self.setups = _setups(self._inventory, cluster)
 
     def talk(
         self, setups: Sequence[ClientSetup], seconds: float, every_ms: float, kills: int = 0
@@ -73,7 +73,7 @@ class Evaluation:
         complete(_log_in(self._inventory, users))
         with ExitStack() as stack:
             *_, follows_on, writes_on = self._inventory.masters  # the router is on the first host
-            bare = _start(self._remotes[self._inventory.masters[0].name], "serve", self.bare.authors_go_to[0])
+            bare = _start(self._remotes[self._inventory.masters[0].name], "serve", _bare_address(self._inventory))
             stack.callback(bare.close)
             clients = []
             for setup, (author, follower) in zip(setups, users, strict=True):
@@ -89,10 +89,7 @@ class Evaluation:
             killed = list(self._kill(begin, seconds, kills)) if kills else []
             time.sleep(max(0.0, begin + seconds + LATE_SECONDS - time.time()))  # until the clients have ended
             answers = [_answer(client) for client in clients]
-        return [
-            _seen(setup, *pair)
-            for setup, pair in zip(setups, zip(answers[::2], answers[1::2], strict=True), strict=True)
-        ], killed
+        return list(map(_seen, setups, answers[::2], answers[1::2])), killed
 
     def _kill(self, begin: float, seconds: float, times: int) -> Iterator[KillRecord]:
         """Kill the targets in turn, and yield each kill. Before each one, wait until the cluster is healthy.
@@ -131,12 +128,12 @@ def _setups(inventory: Inventory, cluster: ClusterView) -> list[ClientSetup]:
         ClientSetup("csce438, on a master", "csce438", masters, others),
         ClientSetup("hw2 (2017), through the router", "hw2", routers, routers),
         ClientSetup("Python client", OURS, routers, routers),
+        ClientSetup("baseline server", "csce438", (_bare_address(inventory),), (_bare_address(inventory),)),
     ]
 
 
-def _bare_setup(inventory: Inventory) -> ClientSetup:
-    address = f"{inventory.masters[0].service_ip}:{_BARE_PORT}"
-    return ClientSetup("baseline server", "csce438", (address,), (address,))
+def _bare_address(inventory: Inventory) -> str:
+    return f"{inventory.masters[0].service_ip}:{_BARE_PORT}"
 
 
 def _start(remote: Remote, *words: str) -> Running:

@@ -8,7 +8,7 @@ import pytest
 
 from chaos.bench import accounting
 from chaos.bench.checkout import Checkout, Known
-from chaos.bench.rounds import chosen
+from chaos.bench.loopback import chosen
 from chaos.cannot_run import CannotRun
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.runtime.settings import MasterSettings, RouterSettings, SlaveSettings, load

@@ -7,8 +7,7 @@ import pytest
 
 from chaos.bench.bench_context import Lost
 from chaos.bench.checked_traffic import check
-from chaos.bench.measure import Measure, Sink
-from chaos.bench.summary import entries, lines, ratios, write_summary
+from chaos.bench.measure import Measure, Sink, entries, lines, ratios, write_summary
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
 from tests.chaos.making import READERS, WRITERS, with_deliveries

@@ -4,8 +4,7 @@ from pathlib import Path
 
 from click.testing import CliRunner, Result
 
-from chaos.bench.measure import Measure
-from chaos.bench.summary import write_summary
+from chaos.bench.measure import Measure, write_summary
 from chaos.figures import figures
 from chaos.report import build
 from tests.chaos.making import append, write_run

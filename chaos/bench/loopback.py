@@ -1,24 +1,88 @@
-"""Benchmarks a cluster on this machine, and writes build/bench/summary.json."""
+"""Benchmarks a cluster on this machine, and writes build/bench/summary.json. `make bench-loopback` calls it.
+
+Each round measures the baselines, then one cluster, then the other. If the speed of the machine changes, it therefore
+changes for both. Only the measured cluster runs, because an idle one also takes CPU time.
+"""
 
 import dataclasses
 import math
 import shutil
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import click
 
 from chaos.bench import checkout
 from chaos.bench.baselines import BASELINES
-from chaos.bench.bench_context import QUICK, BenchContext, Effort, Lost
-from chaos.bench.measure import Sink
+from chaos.bench.bench_context import QUICK, Bench, BenchContext, Effort, Lost
+from chaos.bench.busy import busy
+from chaos.bench.idle import idle, idle_streams
+from chaos.bench.kills import frozen_python, kill_available, restart_to_serving
+from chaos.bench.measure import Sink, entries, lines, ratios, write_summary
 from chaos.bench.measured import Local
-from chaos.bench.rounds import BENCHES, run
-from chaos.bench.summary import entries, lines, ratios, write_summary
+from chaos.bench.posts import busy_posts, single_posts
+from chaos.bench.throughput import overload, posts_per_second
 from chaos.command import run_cli
 
+# In the order of each round: first measures that need an idle machine, last those that add many posts.
+BENCHES: dict[str, Bench] = {
+    "idle_cpu_percent": idle,
+    "post_to_follower_ms": single_posts,
+    "cpu_ms_per_post_100": single_posts,
+    "cpu_ms_per_post_500": partial(single_posts, per_second=500),
+    "busy_posts": busy_posts,
+    "available_kill_write_gap": kill_available,
+    "available_kill_timeline_gap": kill_available,
+    "posts_per_second": posts_per_second,
+    "restart_to_serving_ms": restart_to_serving,
+    "busy": busy,
+    "frozen_python": frozen_python,
+    "idle_stream_kib": idle_streams,
+    "overload": overload,
+}
+# These run only once, because they take long, inject faults, or leave the processes larger.
+SCENARIOS = ("busy", "frozen_python", "idle_stream_kib", "overload")
+# The baselines that each measure is compared with.
+_BASELINES_OF = {
+    "post_to_follower_ms": ("floor_echo", "floor_fsync"),
+    "busy_posts": ("floor_echo", "floor_fsync"),
+    "available_kill_write_gap": ("floor_kill",),
+    "available_kill_timeline_gap": ("floor_kill",),
+}
 LOST = 1
+
+
+def chosen(only: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the names of the baselines and of the measures in a run. By default, these are all but the scenarios."""
+    names = only or [name for name in (*BASELINES, *BENCHES) if name not in SCENARIOS]
+    measures = [name for name in BENCHES if name in names]
+    needed = {floor for name in measures for floor in _BASELINES_OF.get(name, ())}
+    return [name for name in BASELINES if name in names or name in needed], measures
+
+
+def _run_rounds(sessions: Sequence[BenchContext], only: Sequence[str], folder: Path, baselines: Sink) -> None:
+    """Add values to the sinks of the sessions, and to `baselines`. Raises Lost, CannotRun."""
+    effort = sessions[0].effort
+    wanted, measures = chosen(only)
+    benches = list(dict.fromkeys(BENCHES[name] for name in measures if name not in SCENARIOS))
+    scenarios = [BENCHES[name] for name in measures if name in SCENARIOS]
+    for n in range(effort.rounds if benches or wanted else 0):
+        click.echo(f"round {n + 1} of {effort.rounds}")
+        for name in wanted:
+            BASELINES[name](effort, baselines, folder)
+        for session in sessions if n % 2 == 0 else reversed(sessions):
+            _measure(session, benches)
+    for session in sessions:
+        _measure(session, scenarios)
+
+
+def _measure(session: BenchContext, benches: Sequence[Bench]) -> None:
+    if benches:
+        with session.cluster.running():
+            for bench in benches:
+                bench(session)
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
@@ -60,11 +124,11 @@ def bench(
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     checkouts = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
-    sessions, machine = [_session(found, folder, effort) for found in checkouts], Sink()
+    sessions, machine = [_session(found, folder, effort) for found in checkouts], Sink(click.echo)
     try:
-        run(sessions, only, effort, folder, machine, click.echo)
+        _run_rounds(sessions, only, folder, machine)
     except KeyboardInterrupt:
-        machine.note("the run was interrupted: only finished benchmarks are included")
+        machine.notes.append("the run was interrupted: only finished benchmarks are included")
         _report(checkouts, sessions, machine, output)
         raise
     except Lost as e:
@@ -76,10 +140,8 @@ def bench(
 
 
 def _session(found: checkout.Checkout, folder: Path, effort: Effort) -> BenchContext:
-    def on_progress(sentence: str) -> None:
-        click.echo(f"  {found.label:6} {sentence}")
-
-    return BenchContext(Local(found, folder / found.label), effort, folder / f"{found.label}-histories", on_progress)
+    sink = Sink(lambda sentence: click.echo(f"  {found.label:6} {sentence}"))
+    return BenchContext(Local(found, folder / found.label), effort, folder / f"{found.label}-histories", sink)
 
 
 def _report(

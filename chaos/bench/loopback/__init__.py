@@ -1,1 +1,0 @@
-"""Benchmarks of a cluster on this machine. `make bench-loopback` runs them."""
