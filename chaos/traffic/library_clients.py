@@ -18,7 +18,6 @@ from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import sns_pb2
 
-_LIMITS = Limits(connect_seconds=10.0)  # all clients connect at the same time, which can take long on a busy machine
 _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _LOOK_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
@@ -38,8 +37,10 @@ class Pace:
 
 
 class _LibraryUser(RecordedClient):
+    limits = Limits(connect_seconds=10.0)  # all clients connect at the same time, which is slow on a busy machine
+
     async def prepare(self) -> None:
-        self.client = await self.connections.enter_async_context(Client(self.routers, limits=_LIMITS))
+        self.client = await self.connections.enter_async_context(Client(self.routers, limits=self.limits))
         self.session = self.client.session(_IN_FLIGHT)
         await self.session.login(self.user)
 
@@ -138,7 +139,7 @@ class Mixer(_LibraryUser):
 
     authors: Sequence[str]
     masters: Sequence[str]
-    every_seconds: float  # between the calls of each session, and between lists
+    every_seconds = 0.2  # between the calls of each session, and between lists
 
     async def work(self) -> None:
         self.record("mixer", user=self.user)

@@ -27,7 +27,6 @@ class Load:
     followers: int = 3
     pace: Pace = field(default_factory=Pace)
     mixers: int = 0  # follow and unfollow the writers all the time
-    mix_every_seconds: float = 0.2
     visitors: int = 0  # read all the time, and log in again and again as new clients
     course_families: tuple[str, ...] = ()  # one course client for each
 
@@ -62,8 +61,7 @@ class Traffic:
         self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
         self._course = [self._add("course", CourseClient, family) for family in load.course_families]
         _call_all((*self._writers, *self._course), RecordedClient.prepare)
-        mixing = (self._users["writer"], self.masters, load.mix_every_seconds)
-        mixers = [self._add("mixer", Mixer, *mixing) for _ in range(load.mixers)]
+        mixers = [self._add("mixer", Mixer, self._users["writer"], self.masters) for _ in range(load.mixers)]
         visitors = [self._add("visitor", Visitor) for _ in range(load.visitors)]
         self._others: list[Helper[RecordedClient]] = [*mixers, *visitors]
         authors, masters = self._users["writer"] + self._users["course"], itertools.cycle(self.followed_on)

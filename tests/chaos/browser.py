@@ -8,7 +8,6 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Self
 
 _WITH_PIPES = 'exec "$@" 3<&{reads} 4>&{writes}'  # where Chromium looks for them
@@ -41,9 +40,7 @@ class Page:
             self.ask(f"{domain}.enable")
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._process.kill()
         self._process.wait()
         self._answers.close()

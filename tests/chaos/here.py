@@ -2,12 +2,12 @@
 
 import getpass
 import subprocess
+from dataclasses import replace
 from pathlib import Path
-from typing import cast
 
 from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
-from chaos.remotes import RemoteError, Remotes
+from chaos.remotes import RemoteError
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 
 HOSTS = tuple(
@@ -56,9 +56,9 @@ def cluster(leader: int = 2, term: int = 5) -> ClusterView:
 class Here:
     """Stands for the connections to all hosts. `cgroup`: of the unit, as systemd would say; that of this process."""
 
-    def __init__(self, main_pid: int = 0, cgroup: str = "") -> None:
+    def __init__(self, main_pid: int = 0, cgroup: str = "", user: str = HOSTS[0].service_user) -> None:
         own = Path("/proc/self/cgroup").read_text().splitlines()
-        self.host, self._main_pid = HOSTS[0], main_pid
+        self.host, self._main_pid = replace(HOSTS[0], service_user=user), main_pid
         self._cgroup = cgroup or max((line.split(":", 2)[2] for line in own), key=len)
         self.inventory = Inventory(Path("inventory.yml"), HOSTS)
 
@@ -75,7 +75,3 @@ class Here:
         if done.returncode:
             raise RemoteError("here", script, done.returncode, done.stderr)
         return done.stdout
-
-
-def here(main_pid: int = 0) -> Remotes:
-    return cast(Remotes, Here(main_pid))

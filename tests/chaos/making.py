@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 from chaos.faults import ProcessIdentity
-from chaos.history import Delivery, Histories, ReaderHistory, Recorder, Result, Write, WriterHistory, text_of
+from chaos.history import Delivery, Histories, ReaderHistory, Result, Write, WriterHistory, text_of
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecord, StateDigest, WindowRecord
 
@@ -51,6 +51,8 @@ def reader(name: str, *, live: bool = True) -> ReaderHistory:
 WRITERS = (writer(0), writer(1))
 READERS = (reader("follower-1"), reader("follower-2"), reader("reread-h1", live=False))
 SEEN = Histories(WRITERS, READERS)
+_MASTERS = ProcessIdentity(1, 2, 3), ProcessIdentity(4, 3, 4)  # before and after the kill
+_SLAVES = ProcessIdentity(5), ProcessIdentity(6)
 RECORD = RunRecord(
     run=RUN,
     started="2026-01-01T00:00:00+00:00",
@@ -60,21 +62,8 @@ RECORD = RunRecord(
     hosts=1,
     masters=("h1",),
     faults=(
-        FaultRecord(
-            1,
-            "kill",
-            "available",
-            "h1",
-            300 * MS,
-            305 * MS,
-            900 * MS,
-            "1.0",
-            ProcessIdentity(1, 2, 3),
-            ProcessIdentity(4, 3, 4),
-        ),
-        FaultRecord(
-            2, "kill", "slave", "h1", 1300 * MS, 1305 * MS, 1900 * MS, "2.0", ProcessIdentity(5), ProcessIdentity(6)
-        ),
+        FaultRecord(1, "kill", "available", "h1", 300 * MS, 305 * MS, 900 * MS, "1.0", *_MASTERS),
+        FaultRecord(2, "kill", "slave", "h1", 1300 * MS, 1305 * MS, 1900 * MS, "2.0", *_SLAVES),
     ),
     windows=(WindowRecord(1, 1, S), WindowRecord(2, S, 2 * S)),
     digests=(StateDigest("h1", 9, "abc"),),
@@ -97,14 +86,13 @@ def with_deliveries(found: ReaderHistory, deliveries: list[Delivery]) -> ReaderH
 def write_run(folder: Path) -> None:
     """The run directory that these histories would come from."""
     (folder / "plan.json").write_text(PLAN.to_json())
+    (folder / "history").mkdir()
     for w in WRITERS:
-        recorder = Recorder(folder / "history" / f"{w.name}.jsonl")
-        recorder.write("writer", run=RUN, author=w.author)
-        recorder.close()
-        events = [(write.invoked_ns, {"e": "invoke", "n": write.number}) for write in w.writes]
-        events += [(write.answered_ns, {"e": "ok", "n": write.number, "p": write.position}) for write in w.writes]
-        append(folder / "history" / f"{w.name}.jsonl", [{"t": t, **fields} for t, fields in sorted(events, key=str)])
-        append(folder / "history" / f"{w.name}.jsonl", [{"t": 3 * S, "e": "end", "problem": ""}])
+        events = [{"t": 1, "e": "writer", "run": RUN, "author": w.author}]
+        for write in w.writes:
+            events.append({"t": write.invoked_ns, "e": "invoke", "n": write.number})
+            events.append({"t": write.answered_ns, "e": "ok", "n": write.number, "p": write.position})
+        append(folder / "history" / f"{w.name}.jsonl", [*events, {"t": 3 * S, "e": "end", "problem": ""}])
     for r in READERS:
         first = [] if r.live else [{"t": 1, "e": "reread"}]
         got = [{"t": d.at_ns, "e": "got", "p": d.position, "a": d.author, "x": d.text} for d in r.deliveries]
@@ -133,3 +121,9 @@ def append(path: Path, lines: list[dict[str, object]]) -> None:
     """Append events to a file."""
     with path.open("a") as file:
         file.writelines(json.dumps(line) + "\n" for line in lines)
+
+
+def silent(found: WriterHistory, begin_ms: int, end_ms: int) -> WriterHistory:
+    """Return the writer without the acknowledgements in between."""
+    writes = (w for w in found.writes if not begin_ms * MS < w.answered_ns < end_ms * MS)
+    return dataclasses.replace(found, writes=tuple(writes))

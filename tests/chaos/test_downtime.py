@@ -1,6 +1,5 @@
 """Downtime is the longest span between two successes that has anything to do with the fault."""
 
-import dataclasses
 from itertools import pairwise
 
 import pytest
@@ -17,14 +16,8 @@ from chaos.checks.downtime import (
     writes_downtime_ms,
 )
 from chaos.checks.percentiles import Summary, summarise
-from chaos.history import ReaderHistory, VisitorHistory, WriterHistory
-from tests.chaos.making import MS, READERS, WRITERS, S, with_deliveries
-
-
-def silent(found: WriterHistory, begin_ms: int, end_ms: int) -> WriterHistory:
-    """Without the acknowledgements in between."""
-    writes = (w for w in found.writes if not begin_ms * MS < w.answered_ns < end_ms * MS)
-    return dataclasses.replace(found, writes=tuple(writes))
+from chaos.history import ReaderHistory, VisitorHistory
+from tests.chaos.making import MS, READERS, WRITERS, S, silent, with_deliveries
 
 
 def deaf(found: ReaderHistory, begin_ms: int, end_ms: int) -> ReaderHistory:

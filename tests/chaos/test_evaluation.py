@@ -49,8 +49,8 @@ def test_an_author_and_a_follower_of_the_course_meet_on_the_bare_server() -> Non
         running("author", "csce438", "author", address) as author,
     ):
         for client in (follower, author):
-            send(client, f"{time.time()} 2 40")
-        received, typed = (json.loads(answer(client)) for client in (follower, author))
+            print(time.time(), 2, 40, file=client.stdin, flush=True)
+        received, typed = (json.loads(client.stdout.readline()) for client in (follower, author))
     assert 0 < len(received) <= len(typed) <= 51  # fewer on a machine that has no time for them
     assert [number for number, _ in received] == list(range(len(received)))
     assert all(at >= typed[number][0] for number, at in received)
@@ -62,19 +62,8 @@ def running(*words: str) -> Iterator["subprocess.Popen[str]"]:
     command = (sys.executable, "-c", Path(talker.__file__).read_text(), *words)
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     try:
-        assert answer(process) == "ready"
+        assert process.stdout.readline() == "ready\n"
         yield process
     finally:
         process.kill()
         process.communicate()
-
-
-def send(process: "subprocess.Popen[str]", line: str) -> None:
-    assert process.stdin is not None
-    process.stdin.write(line + "\n")
-    process.stdin.flush()
-
-
-def answer(process: "subprocess.Popen[str]") -> str:
-    assert process.stdout is not None
-    return process.stdout.readline().strip()

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner, Result
 
 from chaos.bench.measure import Measure, write_summary
@@ -17,6 +18,7 @@ def write_page(folder: Path) -> Result:
     return CliRunner().invoke(figures, [*given, f"--output={folder}/figures.md"])
 
 
+@pytest.mark.usefixtures("empty_picture")
 def test_finished_results_become_the_page(tmp_path: Path) -> None:
     write_run(tmp_path)
     assert write_page(tmp_path).exception is None
@@ -26,6 +28,7 @@ def test_finished_results_become_the_page(tmp_path: Path) -> None:
     assert "Measured on 2026-01-01, with 2 faults" in page
 
 
+@pytest.mark.usefixtures("empty_picture")
 def test_a_failed_run_gives_no_page(tmp_path: Path) -> None:
     write_run(tmp_path)
     append(tmp_path / "history/follower-1.jsonl", [{"t": 9, "e": "got", "p": 1 << 40, "a": "w0", "x": "r/w0/400"}])

@@ -9,15 +9,14 @@ import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import cast
 
 import pytest
 
 from chaos.cluster import ClusterView
-from chaos.faults import FAULTS, CannotInject, ProcessIdentity, on_host
+from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victim, on_host
 from chaos.faults.signals import KillAgain
-from chaos.remotes import RemoteError, Remotes
-from tests.chaos.here import HOSTS, Here, cluster, here
+from chaos.remotes import RemoteError
+from tests.chaos.here import HOSTS, Here, cluster
 from tinysns.client.status import MasterState, RouterState, SlaveState
 
 
@@ -33,6 +32,11 @@ def sleeper() -> Iterator["subprocess.Popen[bytes]"]:
     yield process
     process.kill()
     process.wait()
+
+
+def inject(kind: str, target: str, pid: int, **host: object) -> Injection:
+    """Inject a fault into this process. `host`: see Here."""
+    return FAULTS[kind, target].inject(Here(**{"main_pid": pid} | host), Victim("h1", ProcessIdentity(pid)))
 
 
 def test_a_healthy_cluster_has_no_problems() -> None:
@@ -70,19 +74,16 @@ def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
 
 
 def test_the_kill_kills_and_says_when(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
-    injection = fault.inject(here(sleeper.pid), victim)
+    injection = inject("kill", "router", sleeper.pid)
     assert sleeper.wait(60) == -9
     assert injection.asked_ns < injection.done_ns
     assert float(injection.host_clock) > 1e9
 
 
 def test_successors_that_have_just_started_are_killed_too(tmp_path: Path) -> None:
-    fault, processes = FAULTS["kill-again", "router"], [like_a_router(str(tmp_path))]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(processes[0].pid))
+    processes = [like_a_router(str(tmp_path))]
     with ThreadPoolExecutor() as threads:
-        injected = threads.submit(fault.inject, here(processes[0].pid), victim)
+        injected = threads.submit(inject, "kill-again", "router", processes[0].pid)
         for _ in KillAgain.ages_seconds:
             assert processes[-1].wait(60) == -9
             processes.append(like_a_router(str(tmp_path)))
@@ -111,46 +112,34 @@ def test_a_process_that_has_no_command_line_yet_is_waited_for(
     assert sleeper.wait(60) == -9
 
 
-def test_a_process_of_another_kind_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault = FAULTS["kill", "available"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid, 1, 1))
-    with pytest.raises(RemoteError, match=r"is not tinysns\.master"):
-        fault.inject(here(), victim)
+@pytest.mark.parametrize(
+    ("target", "host", "error", "sentence"),
+    [
+        ("available", {}, RemoteError, "is not tinysns.master"),
+        ("router", {"user": "somebody"}, RemoteError, "does not belong to somebody"),
+        ("router", {"cgroup": "/other.service"}, RemoteError, "is not in the control group /other.service"),
+        ("router", {"main_pid": 1}, CannotInject, "systemd reports 1"),
+    ],
+)
+def test_a_process_that_is_not_the_target_is_not_killed(
+    sleeper: "subprocess.Popen[bytes]", target: str, host: dict[str, object], error: type[Exception], sentence: str
+) -> None:
+    with pytest.raises(error, match=re.escape(sentence)):
+        inject("kill", target, sleeper.pid, **host)
     assert sleeper.poll() is None
 
 
-def test_a_process_of_another_user_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault, remotes = FAULTS["kill", "router"], Here(sleeper.pid)
-    remotes.host = dataclasses.replace(HOSTS[0], service_user="somebody")
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
-    with pytest.raises(RemoteError, match="does not belong to somebody"):
-        fault.inject(cast(Remotes, remotes), victim)
-    assert sleeper.poll() is None
-
-
-def test_a_process_outside_of_the_units_control_group_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault, remotes = FAULTS["kill", "router"], Here(sleeper.pid, cgroup="/system.slice/tinysns-router.service")
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
-    with pytest.raises(RemoteError, match=r"is not in the control group /system\.slice/tinysns-router\.service"):
-        fault.inject(cast(Remotes, remotes), victim)
+def test_a_process_outside_of_the_playground_gets_no_signal(sleeper: "subprocess.Popen[bytes]") -> None:
+    with pytest.raises(SystemExit, match="does not have TINYSNS_LOCAL_CLUSTER=/x"):
+        on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), "TINYSNS_LOCAL_CLUSTER=/x")
     assert sleeper.poll() is None
 
 
 def test_a_pid_that_nobody_has_any_more_is_said_to_be_gone(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
     sleeper.kill()
     sleeper.wait()
     with pytest.raises(RemoteError, match=f"pid {sleeper.pid} is gone"):
-        fault.inject(here(sleeper.pid), victim)
-
-
-def test_a_pid_that_systemd_does_not_know_is_not_killed(sleeper: "subprocess.Popen[bytes]") -> None:
-    fault = FAULTS["kill", "router"]
-    victim = dataclasses.replace(fault.choose(cluster(), 0.0), before=ProcessIdentity(sleeper.pid))
-    with pytest.raises(CannotInject, match="systemd reports 1"):
-        fault.inject(here(1), victim)
-    assert sleeper.poll() is None
+        inject("kill", "router", sleeper.pid)
 
 
 def restarted(view: ClusterView, host: str, **change: int) -> ClusterView:

@@ -12,7 +12,7 @@ from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place, undo_all
 from chaos.inventory import InventoryHost
 from chaos.remotes import RemoteError
-from tests.chaos.here import cluster, here
+from tests.chaos.here import Here, cluster
 
 NAME = "sns-chaos-mark-standby"
 
@@ -51,51 +51,51 @@ def fault(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Mark:
 
 def test_the_host_is_told_to_undo_it_before_it_is_done(fault: Mark) -> None:
     victim = fault.choose(cluster(), 0.0)
-    injection = fault.inject(here(), victim, undo_seconds=21.5)
+    injection = fault.inject(Here(), victim, undo_seconds=21.5)
     assert (fault.folder / "mark").exists()
     assert injection.evidence == f"{fault.folder}/mark"
     assert f"--unit={NAME}" in (fault.folder / "asked").read_text()
     assert "--on-active=21.5" in (fault.folder / "asked").read_text()
     subprocess.run(("sh", fault.folder / f"{NAME}.sh"), check=True)  # as the timer does
     assert not (fault.folder / "mark").exists()
-    assert fault.revert(here(), victim) == ""  # there is nothing left to do
+    assert fault.revert(Here(), victim) == ""  # there is nothing left to do
 
 
 def test_healing_says_what_the_fault_was_and_calls_the_timer_off(fault: Mark) -> None:
     victim = fault.choose(cluster(), 0.0)
-    fault.inject(here(), victim)
-    assert fault.revert(here(), victim) == f"{fault.folder}/mark"
+    fault.inject(Here(), victim)
+    assert fault.revert(Here(), victim) == f"{fault.folder}/mark"
     assert not (fault.folder / "mark").exists()
     assert f"systemctl stop {NAME}.timer" in (fault.folder / "asked").read_text()
-    assert fault.revert(here(), victim) == ""
+    assert fault.revert(Here(), victim) == ""
 
 
 def test_a_fault_without_proof_is_undone_at_once(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Mark, "proved", "echo nothing happened >&2; false")
     with pytest.raises(RemoteError, match="nothing happened"):
-        fault.inject(here(), fault.choose(cluster(), 0.0))
+        fault.inject(Here(), fault.choose(cluster(), 0.0))
     assert not (fault.folder / "mark").exists()
     assert not (fault.folder / f"{NAME}.sh").exists()
 
 
 def test_what_a_dead_runner_has_left_is_undone_by_the_next_one(fault: Mark) -> None:
-    fault.inject(here(), fault.choose(cluster(), 0.0))
-    assert undo_all(here()) == ["mark-standby on h1 was undone"]
+    fault.inject(Here(), fault.choose(cluster(), 0.0))
+    assert undo_all(Here()) == ["mark-standby on h1 was undone"]
     assert not (fault.folder / "mark").exists()
-    assert undo_all(here()) == []
+    assert undo_all(Here()) == []
 
 
 def test_a_host_that_cannot_have_it_says_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert fault.available(here()) == ""
+    assert fault.available(Here()) == ""
     monkeypatch.setattr(Mark, "folder", fault.folder / "none")
-    assert fault.available(here()) == "on h1, there is no folder"
+    assert fault.available(Here()) == "on h1, there is no folder"
 
 
 @pytest.mark.parametrize("name", [name for name, fault in FAULTS.items() if isinstance(fault, Lasting)], ids=str)
 def test_every_script_is_one_that_a_shell_understands(name: tuple[str, str]) -> None:
     fault = cast(Lasting, FAULTS[name])
     victim = fault.choose(cluster(), 0.5)
-    place = lasting._place(here(victim.before.pid), victim)
+    place = lasting._place(Here(victim.before.pid), victim)
     for script in (fault.possible(place.host), fault.do(place), fault.proof(place), fault.undo(place)):
         subprocess.run(("sh", "-n", "-c", f"{fault.prelude(place.host)}\n{script}"), check=True)
 
@@ -106,7 +106,7 @@ def test_the_fault_that_the_docs_show_how_to_write_does_what_it_says() -> None:
     names: dict[str, Any] = {}
     exec(code, names)
     fault: Lasting = names["Route"](Target.STANDBY)
-    place = lasting._place(here(), fault.choose(cluster(), 0.5))
+    place = lasting._place(Here(), fault.choose(cluster(), 0.5))
     steps = (fault.undo(place), fault.do(place), fault.proof(place), fault.undo(place), fault.undo(place))
     subprocess.run(("unshare", "--net", "sh", "-euc", "\n".join(steps)), check=True)  # a host has it, this machine not
     gone = subprocess.run(("unshare", "--net", "sh", "-euc", fault.proof(place)), check=False)
@@ -124,4 +124,4 @@ def test_a_split_leaves_no_quorum_on_either_side() -> None:
 
 
 def test_a_host_whose_switch_the_inventory_does_not_name_keeps_its_power() -> None:
-    assert "no power_off and power_on of h1, h2, h3, h4" in FAULTS["power", "available"].available(here())
+    assert "no power_off and power_on of h1, h2, h3, h4" in FAULTS["power", "available"].available(Here())

@@ -1,22 +1,18 @@
 """`sns-chaos run --local` tests a running playground."""
 
 import dataclasses
-import getpass
 import json
 import os
-import signal
 from pathlib import Path
 
 import pytest
 
 from chaos.cannot_run import CannotRun
-from chaos.faults import on_host
 from chaos.inventory import Inventory
 from chaos.local_inventory import read_playground
 from chaos.preflight import read_faults, split_by_support
 from chaos.remotes import Remotes
 from tests.chaos.here import HOSTS
-from tests.chaos.test_kill import like_a_router
 from tests.play import running
 
 _DAEMON = 1  # other tests find the playground of their own user
@@ -31,7 +27,7 @@ def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch)
         output = playground.folder / "reports"
         faults = "kill:available,pause:standby,restart:router"
         load = "--writers 1 --followers 1"
-        run = f"sns-chaos run --local --faults {faults} --windows 3 --window-seconds 4 {load} -o {output}"
+        run = f"sns-chaos run --local --faults {faults} --windows 3 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
         assert (output / "latest/report.html").exists()
@@ -49,14 +45,3 @@ def test_settings_of_another_cluster_are_rejected(tmp_path: Path, monkeypatch: p
     monkeypatch.setenv("SNS_CONFIG", str(tmp_path / "client.toml"))
     with pytest.raises(CannotRun, match="unset SNS_CONFIG"):
         read_playground()
-
-
-def test_a_process_outside_of_the_playground_gets_no_signal() -> None:
-    process = like_a_router()
-    try:
-        with pytest.raises(SystemExit, match="does not have TINYSNS_LOCAL_CLUSTER=/x"):
-            on_host.main("SIGKILL", str(process.pid), "tinysns.router", getpass.getuser(), "TINYSNS_LOCAL_CLUSTER=/x")
-        assert process.poll() is None
-    finally:
-        process.send_signal(signal.SIGKILL)
-        process.wait()

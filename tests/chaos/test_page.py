@@ -2,22 +2,18 @@
 
 import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
-from chaos.report import build
 from tests.chaos.browser import Page
-from tests.chaos.making import write_run
 
 
 @pytest.fixture(scope="module")
-def page(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
+def page(reported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
     if not shutil.which("chromium"):
         pytest.skip("there is no chromium on this machine, and scripts/setup found no package of it")
-    folder = tmp_path_factory.mktemp("run")
-    write_run(folder)
-    build(folder)
-    with Page(folder / "report.html", tmp_path_factory.mktemp("chromium")) as page:
+    with Page(reported / "report.html", tmp_path_factory.mktemp("chromium")) as page:
         yield page
 
 

@@ -3,31 +3,22 @@
 import dataclasses
 import time
 from pathlib import Path
-from typing import cast
 
 import pytest
 from msgspec import structs
 
 from chaos.checks.phases import Phases, phases
-from chaos.history import WriterHistory
 from chaos.journal import Journal, JournalEntry, fetch_journals, read_journal
-from chaos.remotes import Remotes
 from tests.chaos.here import HOSTS, Here
-from tests.chaos.making import MS, WRITERS
+from tests.chaos.making import MS, WRITERS, silent
 from tinysns.domain.events import Elected, Ended, Event
 
 HOUR_NS = 3600 * 10**9
 ELECTED = Elected(leader="h3", term=6, at=1.0, here=True, lost="h2", lost_term=5, lost_ms=6.0)
 
 
-def silent(found: WriterHistory, until_ms: int) -> WriterHistory:
-    """Without an answer from 300 ms on."""
-    writes = (w for w in found.writes if not 300 * MS < w.answered_ns < until_ms * MS)
-    return dataclasses.replace(found, writes=tuple(writes))
-
-
 def test_a_wait_for_a_new_leader_has_four_phases() -> None:
-    writers = silent(WRITERS[0], 331), silent(WRITERS[1], 316)
+    writers = silent(WRITERS[0], 300, 331), silent(WRITERS[1], 300, 316)
     another = structs.replace(ELECTED, here=False, lost_ms=7.5)
     journal = Journal([JournalEntry(308 * MS, "h3", "", ELECTED), JournalEntry(309 * MS, "h4", "", another)])
     assert phases(journal, writers, 300 * MS, 900 * MS) == Phases(5.5, 12.0, 20.0, 35.0)
@@ -56,7 +47,7 @@ class HourAhead(Here):
 
 def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
     began_ns = time.monotonic_ns()
-    assert list(fetch_journals(cast(Remotes, HourAhead()), began_ns, tmp_path)) == []
+    assert list(fetch_journals(HourAhead(), began_ns, tmp_path)) == []
     ended_ns, journal = time.monotonic_ns(), read_journal(tmp_path)
     found = journal.between(began_ns - HOUR_NS // 2, ended_ns + HOUR_NS // 2)
     assert {(said.host, said.text) for said in found if not said.event} == {
@@ -66,7 +57,7 @@ def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
 
 
 def test_an_event_has_the_time_at_which_it_happened(tmp_path: Path) -> None:
-    list(fetch_journals(cast(Remotes, HourAhead()), time.monotonic_ns(), tmp_path))
+    list(fetch_journals(HourAhead(), time.monotonic_ns(), tmp_path))
     lines = [said for said in read_journal(tmp_path).lines if said.host == "h1"]
     (elected,) = (said for said in lines if said.event)
     assert elected.at_ns == pytest.approx(lines[-1].at_ns - 100 * MS, abs=MS)

@@ -3,6 +3,7 @@
 import asyncio
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -12,6 +13,7 @@ from chaos.local_inventory import inventory_of
 from chaos.plan import Plan
 from chaos.record import RunRecorder, read_record
 from chaos.run import finish
+from chaos.traffic.library_clients import Mixer
 from chaos.traffic.processes import Load, Traffic
 from chaos.waiting import retry
 from tests.chaos.lying_master import UNLUCKY
@@ -19,6 +21,10 @@ from tinysns.local.local_cluster import LocalCluster
 
 RUN = "planted"
 CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
+
+
+class QuickMixer(Mixer):
+    every_seconds = 0.04
 
 
 @pytest.fixture(scope="module")
@@ -29,9 +35,9 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_master=(master,)) as service:
         service.start()
         asyncio.run(service.ready())
-        load = Load(writers=3, followers=1, mixers=2, mix_every_seconds=0.04)
+        load = Load(writers=3, followers=1, mixers=2)
         traffic = Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values()))
-        with traffic, closing(RunRecorder(folder)) as recorder:
+        with traffic, closing(RunRecorder(folder)) as recorder, patch("chaos.traffic.processes.Mixer", QuickMixer):
             traffic.prepare()
             traffic.start()
             retry(lambda: all_have_met_their_bug(read_histories(folder)), 120.0, AssertionError)

@@ -18,11 +18,9 @@ from tests.chaos.here import cluster
 from tests.chaos.making import PLAN, RECORD, append, write_run
 
 
-def test_report_json_says_what_programs_need(tmp_path: Path) -> None:
-    write_run(tmp_path)
-    verdict = build(tmp_path).verdict
-    report = json.loads((tmp_path / "report.json").read_text())
-    assert verdict.reasons == ()
+def test_report_json_says_what_programs_need(reported: Path) -> None:
+    report = json.loads((reported / "report.json").read_text())
+    assert report["reasons"] == []
     assert report["verdict"] == "pass"
     assert (report["acknowledged"], report["lost"], report["duplicated"]) == (800, 0, 0)
     first = report["faults"][0]
@@ -37,20 +35,16 @@ def test_report_json_says_what_programs_need(tmp_path: Path) -> None:
     assert report["plan"] == json.loads(PLAN.to_json())
 
 
-def test_the_docs_name_every_field_of_report_json(tmp_path: Path) -> None:
-    write_run(tmp_path)
-    build(tmp_path)
-    report = json.loads((tmp_path / "report.json").read_text())
+def test_the_docs_name_every_field_of_report_json(reported: Path) -> None:
+    report = json.loads((reported / "report.json").read_text())
     text = (Path(__file__).parents[2] / "docs/chaos.md").read_text()
     of_run, of_fault = text.partition("| of the run |")[2].split("| of each of its `faults` |")
     for fields, documented in ((report, of_run), (report["faults"][0], of_fault)):
         assert [name for name in fields if f"`{name}`" not in documented and name != "faults"] == []
 
 
-def test_the_page_needs_no_other_file_and_names_every_fault(tmp_path: Path) -> None:
-    write_run(tmp_path)
-    build(tmp_path)
-    page = (tmp_path / "report.html").read_text()
+def test_the_page_needs_no_other_file_and_names_every_fault(reported: Path) -> None:
+    page = (reported / "report.html").read_text()
     assert "<svg" in page
     assert "src=" not in page
     assert 'href="http' not in page
@@ -69,10 +63,8 @@ def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Pat
     assert [host for _, host in leaders(run)] == ["h1"]
 
 
-def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(tmp_path: Path) -> None:
-    write_run(tmp_path)
-    build(tmp_path)
-    suite = ElementTree.parse(tmp_path / "junit.xml").getroot().find("testsuite")
+def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(reported: Path) -> None:
+    suite = ElementTree.parse(reported / "junit.xml").getroot().find("testsuite")
     assert suite is not None
     assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("10", "0", "0")
 
@@ -131,6 +123,7 @@ def test_problems_in_a_run_directory_of_4a76d1e_are_reported(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize(("idle_cores", "warns"), [(0.9, False), (0.2, True)])
+@pytest.mark.usefixtures("empty_picture")
 def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores: float, warns: bool) -> None:
     folder = tmp_path / "run"
     folder.mkdir()

@@ -11,10 +11,11 @@ from chaos import history
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
 from chaos.checks.follows import check_follows
-from chaos.traffic.library_clients import Pace
+from chaos.traffic.library_clients import Pace, PacedWriter
 from chaos.traffic.processes import Load, Traffic
 from tests.client.double import Cluster
 from tests.waiting import until
+from tinysns.client import Limits
 from tinysns.local.ports import free_ports
 
 LOAD = Load(writers=2, followers=2, pace=Pace(every_ms=5), mixers=1, visitors=1)
@@ -87,7 +88,12 @@ async def test_clients_end_when_their_runner_is_gone(tmp_path: Path) -> None:
     assert all("the runner ended" in traffic.history(name).read_text() for name in traffic.clients)
 
 
-def test_without_a_service_it_says_so(tmp_path: Path) -> None:
+class ImpatientWriter(PacedWriter):
+    limits = Limits(connect_seconds=0.1)
+
+
+def test_without_a_service_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("chaos.traffic.processes.PacedWriter", ImpatientWriter)
     routers = [f"127.0.0.1:{free_ports(1)[0]}"]
     with Traffic(tmp_path, "r", routers, LOAD) as traffic, pytest.raises(CannotRun, match="writer 1 could not"):
         traffic.prepare()
