@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from chaos.checks.downtime import longest_ns
-from chaos.history import Line, Result, Tail, history_files
+from chaos.history import HistoryLine, Result, Tail, history_files
 from chaos.record import FaultRecord
 
 
@@ -50,7 +50,7 @@ class _GrowingHistory:
 
     def look(self, success: str) -> set[int]:
         """Read the new events of the kind `success`, and return the positions of their posts."""
-        lines = [line for line in self._tail.lines(Line) if line.event == success]
+        lines = [line for line in self._tail.lines(HistoryLine) if line.event == success]
         self.times_ns = [*self.times_ns[-1:], *(line.at_ns for line in lines)]
         return {line.position for line in lines}
 

@@ -22,7 +22,7 @@ Field: TypeAlias = str | int | float | bool | None
 _Decoded = TypeVar("_Decoded")
 
 
-class Line(msgspec.Struct):
+class HistoryLine(msgspec.Struct):
     """One event in a file. Each kind of event sets only a few of the fields."""
 
     event: str = msgspec.field(name="e", default="")
@@ -268,20 +268,20 @@ class _HistoryFile:
     """All events of one client."""
 
     def __init__(self, path: Path) -> None:
-        self._lines = list(Tail(path).lines(Line))
+        self._lines = list(Tail(path).lines(HistoryLine))
         self._answers = {line.number: line for line in self.all(*Result)}
         self.ended = any(not line.problem for line in self.all("end"))
 
-    def all(self, *events: str) -> list[Line]:
+    def all(self, *events: str) -> list[HistoryLine]:
         return [line for line in self._lines if line.event in events]
 
-    def last(self, event: str) -> Line:
+    def last(self, event: str) -> HistoryLine:
         """Return the last event of this kind, or an empty one."""
-        return next(reversed(self.all(event)), Line())
+        return next(reversed(self.all(event)), HistoryLine())
 
-    def calls(self) -> list[tuple[Line, Line]]:
+    def calls(self) -> list[tuple[HistoryLine, HistoryLine]]:
         """Return each call with its answer. A missing answer counts as UNKNOWN."""
-        return [(call, self._answers.get(call.number) or Line(Result.UNKNOWN)) for call in self.all("invoke")]
+        return [(call, self._answers.get(call.number) or HistoryLine(Result.UNKNOWN)) for call in self.all("invoke")]
 
 
 def read_writer(path: Path) -> WriterHistory:

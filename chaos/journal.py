@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.history import Line, Tail
+from chaos.history import HistoryLine, Tail
 from chaos.inventory import InventoryHost
 from chaos.remotes import Remote, RemoteError, Remotes
 from tinysns.domain import events
@@ -65,7 +65,7 @@ def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[st
 def read_journal(folder: Path) -> Journal:
     """Read the journals of a run. Return an empty one if the runner has fetched none."""
     paths = folder.glob("events/*.jsonl")
-    found = ((path.stem, line) for path in paths for line in Tail(path).lines(Line))
+    found = ((path.stem, line) for path in paths for line in Tail(path).lines(HistoryLine))
     lines = (JournalEntry(line.at_ns, host, *events.read(line.text)) for host, line in found)
     return Journal(sorted(lines, key=lambda entry: entry.at_ns))
 
