@@ -51,7 +51,9 @@ class Sink:
         measure.values.extend(values)
         for part, value in (parts or {}).items():
             measure.parts.setdefault(part, []).append(value)
-        shown = ", ".join(map(_number, values)) if len(values) <= _MOST_SHOWN else f"p50 {_number(median(values))}"
+        shown = (
+            ", ".join(map(_number, values)) if len(values) <= _MOST_SHOWN else f"p50 {_number(summarise(values).p50)}"
+        )
         self.on_progress(f"{name}: {shown} {unit}")
 
     def measures(self) -> list[Measure]:
