@@ -9,6 +9,7 @@ Arguments and results are pickled. The process ends with its connection, so it d
 import asyncio
 import contextlib
 import multiprocessing
+import os
 import shutil
 import subprocess
 import sys
@@ -109,5 +110,7 @@ async def _serve(runner: "Connection[Any, Any]") -> None:
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(EOFError, ConnectionError):  # the runner has ended
+    try:
         uvloop.run(_serve(Connection(sys.stdin.fileno())))
+    except (EOFError, ConnectionError):  # the runner has ended
+        os._exit(0)  # at a normal exit, a gRPC server prints errors about the closed event loop
