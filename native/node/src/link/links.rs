@@ -379,6 +379,8 @@ impl Links {
         if self.connections[&token].peer() == Some(peer) {
             self.read(token, false, turn);
             self.close(token, turn);
+            // A call to a dead process would only delay the election. The next process knocks.
+            self.dial_at.entry(peer.node).and_modify(|at| *at = turn.awake + self.timing.redial);
         }
     }
 

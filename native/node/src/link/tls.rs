@@ -49,7 +49,10 @@ impl Tls {
         let chain = certificates(certificate)?;
         let key_of_it = PrivateKeyDer::from_pem_file(key).map_err(|error| unusable(key, &error))?;
         #[allow(deprecated)] // for its lack of post-quantum key exchange; providers that have it take minutes to build
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let mut provider = rustls::crypto::ring::default_provider();
+        // Handshakes run on the event loop. With P-384, the default, each one stops it for milliseconds.
+        provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
+        let provider = Arc::new(provider);
         let believed = Arc::new(authorities.clone());
         let verifier = WebPkiClientVerifier::builder_with_provider(believed, provider.clone()).build();
         let mut server = ServerConfig::builder_with_provider(provider.clone())
