@@ -80,6 +80,7 @@ class Session:
         self._closed = False
         self._room = asyncio.Event()
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
+        self._queued = 0  # callers that wait in `room`
         self._stream: SessionStream | None = None
 
     @property
@@ -137,6 +138,9 @@ class Session:
 
     async def room(self, deadline_seconds: float | None = None) -> None:
         """Wait until `submit` is allowed, in the order of the calls. Raise Unreachable at the deadline."""
+        if not self._queued and len(self._outbox) < self._window:
+            return
+        self._queued += 1
         try:
             # The lock is fair: a new caller waits for its turn, even if there is room at the moment.
             async with asyncio.timeout(deadline_seconds or self._limits.deadline_seconds), self._queue:
@@ -145,6 +149,8 @@ class Session:
                     await self._room.wait()
         except TimeoutError:
             raise Unreachable(f"the service has not answered earlier writes in time{self._because()}") from None
+        finally:
+            self._queued -= 1
 
     def submit(self, write: Write, deadline_seconds: float | None = None) -> "asyncio.Future[Answer]":
         """Send a write without waiting for earlier answers. Call this directly after `await room()`:

@@ -1,8 +1,10 @@
 """Send the writes of a session to one master, and decide when to leave it."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from contextlib import suppress
 from itertools import chain
+
+import grpc
 
 from tinysns.client import calls
 from tinysns.client.links import Link
@@ -28,12 +30,13 @@ class SessionStream:
         self._outbox, self._masters, self._try_seconds = outbox, masters, try_seconds
         self._loop = asyncio.get_running_loop()
         # Each stream has its own queue: the reader of an old stream could still take a command from a shared one.
-        self._outgoing: asyncio.Queue[sns_pb2.Command | None] = asyncio.Queue()
+        self._outgoing: asyncio.Queue[sns_pb2.Command] = asyncio.Queue()
         self._leaving = False
         self._waiting_since = self._loop.time()
         for item in chain(outbox.again(), outbox.first_time()):
             self._send(item)
-        self.call = calls.write(link.channel)(self._requests())
+        self.call = calls.write(link.channel)()
+        self._sending = self._loop.create_task(self._send_all(), name="send writes")
         link.calls.add(self.call)
         self._watch_in(try_seconds)
         masters.add_listener(self._look_for_leader)
@@ -61,21 +64,24 @@ class SessionStream:
     def close(self) -> None:
         self._masters.remove_listener(self._look_for_leader)
         self._watchdog.cancel()
-        self._outgoing.put_nowait(None)
+        self._sending.cancel()
         self.link.calls.discard(self.call)
         self.call.cancel()
 
     def _send(self, item: Item) -> None:
         self._outgoing.put_nowait(command_to_wire(Command(self._outbox.session, item.number, item.write, item.since)))
 
-    async def _requests(self) -> AsyncIterator[sns_pb2.Command]:
-        while (command := await self._outgoing.get()) is not None:
-            began = self._loop.time()
-            yield command
-            # Flow control has delayed this command, so the master is alive and reads. Long posts take time, and another
-            # master would not be faster.
-            if self._loop.time() - began > _BLOCKED_SECONDS:
-                self.note_progress()
+    async def _send_all(self) -> None:
+        # Not a request iterator: when one is cancelled, gRPC formats a traceback. That delays a failover by 1 to 3 ms.
+        with suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its reader learns why
+            while True:
+                command = await self._outgoing.get()
+                began = self._loop.time()
+                await self.call.write(command)
+                # Flow control has delayed this command, so the master is alive and reads. Long posts take time, and
+                # another master would not be faster.
+                if self._loop.time() - began > _BLOCKED_SECONDS:
+                    self.note_progress()
 
     def _watch_in(self, seconds: float) -> None:
         # uvloop's handles have no `when()` for delays below 0.5 ms, so keep the time here.
