@@ -32,9 +32,11 @@ class Heartbeats:
         threading.Thread(target=self._beat, name="heartbeats", daemon=True).start()
 
     def set_state(self, incarnation: int, problem: str) -> None:
-        """Send this state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
-        self._last = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
-        self._news.set()
+        """Send a new state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
+        state = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
+        if state != self._last:
+            self._last = state
+            self._news.set()
 
     def _answer(self) -> None:
         self._asked_at = None

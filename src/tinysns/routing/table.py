@@ -36,16 +36,23 @@ class Table:
         self._silence_seconds = silence_seconds
         self._on_change = on_change
         self._rows: dict[str, Row] = {}
+        self._connected: list[pb.KnownMaster] = []
+        self._dead: list[str] = []
+        self._shape: object = ("", 0, [])
+        self.leader = ""
+        """The address of the leader; empty while none is known and connected."""
+        self.term = 0
+        """The newest term in which a leader is reported."""
 
     def record(self, report: pb.KnownMaster, stream: int, at: float) -> None:
         """Store a report that came on this stream. Raise ReportRejected."""
         self.check(report)
-        old, before = self._rows.get(report.address), self._shape()
+        old = self._rows.get(report.address)
         if old is not None and not report.state.name:
             report = old.report  # a report with only an address replaces nothing
         report.connected = True
         self._rows[report.address] = Row(report, at, stream)
-        self._notify_if_changed(before)
+        self._update()
 
     def check(self, report: pb.KnownMaster) -> None:
         """Raise ReportRejected if `record` would. Store nothing."""
@@ -72,27 +79,15 @@ class Table:
 
     def connected(self) -> list[pb.KnownMaster]:
         """Return the masters that clients can be sent to."""
-        lost = self._lost_to_most()
-        return [r for r in self._reports() if r.address not in lost]
+        return self._connected
 
     def dead(self) -> list[str]:
         """Return the addresses of the masters that most others have lost."""
-        lost = self._lost_to_most()
-        return [address for address in self._rows if address in lost]
+        return self._dead
 
     def known(self) -> tuple[Row, ...]:
         """Return all masters that have reported, in the order of the settings."""
         return tuple(sorted(self._rows.values(), key=lambda row: row.report.state.rank))
-
-    @property
-    def leader(self) -> str:
-        """The address of the leader; empty while none is known and connected."""
-        return self._leadership(self.connected())[0]
-
-    @property
-    def term(self) -> int:
-        """The newest term in which a leader is reported."""
-        return agreed_leader(self._reports())[1]
 
     @property
     def log_index(self) -> int:
@@ -105,36 +100,33 @@ class Table:
     def _reports(self) -> list[pb.KnownMaster]:
         return [row.report for row in self._connected_rows()]
 
-    def _leadership(self, connected: Sequence[pb.KnownMaster]) -> tuple[str, int]:
-        """Return (leader, term). The leader is empty if it is not in `connected`."""
-        leader, term = agreed_leader(self._reports())
-        return leader if any(r.address == leader for r in connected) else "", term
-
-    def _lost_to_most(self) -> frozenset[str]:
+    def _lost_to_most(self, reports: Sequence[pb.KnownMaster]) -> list[str]:
         """Return the addresses of the masters that most others have lost.
 
         If these are all connected masters, return none. There is no quorum then, so no other master would serve a
         client better.
         """
-        reports = self._reports()
-        if not any(r.state.lost_peers for r in reports):
-            return frozenset()
-        lost = frozenset(row.report.address for row in self._rows.values() if _is_lost_to_most(row.report, reports))
-        return lost if any(r.address not in lost for r in reports) else frozenset()
+        named = {peer.name for r in reports for peer in r.state.lost_peers}
+        suspects = (row.report for row in self._rows.values() if row.report.state.name in named)
+        lost = [suspect.address for suspect in suspects if _is_lost_to_most(suspect, reports)]
+        return lost if any(r.address not in lost for r in reports) else []
 
     def _disconnect(self, rows: Iterable[Row]) -> None:
-        before = self._shape()
         for row in rows:
             row.report.connected = False
-        self._notify_if_changed(before)
+        self._update()
 
-    def _shape(self) -> object:
-        """Return what routes depend on, without the load: clients do not move because of a new load."""
-        connected = self.connected()
-        return self._leadership(connected), sorted((r.address, r.state.serving) for r in connected)
-
-    def _notify_if_changed(self, before: object) -> None:
-        if self._shape() != before:
+    def _update(self) -> None:
+        """Evaluate the reports once for all clients, which wait for their routes during a failover."""
+        reports = self._reports()
+        self._dead = self._lost_to_most(reports)
+        self._connected = [r for r in reports if r.address not in self._dead]
+        leader, self.term = agreed_leader(reports)
+        self.leader = leader if any(r.address == leader for r in self._connected) else ""
+        # The load is left out: clients do not move because of a new load.
+        shape = self.leader, self.term, [(r.address, r.state.serving) for r in self._connected]
+        if shape != self._shape:
+            self._shape = shape
             self._on_change()
 
 
