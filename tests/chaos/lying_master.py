@@ -12,7 +12,6 @@ Who meets which bug is in their names, which a chaos run gives to its clients, s
 import asyncio
 import random
 import sys
-from dataclasses import replace
 
 from tinysns.domain.positions import entry_of, position_at
 from tinysns.domain.writes import Answer, Command, Login, Outcome, Post
@@ -39,12 +38,12 @@ def offer(self: Subscription, batch: Batch) -> None:
 def submit(self: Replica, command: Command) -> "asyncio.Future[Answer]":
     write = command.write
     if isinstance(write, Post) and _meets("-w2", write.author, write.texts[0]):
-        _submit(self, replace(command, write=Login(write.author)))  # else all behind it would wait for its number
+        _submit(self, command._replace(write=Login(write.author)))  # else all behind it would wait for its number
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         answer.set_result(Answer(Outcome.DONE, position_at(self.applied_index + 1, 0)))
         return answer
     if isinstance(write, Post) and _meets("-w3", write.author, write.texts[0]):
-        _submit(self, replace(command, session=random.getrandbits(63) | 1, number=1))
+        _submit(self, command._replace(session=random.getrandbits(63) | 1, number=1))
     return _submit(self, command)
 
 

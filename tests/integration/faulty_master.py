@@ -65,7 +65,7 @@ class Fault:
             "led": led,
             "incarnation": self._incarnation,
             "pid": os.getpid(),
-            "writes": [dataclasses.asdict(command) for command in commands],
+            "writes": [command._asdict() | {"write": dataclasses.asdict(command.write)} for command in commands],
         }
         draft = self._folder / f"{DIED_AT}.draft"
         draft.write_text(json.dumps(said, default=bytes.hex))
@@ -90,9 +90,9 @@ class _State:
     def __getattr__(self, name: str) -> object:
         return getattr(self._state, name)
 
-    def apply(self, entries: Sequence[tuple[int, bytes]], applied_index: int) -> list[Effect]:
+    def apply(self, entries: Sequence[tuple[int, bytes]], applied_index: int, **options) -> list[Effect]:
         self._look("committed", entries)
-        effects = self._state.apply(entries, applied_index)
+        effects = self._state.apply(entries, applied_index, **options)
         self._look("applied", entries)
         return effects
 

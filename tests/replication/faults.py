@@ -74,9 +74,9 @@ async def dies_at(member: Member, point: str, seconds: float) -> None:
     hears of that; at the latest after so long."""
     apply, dead, loop = member.state.apply, asyncio.Event(), asyncio.get_running_loop()
 
-    def die(*arguments):
+    def die(*arguments, **options):
         if point == "applied":
-            apply(*arguments)
+            apply(*arguments, **options)
         member.up = False
         loop.call_soon_threadsafe(dead.set)
         raise Killed

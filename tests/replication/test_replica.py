@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from tests.replication.cluster import running, until
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post
 from tinysns.replication.interface import Overloaded
 from tinysns.storage.reader import Reader
+from tinysns.storage.schema import connect
 
 
 async def test_commands_of_one_turn_are_proposed_together_and_in_order(tmp_path: Path) -> None:
@@ -24,6 +26,15 @@ async def test_commands_of_one_turn_are_proposed_together_and_in_order(tmp_path:
         after = leader.replica.status()
         assert after.local - before.local == len(answers)
         assert after.fsyncs - before.fsyncs <= 2
+
+
+async def test_an_answered_write_reaches_the_file_without_a_reader_or_checkpoint(tmp_path: Path) -> None:
+    async with running(tmp_path) as cluster:
+        leader = await cluster.settled()
+        await leader.tasks.stop()  # no more checkpoints
+        await leader.write(5, 1, Login("ann"))
+        with closing(connect(leader.state.database(), read_only=True)) as other:
+            await until(lambda: other.execute("SELECT name FROM users").fetchall() == [("ann",)], "a commit")
 
 
 async def test_a_command_has_no_task(tmp_path: Path) -> None:

@@ -32,10 +32,12 @@ def long_log() -> Iterator[Entry]:
 def main() -> None:
     machine = StateMachine.open(Path(sys.argv[1]), CLUSTER)
     for index, data in long_log():
-        machine.apply([(index, data)], index)
+        commits = index % 3 == 0
+        machine.apply([(index, data)], index, commit=commits)
         if index % 100 == 0:
             machine.checkpoint()
-        print(index, flush=True)
+        if commits:
+            print(index, flush=True)
 
 
 if __name__ == "__main__":

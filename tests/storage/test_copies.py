@@ -94,6 +94,9 @@ def test_a_reader_never_answers_from_a_file_that_was_just_put_out_of_force(
     class Exchanged:
         asked = 0
 
+        def commit(self) -> None:
+            pass
+
         def database(self) -> Path:
             self.asked += 1
             return (receiver if self.asked == 1 else source).database()

@@ -70,6 +70,7 @@ async def test_a_master_whose_state_is_locked_says_so_and_goes_on_afterwards(tmp
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))
+        leader.state.commit()  # the event loop cannot do it while `somebody` waits for the lock
         with somebody(leader.state.database(), "BEGIN IMMEDIATE") as pid:
             with pytest.raises(NotServing, match=rf"h1: .*\(pid {pid}\) holds a lock on the state"):
                 await leader.write(5, 2, Login("bob"), seconds=60)

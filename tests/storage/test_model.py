@@ -159,7 +159,7 @@ def test_batches_and_restarts_change_nothing(drawn: Drawn, data: st.DataObject) 
         rest: Sequence[Entry] = entries
         while rest:
             size = data.draw(st.integers(1, len(rest)), label="batch")
-            effects += other.apply(rest[:size], rest[size - 1][0])
+            effects += other.apply(rest[:size], rest[size - 1][0], commit=data.draw(st.booleans(), label="commit"))
             rest = rest[size:]
             restart = data.draw(st.sampled_from(("no", "restart", "checkpoint and restart")), label="then")
             if restart == "checkpoint and restart":

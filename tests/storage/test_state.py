@@ -1,5 +1,8 @@
 """What each write does, and what becomes of sessions: the rules of domain/writes.py on the real file."""
 
+import sqlite3
+from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -19,7 +22,7 @@ from tinysns.domain.writes import (
     Write,
 )
 from tinysns.storage.reader import Reader
-from tinysns.storage.schema import StateError
+from tinysns.storage.schema import connect, read_applied_index
 from tinysns.storage.state import StateMachine
 
 
@@ -223,12 +226,32 @@ def test_the_applied_index_moves_over_entries_that_are_not_ours(machine: StateMa
     reopened.close()
 
 
-def test_after_a_failed_write_nothing_more_is_applied(machine: StateMachine, tmp_path: Path) -> None:
+@pytest.mark.parametrize("by_a_reader", [False, True])
+def test_after_a_failed_write_nothing_more_is_applied(machine: StateMachine, by_a_reader: bool) -> None:
     machine.apply([entry(1, Command(5, 1, Login("ann")))], 1)
     broken = machine._opened.writer
     broken.execute("CREATE TRIGGER full_disk BEFORE INSERT ON posts BEGIN SELECT RAISE(ABORT, 'full'); END")
-    with pytest.raises(Exception, match="full"):
-        machine.apply([entry(2, post(5, 2, "ann", "x"))], 2)
-    with pytest.raises(StateError, match="restart this master"):
+    write = partial(machine.apply, [entry(2, post(5, 2, "ann", "x"))], 2)
+    if by_a_reader:
+        write(commit=False)
+    with pytest.raises(sqlite3.Error, match="full") as first:
+        digest(machine) if by_a_reader else write()
+    broken.execute("DROP TRIGGER full_disk")
+    with pytest.raises(sqlite3.Error) as later:
         machine.apply([entry(3, post(5, 3, "ann", "x"))], 3)
-    assert machine.applied_index == 1
+    assert later.value is first.value, "a full disk must not be reported as damage"
+    assert index_in_file(machine) == 1
+
+
+def index_in_file(machine: StateMachine) -> int:
+    with closing(connect(machine.database(), read_only=True)) as other:
+        return read_applied_index(other)
+
+
+@pytest.mark.parametrize("use", [digest, StateMachine.checkpoint, StateMachine.commit, StateMachine.close])
+def test_an_open_transaction_is_committed_before_the_file_is_used(machine: StateMachine, use) -> None:
+    machine.apply([entry(1, Command(5, 1, Login("ann")))], 1, commit=False)
+    machine.apply([entry(2, post(5, 2, "ann", "x"))], 2, commit=False)
+    assert (machine.applied_index, index_in_file(machine)) == (2, 0)
+    use(machine)
+    assert index_in_file(machine) == 2

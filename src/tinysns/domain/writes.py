@@ -25,6 +25,7 @@ first write.
 from dataclasses import dataclass
 from enum import IntEnum
 from hashlib import sha256
+from typing import NamedTuple
 
 from tinysns.domain.names import Refused, check_name, check_texts
 
@@ -108,8 +109,7 @@ def user_of(write: Write) -> str:
     return write.author if isinstance(write, Post) else write.user
 
 
-@dataclass(frozen=True, slots=True)
-class Command:
+class Command(NamedTuple):
     """A write with its name.
 
     `since` is a log index that the log had reached before the write was first sent; 0: unknown. `proof` is the SHA-256
@@ -138,8 +138,7 @@ class Answer:
     expected: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Effect:
+class Effect(NamedTuple):
     """The result of applying one command of the log. `fresh`: this entry executed the command."""
 
     entry_index: int

@@ -1,8 +1,8 @@
-"""Apply committed log entries to the state, in log order, with one transaction for each batch.
+"""Apply committed log entries to the state, in log order.
 
-Small batches are applied on the event loop. This saves a hand-over between threads, and gives a quarter more posts per
-second. Larger batches are applied in a thread, so that the event loop keeps running. Meanwhile, newly committed entries
-stay in the native node and form the next batch.
+Small batches are applied on the event loop, which saves a hand-over between threads. They share a transaction, which is
+committed after their clients were answered. Larger batches are applied in a thread, so that the event loop keeps
+running. Meanwhile, newly committed entries stay in the native node and form the next batch.
 
 If the disk makes SQLite wait, the event loop can stop. This affects only the clients of this master. Consensus, the
 heartbeats to peers and the disk watchdog run in threads of the native node. These never wait for Python. A stalled disk
@@ -22,6 +22,8 @@ from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
 ON_LOOP_BYTES = 16 * 1024
+# A transaction stays open for so long, or until it has ON_LOOP_BYTES. Only other processes can notice this delay.
+COMMIT_SECONDS = 0.05
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01
@@ -31,7 +33,7 @@ NAMELESS_TRIES = 200  # then an unknown process is reported; our own checkpoint 
 class Applier:
     """The applier of one member. It calls its callbacks on the event loop.
 
-    `applied(effects, index)` follows each transaction. `crash` gets unexpected errors. `locked` gets a sentence while
+    `applied(effects, index)` follows each batch. `crash` gets unexpected errors. `locked` gets a sentence while
     another process keeps the state locked, and "" when the lock is released.
     """
 
@@ -52,6 +54,8 @@ class Applier:
         self._idle = asyncio.Event()  # set while the thread has nothing to do
         self._idle.set()
         self._checkpointing = False
+        self._open_bytes = 0  # of the entries in the open transaction, at most
+        self._commit_timer: asyncio.TimerHandle | None = None
         self.disk_is_good = True
         """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
@@ -62,11 +66,10 @@ class Applier:
         batch = self._node.committed(TRANSACTION_BYTES)
         if batch is None:
             return
-        size = sum(len(data) for _, data in batch.entries)
-        if size <= ON_LOOP_BYTES and self.disk_is_good and not self._checkpointing:
+        size_bytes = sum(len(data) for _, data in batch.entries)
+        if size_bytes <= ON_LOOP_BYTES and self._may_write_on_loop:
             with contextlib.suppress(StateLocked):
-                effects = self._state.apply(batch.entries, batch.index)
-                return self._applied(effects, batch.index)
+                return self._apply_on_loop(batch, size_bytes)
         self._idle.clear()
         self._hand_over(batch)
 
@@ -93,6 +96,26 @@ class Applier:
         """Make no more callbacks, and wait until the running transaction has ended."""
         self._closed = True
         await asyncio.to_thread(self._thread.shutdown, cancel_futures=True)
+
+    @property
+    def _may_write_on_loop(self) -> bool:
+        return self.disk_is_good and not self._checkpointing and not self._closed and self._idle.is_set()
+
+    def _apply_on_loop(self, batch: Committed, size_bytes: int) -> None:
+        is_full = self._open_bytes + size_bytes > ON_LOOP_BYTES
+        effects = self._state.apply(batch.entries, batch.index, commit=is_full)
+        self._open_bytes = 0 if is_full else self._open_bytes + size_bytes
+        if self._commit_timer is None:
+            self._commit_timer = self._loop.call_later(COMMIT_SECONDS, self._commit)
+        self._applied(effects, batch.index)
+
+    def _commit(self) -> None:
+        self._commit_timer, self._open_bytes = None, 0
+        try:
+            if self._may_write_on_loop:  # otherwise, the thread or the next checkpoint commits
+                self._state.commit()
+        except Exception as e:  # a transaction must not fail unnoticed (ARCHITECTURE.md, G7)
+            self._crash(e)
 
     def _hand_over(self, batch: Committed, tries: int = 1) -> None:
         if not self._closed:

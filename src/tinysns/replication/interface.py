@@ -45,7 +45,7 @@ class Listener(Protocol):
     """Receives the changes of this master's state, on the event loop and in log order."""
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
-        """Handle effects that are committed in SQLite. Every read transaction that begins from here on sees them."""
+        """Handle the effects of applied entries. Every read transaction that begins from here on sees them."""
 
     def installed(self, applied_index: int) -> None:
         """Handle a snapshot that has replaced the state, at `applied_index`. Continue all reads from their cursors."""

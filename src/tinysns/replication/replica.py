@@ -12,7 +12,6 @@ import logging
 import math
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 
 import raftnode
 
@@ -35,6 +34,7 @@ CHECKPOINT_SECONDS = 1.0
 LAZY_MS = 20.0  # committed entries are batched for so long while no client here waits for them
 TRANSFER_AGAIN_SECONDS = 0.1
 PROPOSE_AGAIN_SECONDS = 0.05
+LOG_ELECTION_SECONDS = 0.03
 # The limit of the commands that were submitted here and are not applied here yet. It takes effect if the state is
 # slower than the log. The native member has a separate limit of 64 MiB for uncommitted commands.
 MOST_PENDING_BYTES = 80 * 1024 * 1024
@@ -72,6 +72,7 @@ class Replica:
         self._wanted_index = 0  # the least index of the snapshot to fetch; 0: none is needed
         self._contacts: dict[int, raftnode.Contact] = {}  # the last event of each peer
         self._change: asyncio.Future[None] | None = None
+        self._unlogged: list[Elected | FirstCommit] = []
         self._closed = False
         self._leads_since = -math.inf
         self._refusal = self._problems.refusal
@@ -89,7 +90,7 @@ class Replica:
         if name not in self._pending:
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
             since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
-            encoded = encode_command(replace(command, since=since, keep_posts=self._settings.retention_posts))
+            encoded = encode_command(command._replace(since=since, keep_posts=self._settings.retention_posts))
             if self._pending.size_bytes + len(encoded) > MOST_PENDING_BYTES:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
                 refused.set_exception(Overloaded(f"{self._settings.name}: too many writes are pending"))
@@ -188,6 +189,7 @@ class Replica:
     async def close(self) -> None:
         """Wait until all threads have ended, including the native ones. Do not close the state before that."""
         self._closed = True
+        self._log_elections()
         self._loop.remove_reader(self._node.fileno())
         self._problems.close()
         await self._applier.close()
@@ -263,12 +265,21 @@ class Replica:
                     lost_ms=event.lost_ms,
                     asked_ms=event.asked_ms,
                 )
-                log.info(elected)
+                self._log_soon(elected)
             case raftnode.FirstCommit():
-                log.info(FirstCommit(term=event.term, at=event.at))
+                self._log_soon(FirstCommit(term=event.term, at=event.at))
             case raftnode.Note():
                 text = _MEMBER.sub(lambda found: self._name(int(found[1])), event.text)
                 log.log(logging.WARNING if event.warning else logging.INFO, "%s", text)
+
+    def _log_soon(self, event: Elected | FirstCommit) -> None:
+        """Log an election after the clients that have waited for it were answered. The event has its own time."""
+        self._unlogged.append(event)
+        self._loop.call_later(LOG_ELECTION_SECONDS, self._log_elections)
+
+    def _log_elections(self) -> None:
+        while self._unlogged:
+            log.info(self._unlogged.pop(0))
 
     def _name(self, node: int) -> str:
         """Return the name of a member, or its node id if the settings do not list it yet; empty for 0."""

@@ -3,10 +3,10 @@
 The hub receives posts, follows and unfollows in log order. So a follow or unfollow affects open timelines exactly at
 its place in the log.
 
-When a timeline opens, its user's follows are read from SQLite. SQLite commits before the hub is notified, so this read
-can be ahead of the hub. The hub then applies some follows and unfollows a second time. This does no harm: after the
-last of them, the followed authors are again those that were read. Posts up to that log index come from SQLite, not from
-the hub (timelines.py).
+When a timeline opens, its user's follows are read from SQLite. Entries are applied before the hub is notified, so this
+read can be ahead of the hub. The hub then applies some follows and unfollows a second time. This does no harm: after
+the last of them, the followed authors are again those that were read. Posts up to that log index come from SQLite, not
+from the hub (timelines.py).
 """
 
 import asyncio

@@ -54,6 +54,9 @@ class _InForce:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
+    def commit(self) -> None:
+        """Do nothing: the master commits within 50 ms."""
+
     def database(self) -> Path:
         database = database_in_force(self._folder)
         if database is None:

@@ -7,8 +7,9 @@ All members drop posts at the same log entry, and no reader sees them from there
 with each transaction, and SQLite uses the space again.
 """
 
-from dataclasses import dataclass
 from sqlite3 import Connection
+
+from msgspec import Struct
 
 # Each transaction deletes up to _ROWS_PER_STEP rows, and as many again for every _POSTS_PER_STEP posts that it writes.
 # This keeps up with new posts, and adds little to any transaction.
@@ -22,8 +23,7 @@ DELETE FROM posts WHERE author = ?1 AND position IN
 """
 
 
-@dataclass(slots=True)
-class Retention:
+class Retention(Struct):
     """The retention numbers of the table meta (schema.py)."""
 
     gone_position: int = 0

@@ -3,6 +3,9 @@
 Commits do not wait for the disk (WAL, synchronous=NORMAL). A kill loses nothing that was committed. A power cut takes
 the file back to an earlier transaction. In both cases, the log is replayed from `applied_index`, which is part of every
 transaction. So the log may be compacted only up to the index that `checkpoint` returned.
+
+Because the log is durable, clients can get their answers before SQLite commits. Many small batches then share one
+transaction. Readers and checkpoints commit it first, so they see every entry that was applied.
 """
 
 import contextlib
@@ -12,10 +15,11 @@ import shutil
 import sqlite3
 import threading
 from collections.abc import Iterator, Sequence
-from dataclasses import astuple
 from itertools import chain
 from pathlib import Path
 from typing import Self
+
+from msgspec import structs
 
 from tinysns.domain.writes import Effect
 from tinysns.runtime.log_limit import LogLimit
@@ -75,17 +79,20 @@ _MAX_TIME = (1 << 63) - 1
 class StateMachine:
     """The state of one master.
 
-    Call `apply` and `install` from one thread at a time. `checkpoint`, `copy_to` and the properties are thread-safe.
-    After an sqlite3.Error or OSError from any of them, the disk cannot be trusted: stop the process (ARCHITECTURE.md,
-    rule 8).
+    Call `apply` and `install` from one thread at a time. `commit`, `checkpoint`, `copy_to` and the properties are
+    thread-safe. After an sqlite3.Error or OSError from any of them, the disk cannot be trusted: stop the process
+    (ARCHITECTURE.md, rule 8).
     """
 
     def __init__(self, folder: Path, cluster_id: str) -> None:
         """Use `open` or `create` instead."""
         self._folder = folder
         self._cluster_id = cluster_id
-        self._applied_index = self._installed_index = 0
-        self._broken = self._unreadable_logged = False
+        self._applied_index = self._committed_index = self._installed_index = 0
+        self._changes: Changes | None = None  # of the open transaction
+        self._failure: BaseException | None = None  # set if the ledger is ahead of the file for good
+        self._writing = threading.Lock()  # guards the ledger and the open transaction
+        self._unreadable_logged = False
         self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
         self._switching = threading.Lock()
@@ -141,6 +148,8 @@ class StateMachine:
             raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
 
     def close(self) -> None:
+        if self._failure is None:
+            self.commit()
         with self._switching:
             self._opened.close()
 
@@ -150,7 +159,7 @@ class StateMachine:
 
     @property
     def applied_index(self) -> int:
-        """The log index up to which all entries are committed in SQLite."""
+        """The log index up to which all entries are applied. Readers see them all."""
         return self._applied_index
 
     @property
@@ -163,33 +172,34 @@ class StateMachine:
         """The log index of the snapshot that this state began with; 0 if it began empty."""
         return self._installed_index
 
-    def apply(self, entries: Sequence[tuple[int, bytes]], applied_index: int) -> list[Effect]:
+    def apply(self, entries: Sequence[tuple[int, bytes]], applied_index: int, *, commit: bool = True) -> list[Effect]:
         """Apply entries (index, bytes) in log order, in one transaction. Return the effects of their commands.
 
         Skip entries that are in the state already. Afterwards the state is at the argument `applied_index`. This can be
-        after the last entry, because raft has entries of its own. Raise StateLocked if another process holds a lock.
-        Then nothing has changed, and you can try again.
+        after the last entry, because raft has entries of its own. Without `commit`, the transaction stays open.
+
+        Raise StateLocked if another process holds a lock. Then nothing has changed, and you can try again.
         """
-        if self._broken:
-            raise StateError("an earlier write to the state failed; restart this master to replay the log")
-        if applied_index <= self._applied_index:
-            return []
-        decoded = [(index, decode_entry(data)) for index, data in entries if index > self._applied_index]
-        self._begin()
-        changes = Changes()
-        effects: list[Effect] = []
-        # If an exception follows, the ledger is ahead of the file.
-        self._broken = True
-        for index, entry in decoded:
-            effects += self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
-            if entry.unreadable:
-                self._log_unreadable(index)
-        self._ledger.forget_expired(applied_index, changes)
-        with _translate_damage(self._opened.path):
-            self._write(changes, applied_index)
-        self._broken = False
-        self._applied_index = applied_index
-        return effects
+        with self._writing:
+            if self._failure is not None:
+                raise self._failure
+            if applied_index <= self._applied_index:
+                return []
+            if self._changes is None:
+                with _translate_locks(self._opened.path):
+                    self._opened.writer.execute("BEGIN IMMEDIATE")  # takes the lock, so that `commit` finds none
+                self._changes = Changes()
+            effects = self._execute(entries, self._changes)
+            if commit:
+                self._commit(applied_index)
+            self._applied_index = applied_index
+            return effects
+
+    def commit(self) -> None:
+        """Commit the transaction that `apply` has left open, if there is one."""
+        if self._committed_index < self._applied_index:  # otherwise, do not wait for a large batch in another thread
+            with self._writing:
+                self._commit(self._applied_index)
 
     def checkpoint(self) -> int:
         """Make the state durable. Return the log index up to which it survives a power cut.
@@ -204,16 +214,17 @@ class StateMachine:
         (https://www.sqlite.org/wal.html#ckpt).
         """
         with self._switching:
-            applied_index = self._applied_index
+            self.commit()
+            durable_index = self._committed_index
             opened = self._opened
             sync_file(opened.write_ahead_log)
-            if self._applied_index > opened.copied_index:
+            if self._committed_index > opened.copied_index:
                 # If writers and readers never pause, only TRUNCATE resets the file.
                 is_long = opened.write_ahead_log.stat().st_size > WAL_LIMIT_BYTES
                 opened.copy_to_database("TRUNCATE" if is_long else "PASSIVE")
                 if is_long:
                     self._log_readers(opened)
-            return applied_index
+            return durable_index
 
     def copy_to(self, target: Path) -> int:
         """Write a synced snapshot to a new file, while entries are still applied. Return its applied index."""
@@ -225,11 +236,12 @@ class StateMachine:
 
     def install(self, file: Staged, step: Step = no_step) -> None:
         """Replace the state with a staged snapshot. This is atomic, also across a crash, and durable on return."""
+        self.commit()
         old = self._opened
         database = put_in_force(self._folder, file.folder, file.applied_index, step)
         new = _Opened(database, self._cluster_id)
         step("opened")
-        with self._switching:
+        with self._switching, self._writing:
             self._use(new)
             old.close()
         # Remove the old file last: a reader that opens it during the removal must find that another file is in force.
@@ -238,9 +250,8 @@ class StateMachine:
 
     def _use(self, opened: "_Opened") -> None:
         self._ledger = opened.load_ledger()
-        self._applied_index = read_applied_index(opened.writer)
+        self._applied_index = self._committed_index = read_applied_index(opened.writer)
         self._installed_index = read_installed_index(opened.writer)
-        self._broken = False
         self._opened = opened
 
     def _log_readers(self, opened: "_Opened") -> None:
@@ -260,9 +271,33 @@ class StateMachine:
                 index,
             )
 
-    def _begin(self) -> None:
-        with _translate_locks(self._opened.path):
-            self._opened.writer.execute("BEGIN IMMEDIATE")
+    def _execute(self, entries: Sequence[tuple[int, bytes]], changes: Changes) -> list[Effect]:
+        effects: list[Effect] = []
+        try:
+            for index, data in entries:
+                if index > self._applied_index:
+                    entry = decode_entry(data)
+                    effects += self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
+                    if entry.unreadable:
+                        self._log_unreadable(index)
+        except BaseException as e:  # no reader may commit a part of an entry
+            self._failure = e
+            raise
+        return effects
+
+    def _commit(self, applied_index: int) -> None:
+        if self._failure is not None:
+            raise self._failure
+        if self._changes is None:
+            return
+        try:
+            self._ledger.forget_expired(applied_index, self._changes)
+            with _translate_damage(self._opened.path):
+                self._write(self._changes, applied_index)
+        except BaseException as e:  # if a reader gets this error, the applier must get it as well
+            self._failure = e
+            raise
+        self._changes, self._committed_index = None, applied_index
 
     def _write(self, changes: Changes, applied_index: int) -> None:
         database = self._opened.writer
@@ -290,7 +325,7 @@ class StateMachine:
         database.execute(
             "UPDATE meta SET applied_index = ?, forgotten_index = ?,"
             " gone_position = ?, mark_position = ?, marked_posts = ?",
-            (applied_index, sessions.forgotten_index, *astuple(retention)),
+            (applied_index, sessions.forgotten_index, *structs.astuple(retention)),
         )
         database.execute("COMMIT")
 

@@ -16,6 +16,9 @@ class Source(Protocol):
 
     def database(self) -> Path: ...
 
+    def commit(self) -> None:
+        """Make all applied entries visible in that file."""
+
 
 @dataclass(frozen=True, slots=True)
 class ReadView:
@@ -41,6 +44,7 @@ class Views:
     @contextmanager
     def view(self) -> Iterator[ReadView]:
         """Open a read transaction. Raise sqlite3.Error."""
+        self._source.commit()
         connection, applied_index = self._begin()
         try:
             yield ReadView(connection.database, applied_index)
