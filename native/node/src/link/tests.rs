@@ -454,6 +454,23 @@ fn what_a_peer_said_before_its_end_counts() {
 }
 
 #[test]
+fn a_dead_peer_is_not_dialed_during_the_election() {
+    let mut one = Side::new(1, 10, &[]);
+    let mut two = Side::new(2, 20, &[(1, one.address)]);
+    until("linked", || {
+        spin_all(&mut [&mut one, &mut two]);
+        two.linked() == [(1, 10)]
+    });
+    two.pass(Timing::default().redial);
+    let peer = two.links.linked().next().expect("it is linked");
+    two.links.ended(peer, &mut two.turn);
+    two.spin();
+    assert!(two.links.connections.is_empty());
+    two.pass(Timing::default().redial);
+    assert_eq!(two.links.connections.len(), 1);
+}
+
+#[test]
 fn a_quiet_link_is_kept_alive() {
     let mut side = Side::new(1, 10, &[]);
     let mut raw = Raw::greeted(&mut side, 2, 1);
