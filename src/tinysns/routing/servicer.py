@@ -18,8 +18,8 @@ from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
 
 # Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
-# report at once, while the processors are busy.
-ANSWER_EVERY_SECONDS = 0.5
+# report at once, while the processors are busy. This is just below the interval of their regular reports.
+ANSWER_EVERY_SECONDS = 0.95
 
 
 class RouterService(router_pb2_grpc.RouterServicer):
