@@ -18,10 +18,10 @@ from tinysns.master.member_changes import Members
 from tinysns.master.member_data import mark_damage, open_member, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
-from tinysns.rpc.server import PortInUse, Server
+from tinysns.rpc.server import Server
 from tinysns.rpc.tls import ROUTER, opener
 from tinysns.runtime import metrics, recent_log
-from tinysns.runtime.process import CannotStart, Process
+from tinysns.runtime.process import Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.sns.services import Services
@@ -106,11 +106,8 @@ class Master:
             self._router_links,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
-        try:
-            plain = [settings.listen] if settings.plaintext else []
-            await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
-        except PortInUse as e:
-            raise CannotStart(str(e)) from e
+        plain = [settings.listen] if settings.plaintext else []
+        await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())
         services.counters.on_streams = self._streams_changed
         self._router_links.start(self._tasks)

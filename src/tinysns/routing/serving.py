@@ -10,7 +10,7 @@ from tinysns.routing import course_routes
 from tinysns.routing.policy import Routing
 from tinysns.routing.proxy import Proxy
 from tinysns.routing.servicer import RouterService
-from tinysns.rpc.server import PortInUse, Server
+from tinysns.rpc.server import Server
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import RouterSettings
@@ -44,10 +44,7 @@ class RoutingServer:
         handlers.add_generic_rpc_handlers((*course_routes.handlers(self.routing), *self.gateway.handlers()))
         names = (_OWN_SERVICE, *course_routes.CALLS, *self.gateway.names)
         plain = [address] if self._settings.plaintext else []
-        try:
-            await self._server.start(plain, names, own.tls_addresses.get(address, ""))
-        except PortInUse as e:
-            raise CannotStart(str(e)) from e
+        await self._server.start(plain, names, own.tls_addresses.get(address, ""))
         self._tasks.start("silence", self.routing.watch_silence())
         await self._server.set_serving(True)
         if self._settings.zookeeper:

@@ -13,6 +13,7 @@ from tinysns.rpc.callers import CALLERS, Guard, Handler
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.lost_hosts import ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
+from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Tls
 from tinysns.runtime.tasks import Tasks
 
@@ -58,10 +59,6 @@ def _bounded_connections() -> Options:
     """
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return (("grpc.max_allowed_incoming_connections", min(MOST_CONNECTIONS, descriptors // 8)),)
-
-
-class PortInUse(Exception):
-    """The server cannot listen on an address. The text of the exception names it and suggests what to check."""
 
 
 class Handlers:
@@ -155,7 +152,7 @@ class Server:
     async def start(self, addresses: Sequence[str], services: Sequence[str], tls_address: str = "") -> None:
         """Listen on all `addresses` ("10.0.0.1:3011", "unix:/run/x.sock"), and on `tls_address` for clients over TLS.
 
-        Raise PortInUse, or CannotStart if the certificates cannot be used.
+        Raise CannotStart if an address or the certificates cannot be used.
         """
         names = (*services, health.SERVICE_NAME, reflection.SERVICE_NAME)
         for address in addresses:
@@ -176,7 +173,7 @@ class Server:
         try:
             number = port.add_secure_port(address, credentials) if credentials else port.add_insecure_port(address)
         except RuntimeError as e:
-            raise PortInUse(
+            raise CannotStart(
                 f"cannot listen on {address}: another process uses that port, or this host lacks that address;"
                 f" see `ss -ltnp` and the settings"
             ) from e

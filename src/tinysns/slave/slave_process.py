@@ -14,7 +14,7 @@ from google.protobuf.message import DecodeError
 from tinysns import __version__
 from tinysns.domain.supervision import Rules
 from tinysns.rpc.failures import AnyContext
-from tinysns.rpc.server import PortInUse, Server
+from tinysns.rpc.server import Server
 from tinysns.runtime import failed_starts, metrics, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.metrics import Figure
@@ -98,8 +98,6 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
         _receive_heartbeats(local, watcher)
         (runtime / MARK_NAME).unlink(missing_ok=True)
         recent_log.keep(runtime, "slave")
-    except PortInUse as e:
-        raise CannotStart(str(e)) from e
     except OSError as e:
         raise CannotStart(
             no_access(e) or f"cannot use the runtime folder {runtime}: {e.strerror}; check its owner"
