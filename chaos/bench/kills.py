@@ -33,7 +33,9 @@ def kill_available(session: BenchContext) -> None:
             run.move_followers(cluster.standby(n).address)
             victim = cluster.leader()
             time.sleep(_FAULT_FREE_SECONDS + random.uniform(0, _JITTER_SECONDS))  # posts without a fault
-            kills.append((*cluster.kill_leader(victim), cluster.wait_serving(victim)))
+            times = cluster.kill_leader(victim)
+            time.sleep(FAULT_NS / 1e9)  # as for the baseline: polling would take processor time from the failover
+            kills.append((*times, cluster.wait_serving(victim)))
         time.sleep(_FAULT_FREE_SECONDS)  # until the wait after the last kill has ended
     acknowledged = run.seen.writers[0].answered_ns
     delivered = run.seen.followers[0].received_ns
