@@ -18,6 +18,7 @@ from chaos.bench import checkout
 from chaos.bench.baselines import BASELINES
 from chaos.bench.bench_context import QUICK, Bench, BenchContext, Effort, Lost
 from chaos.bench.busy import busy
+from chaos.bench.course_streams import course_streams
 from chaos.bench.idle import idle, idle_streams
 from chaos.bench.kills import frozen_python, kill_available, restart_to_serving
 from chaos.bench.measure import Sink, entries, lines, ratios, write_summary
@@ -35,6 +36,7 @@ BENCHES: dict[str, Bench] = {
     "busy_posts": busy_posts,
     "available_kill_write_gap": kill_available,
     "available_kill_timeline_gap": kill_available,
+    "course_streams": course_streams,
     "posts_per_second": posts_per_second,
     "restart_to_serving_ms": restart_to_serving,
     "busy": busy,

@@ -1,0 +1,61 @@
+"""Measures the timelines of course clients (csce438), on the port of the router and on that of the leader."""
+
+import asyncio
+import time
+
+import grpc
+
+from chaos.bench.bench_context import BenchContext, Lost, unique_name
+from chaos.cannot_run import CannotRun
+from chaos.waiting import complete
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.csce438.sns_pb2 import Message, Request
+from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
+
+_PAUSE_SECONDS = 0.01
+_BURST_FACTOR = 20  # a burst has so many times the single posts
+_MOST_SECONDS = 600.0
+
+
+def course_streams(session: BenchContext) -> None:
+    """Add the latency of single posts to a follower, and the rate of a burst. Raises Lost, CannotRun."""
+    ports = {"router": session.cluster.inventory.router_addresses[0], "master": session.cluster.leader().address}
+    for name, address in ports.items():
+        try:
+            waits_ms, rate = complete(_measure(address, unique_name("course"), session.effort.bare_echoes))
+        except grpc.aio.AioRpcError as e:
+            raise CannotRun(f"a course client of {address} failed: {e.details()}") from e
+        session.sink.add(f"course_{name}_post_ms", "ms", waits_ms)
+        session.sink.add(f"course_{name}_posts_per_second", "posts/s", [rate])
+
+
+async def _measure(address: str, author: str, singles: int) -> tuple[list[float], float]:
+    async with open_channel(address) as channel:
+        service, reader = SNSServiceStub(channel), f"{author}-reader"
+        posting, reading = service.Timeline(timeout=_MOST_SECONDS), service.Timeline(timeout=_MOST_SECONDS)
+        for user in (author, reader):
+            await service.Login(Request(username=user))
+        await service.Follow(Request(username=reader, arguments=[author]))
+        await posting.write(Message(username=author, msg="Set Stream"))
+        await reading.write(Message(username=reader, msg="Set Stream"))
+
+        async def post(numbers: range) -> None:
+            for n in numbers:
+                await posting.write(Message(username=author, msg=str(n)))
+
+        async def read(numbers: range) -> None:
+            for n in numbers:
+                if getattr(await reading.read(), "msg", "").strip() != str(n):
+                    raise Lost(f"{reader} did not receive post {n} next")
+
+        async def seconds_for(numbers: range) -> float:
+            began = time.monotonic()
+            await asyncio.gather(post(numbers), read(numbers))
+            return time.monotonic() - began
+
+        waits_ms = []
+        for n in range(singles):
+            waits_ms.append(1000 * await seconds_for(range(n, n + 1)))
+            await asyncio.sleep(_PAUSE_SECONDS)
+        burst = range(singles, singles * (1 + _BURST_FACTOR))
+        return waits_ms, len(burst) / await seconds_for(burst)
