@@ -3,9 +3,7 @@
   ansible.builtin.import_playbook: invocation.yml
 
 - name: Check the inventory and the settings
-  # This matches a host with any inventory and --limit. The filter and the test make Ansible load these plugins once,
-  # and not again in each process that it forks for a task.
-  hosts: "{{ ['localhost', 'all'] | select('string') | join(':') }}"
+  hosts: localhost:all  # matches a host with any inventory and --limit
   gather_facts: false
   any_errors_fatal: true
   tasks:

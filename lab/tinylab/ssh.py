@@ -18,6 +18,7 @@ BANNER_SECONDS = 5.0  # sshd has to start a process first
 GREETING = b"SSH-2.0-"
 
 # The lab closes a kept connection when it stops the host. ServerAlive* closes it if the host ends in another way.
+# The default key exchange and cipher need several times the processor time, and this machine runs both ends.
 CONFIG = """\
 Host *
   User {user}
@@ -26,6 +27,8 @@ Host *
   UserKnownHostsFile {state}/known_hosts
   StrictHostKeyChecking yes
   GSSAPIAuthentication no
+  KexAlgorithms curve25519-sha256
+  Ciphers aes128-gcm@openssh.com
   ProxyCommand /usr/bin/python3 -ISE {state}/dial.py {switch} %h %p
   ProxyUseFdpass yes
   ControlMaster auto

@@ -16,6 +16,7 @@ from typing import Any
 import yaml
 
 ROLES = Path(__file__).resolve().parents[2] / "roles"
+_YAML_LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader  # the first is ten times as fast
 
 Spec = Mapping[str, Any]
 Values = Mapping[str, object]
@@ -62,7 +63,7 @@ def specifications() -> dict[str, Spec]:
     """Return the specifications of all settings of all roles."""
     found: dict[str, Spec] = {}
     for path in sorted(ROLES.glob("*/meta/argument_specs.yml")):
-        for entry_point in yaml.safe_load(path.read_text())["argument_specs"].values():
+        for entry_point in yaml.load(path.read_text(), _YAML_LOADER)["argument_specs"].values():
             found |= entry_point.get("options", {})
     return found
 

@@ -1,0 +1,30 @@
+"""Makes playbooks faster. Ansible finds this plugin by itself, and playbooks work the same without it.
+
+Ansible forks a worker for each task and host. Each worker would load the same plugins again. Its garbage collector
+would also write to all objects of the parent, so that the kernel must copy their memory.
+"""
+
+import gc
+from typing import Any
+
+from ansible.plugins.callback import CallbackBase
+from ansible.plugins.loader import filter_loader, lookup_loader, test_loader
+
+_LOOKUPS = ("env", "ansible.builtin.file", "ansible.builtin.template")
+_FILTERS = ("bool", "default", "first", "from_json", "join", "length", "map", "selectattr", "unique")  # the most used
+
+
+class CallbackModule(CallbackBase):
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "aggregate"
+    CALLBACK_NAME = "preload"
+
+    def v2_playbook_on_start(self, playbook: Any) -> None:
+        for name in _LOOKUPS:
+            lookup_loader.get(name, class_only=True)
+        for name in _FILTERS:
+            filter_loader.get(name)
+        test_loader.get("search")
+
+    def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
+        gc.freeze()
