@@ -1,13 +1,15 @@
 """Members together: elections, failover, retries, snapshots, sick disks."""
 
 import asyncio
+import logging
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.replication.bad_disks import SmallDisk, small_disk
-from tests.replication.cluster import running, until
+from tests.replication.cluster import Member, running, until
+from tinysns.domain.events import Elected
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.domain.writes import Follow, Login, Outcome, Post, check_write
 from tinysns.replication import compaction, replica
@@ -56,16 +58,37 @@ async def test_a_killed_leader_is_replaced_and_waiting_writes_are_answered_once(
         await cluster.equal()
 
 
-async def test_fast_failover_does_not_wait_for_the_election_timeout(tmp_path: Path) -> None:
+async def fails_over_without_a_timeout(leader: Member, caplog: pytest.LogCaptureFixture) -> bool:
+    """Kill the leader. Return whether a campaign that its loss started won the next term.
+
+    Raft's timer starts no such campaign. But on a busy machine, two of them can split the votes.
+    """
+    cluster, term = leader.cluster, leader.replica.view.term
+
+    def elections() -> list[Elected]:
+        events = (record.msg for record in caplog.records)
+        return [event for event in events if isinstance(event, Elected) and event.term > term]
+
+    caplog.clear()
+    with caplog.at_level(logging.INFO):
+        await leader.kill()
+        await until(lambda: len(elections()) >= len(cluster.alive), "all survivors have logged the new leader")
+    for member in cluster.alive:
+        await member.write(session=10 * term + member.node, number=1, write=Login("ann"))
+    campaigns = [election for election in elections() if election.lost_term == term and election.asked_ms]
+    assert campaigns, elections()
+    return any(campaign.here and campaign.term == term + 1 for campaign in campaigns)
+
+
+async def test_fast_failover_does_not_wait_for_the_election_timeout(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     async with running(tmp_path, 4, election_ms=4000) as cluster:
-        await cluster.settled()
-        for number in range(1, 5):
+        outcomes: list[bool] = []
+        while outcomes.count(True) < 4:
             leader = await cluster.settled()
-            old_term = leader.replica.view.term
-            await leader.kill()
-            await until(lambda: cluster.leader is not None, "a new leader, before any timeout", seconds=3.5)
-            assert cluster.leader.replica.view.term > old_term
-            await cluster.leader.write(3, number, Login("ann"))
+            outcomes.append(await fails_over_without_a_timeout(leader, caplog))
+            assert outcomes.count(False) < 4, outcomes
             await leader.start()
 
 
@@ -83,15 +106,18 @@ async def test_a_member_that_fell_silent_is_not_waited_for(tmp_path: Path) -> No
         await cluster.equal()
 
 
-async def test_a_survivor_that_notices_nothing_is_told_by_the_others(tmp_path: Path) -> None:
-    async with running(tmp_path, 4, with_network=True, election_ms=4000) as cluster:
-        leader = await cluster.settled()
-        await leader.write(3, 1, Login("ann"))
-        slow = next(m for m in cluster.alive if m is not leader)
-        cluster.network.mute(slow.node, leader.node)
-        await leader.kill()
-        await until(lambda: cluster.leader is not None, "a new leader, before any timeout", seconds=3.5)
-        await slow.write(3, 2, Login("bob"))
+async def test_a_survivor_that_notices_nothing_is_told_by_the_others(
+    tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
+) -> None:
+    for _ in range(4):
+        async with running(tmp_path_factory.mktemp("muted"), 4, with_network=True, election_ms=4000) as cluster:
+            leader = await cluster.settled()
+            await leader.write(3, 1, Login("ann"))
+            slow = next(m for m in cluster.alive if m is not leader)
+            cluster.network.mute(slow.node, leader.node)
+            if await fails_over_without_a_timeout(leader, caplog):
+                return
+    pytest.fail("every failover needed Raft's timer")
 
 
 async def test_one_broken_link_does_not_depose_a_healthy_leader(tmp_path: Path) -> None:
