@@ -1,6 +1,7 @@
 """Running clusters, ended whatever happens."""
 
-from collections.abc import Callable, Iterator
+import itertools
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,14 @@ from tests.integration.dying import UNDISTURBED
 from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.patient_master import PATIENT_MASTER
 from tinysns.local.local_cluster import LocalCluster
+
+CLUSTER = {
+    # A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
+    "settings": {"slave": {"silence_seconds": 4.0}, "master": {"consensus": UNDISTURBED}},
+    "run_master": PATIENT_MASTER,
+    "run_slave": FORGIVING,
+}
+_cases = itertools.count(1)
 
 
 @pytest.fixture
@@ -25,20 +34,24 @@ def make_service(tmp_path: Path) -> Iterator[Callable[..., LocalCluster]]:
 
 
 @pytest.fixture(scope="module")
-def _shared_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    # A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
-    with LocalCluster(
-        tmp_path_factory.mktemp("service"),
-        settings={"slave": {"silence_seconds": 4.0}, "master": {"consensus": UNDISTURBED}},
-        run_master=PATIENT_MASTER,
-        run_slave=FORGIVING,
-    ) as service:
+def _shared_service(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("service"), **getattr(request.module, "CLUSTER", CLUSTER)) as service:
         yield service
 
 
 @pytest.fixture
-def service(_shared_service: LocalCluster) -> LocalCluster:
-    """Four hosts, the same for all tests of a file: users should have names of their own. What was killed is started
-    again before the next test; `ready` waits until it serves."""
+async def service(_shared_service: LocalCluster) -> AsyncIterator[LocalCluster]:
+    """A cluster that is ready. All tests of a file share it, and the file can set its options in `CLUSTER`.
+
+    Processes that an earlier test has killed run again. No slave or router may end by itself.
+    """
     _shared_service.start()
-    return _shared_service
+    await _shared_service.ready()
+    yield _shared_service
+    _shared_service.check_processes()
+
+
+@pytest.fixture
+def tag() -> str:
+    """A prefix for user names that no other test has."""
+    return f"case{next(_cases)}."

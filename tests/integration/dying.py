@@ -1,10 +1,9 @@
 """Services whose masters die when a test says so, and the proof that one died there and nowhere else."""
 
-import contextlib
 import json
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from tests.integration.faulty_master import DIE_AT, DIED_AT
 from tests.integration.forgiving_slave import FORGIVING
@@ -16,14 +15,11 @@ UNDISTURBED = {"disk_stall_ms": 5000, "election_ms": 1500}
 Leadership then moves by itself."""
 
 
-@contextlib.contextmanager
-def mortal_service(folder: Path, **slave_settings: float) -> Iterator[LocalCluster]:
-    """Three hosts with masters of faulty_master.py, started. Who leads does so until it dies, on a slow disk, too."""
+def mortal_cluster(**slave_settings: float) -> dict[str, Any]:
+    """Return options for a LocalCluster with masters of faulty_master.py. Its leader leads until it dies."""
     run_master = (str(Path(__file__).with_name("faulty_master.py")),)
     settings = {"master": {"consensus": UNDISTURBED}, "slave": slave_settings}
-    with LocalCluster(folder, 3, settings=settings, run_master=run_master, run_slave=FORGIVING) as service:
-        service.start()
-        yield service
+    return {"hosts": 3, "settings": settings, "run_master": run_master, "run_slave": FORGIVING}
 
 
 @dataclass(frozen=True)

@@ -24,8 +24,6 @@ async def everybody_names(service: LocalCluster, routers: Iterable[str], leader:
 
 
 async def test_every_router_says_the_same_and_knows_the_others(service: LocalCluster) -> None:
-    await service.ready()
-
     async def agreed() -> bool:
         routes = [await service.route(router) for router in service.routers]
         return all(r is not None and r == routes[0] and tuple(r.routers) == service.routers for r in routes)
@@ -49,7 +47,6 @@ async def test_new_clients_get_in_through_backup_routers_while_connected_ones_no
 
 
 async def test_backup_routers_alone_follow_a_failover(service: LocalCluster) -> None:
-    await service.ready()
     leader = await service.leader()
     backup_routers = service.backup_routers.values()
     await everybody_names(service, backup_routers, leader)
@@ -62,7 +59,6 @@ async def test_backup_routers_alone_follow_a_failover(service: LocalCluster) -> 
 
 
 async def test_a_course_client_may_take_a_backup_router_for_the_server(service: LocalCluster) -> None:
-    await service.ready()
     service.kill("router")
     for backup_router in service.backup_routers.values():
         async with grpc.aio.insecure_channel(backup_router) as channel:
@@ -71,7 +67,6 @@ async def test_a_course_client_may_take_a_backup_router_for_the_server(service: 
 
 
 async def test_status_needs_one_router_to_find_all(service: LocalCluster) -> None:
-    await service.ready()
     status = await cluster_status([service.backup_routers["h3"]])
     assert [r.address for r in status.routers] == [service.router]
     assert {d.name: d.address for d in status.backup_routers} == service.backup_routers

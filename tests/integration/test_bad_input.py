@@ -39,44 +39,42 @@ def test_a_misspelt_setting(process: str, make_service: Callable[..., LocalClust
     assert_one_sentence(run(f"tinysns.{process}", str(path)), "lisen")
 
 
-def test_a_master_that_was_never_founded(make_service: Callable[..., LocalCluster]) -> None:
+@pytest.fixture
+def created(make_service: Callable[..., LocalCluster]) -> Path:
+    """The folder of a cluster that has never run."""
     service = make_service(3)
     service.create()
-    shutil.rmtree(service.folder / "h1/data")
-    (service.folder / "h1/data").mkdir()
-    assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "no member", "deploy.yml")
+    return service.folder
 
 
-def test_a_data_folder_that_is_not_there(make_service: Callable[..., LocalCluster]) -> None:
-    service = make_service(3)
-    service.create()
-    shutil.rmtree(service.folder / "h1/data")
-    assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "h1/data is missing", "mount")
+def test_a_master_that_was_never_founded(created: Path) -> None:
+    shutil.rmtree(created / "h1/data")
+    (created / "h1/data").mkdir()
+    assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "no member", "deploy.yml")
 
 
-async def test_a_second_master_on_the_same_host(service: LocalCluster) -> None:
-    await service.ready()
+def test_a_data_folder_that_is_not_there(created: Path) -> None:
+    shutil.rmtree(created / "h1/data")
+    assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "h1/data is missing", "mount")
+
+
+def test_a_second_master_on_the_same_host(service: LocalCluster) -> None:
     second = run("tinysns.master", str(service.folder / "h1/master.toml"))
     assert_one_sentence(second, "another master runs", str(service.master_pid("h1")))
 
 
-async def test_a_port_that_is_in_use(service: LocalCluster) -> None:
-    await service.ready()
+def test_a_port_that_is_in_use(service: LocalCluster) -> None:
     assert_one_sentence(run("tinysns.router", str(service.folder / "router.toml")), service.router, "uses that port")
 
 
-def test_data_of_another_member(make_service: Callable[..., LocalCluster]) -> None:
-    service = make_service(3)
-    service.create()
-    (service.folder / "h1/data").rename(service.folder / "h1/kept")
-    (service.folder / "h2/data").rename(service.folder / "h1/data")
-    assert_one_sentence(run("tinysns.master", str(service.folder / "h1/master.toml")), "node 2", "node 1")
+def test_data_of_another_member(created: Path) -> None:
+    (created / "h1/data").rename(created / "h1/kept")
+    (created / "h2/data").rename(created / "h1/data")
+    assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "node 2", "node 1")
 
 
-def test_a_founded_member_is_not_founded_again_by_an_invitation(make_service: Callable[..., LocalCluster]) -> None:
-    service = make_service(3)
-    service.create()
-    done = run("tinysns.master", "found", "--invite", "another", str(service.folder / "h1/master.toml"))
+def test_a_founded_member_is_not_founded_again_by_an_invitation(created: Path) -> None:
+    done = run("tinysns.master", "found", "--invite", "another", str(created / "h1/master.toml"))
     assert_one_sentence(done, "founded already", "local")
 
 

@@ -8,7 +8,7 @@ generated from the proto files alone ask a router where to go, and go there.
 import asyncio
 import random
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import grpc
@@ -24,6 +24,7 @@ TIMELINES, FEWEST, MOST = 400, 50, 200
 RELAYED = 80
 READER = "reader"
 IDLE_HEARTBEAT_MS = 5000
+CLUSTER = {"settings": {"router": {"policy": "balanced"}}}
 
 
 class RawClients:
@@ -76,19 +77,11 @@ class RawClients:
         await asyncio.gather(*(one(timeline) for timeline in self._timelines.pop(dead)))
 
 
-@pytest.fixture(scope="module")
-def _balanced(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    with LocalCluster(tmp_path_factory.mktemp("balanced"), settings={"router": {"policy": "balanced"}}) as service:
-        yield service
-
-
 @pytest.fixture
-async def balanced(_balanced: LocalCluster) -> LocalCluster:
+async def balanced(service: LocalCluster) -> LocalCluster:
     """The same for all tests, each of which finds it without a single timeline."""
-    _balanced.start()
-    await _balanced.ready()
-    await open_streams(_balanced, 0)
-    return _balanced
+    await open_streams(service, 0)
+    return service
 
 
 @asynccontextmanager

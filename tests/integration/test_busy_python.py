@@ -8,13 +8,14 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from chaos.bench.signpost import Signpost
-from tests.integration.dying import mortal_service
+from tests.integration.dying import mortal_cluster
 from tests.integration.faulty_master import GATE
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import LocalCluster, until
 
 POSTS = 50
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0)  # the answers are to come from the standby that was asked
+CLUSTER = mortal_cluster(silence_seconds=600.0)
 
 
 def waits_for_a_lock(pid: int) -> bool:
@@ -37,20 +38,18 @@ async def standing_still(service: LocalCluster, name: str) -> AsyncIterator[None
         yield
 
 
-async def test_other_masters_serve_as_if_nothing_had_happened(tmp_path: Path) -> None:
-    with mortal_service(tmp_path, silence_seconds=600.0) as service:
-        await service.ready()
-        leader = await service.leader()
-        standbys = [address for name, address in service.masters.items() if name != leader]
-        before = [await service.master_status(name) for name in service.names]
-        async with Signpost(standbys) as signpost, Client([signpost.address], limits=PATIENT) as client:
-            session = client.session()
-            await session.login("ann")
-            async with standing_still(service, leader):
-                for _ in range(POSTS):
-                    await session.post("ann", ["still here"])
-                assert await service.master_status(leader, 1.0) is None, "its Python stands still"
-        assert await service.leader() == leader
-        after = [await service.master_status(name) for name in service.names]
-        assert {s.term for s in after} == {s.term for s in before}, "nobody was elected"
-        assert {s.pid for s in after} == {s.pid for s in before}, "nobody was killed"
+async def test_other_masters_serve_as_if_nothing_had_happened(service: LocalCluster) -> None:
+    leader = await service.leader()
+    standbys = [address for name, address in service.masters.items() if name != leader]
+    before = [await service.master_status(name) for name in service.names]
+    async with Signpost(standbys) as signpost, Client([signpost.address], limits=PATIENT) as client:
+        session = client.session()
+        await session.login("ann")
+        async with standing_still(service, leader):
+            for _ in range(POSTS):
+                await session.post("ann", ["still here"])
+            assert await service.master_status(leader, 1.0) is None, "its Python stands still"
+    assert await service.leader() == leader
+    after = [await service.master_status(name) for name in service.names]
+    assert {s.term for s in after} == {s.term for s in before}, "nobody was elected"
+    assert {s.pid for s in after} == {s.pid for s in before}, "nobody was killed"

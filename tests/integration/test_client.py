@@ -15,26 +15,13 @@ from tinysns.local.local_cluster import LocalCluster, until
 
 # The slave of a stopped master kills it only after that, so that here the client is on its own.
 PATIENT = {"silence_seconds": 600.0}
-
-
-@pytest.fixture(scope="module")
-def _patient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    folder = tmp_path_factory.mktemp("patient")
-    with LocalCluster(folder, 3, settings={"slave": PATIENT}, run_slave=FORGIVING) as service:
-        yield service
-
-
-@pytest.fixture
-def patient(_patient: LocalCluster) -> LocalCluster:
-    """The same for all tests."""
-    _patient.start()
-    return _patient
+CLUSTER = {"hosts": 3, "settings": {"slave": PATIENT}, "run_slave": FORGIVING}
 
 
 @pytest.fixture(params=["available", "balanced"])
 def under_each_policy(request: pytest.FixtureRequest, make_service: Callable[..., LocalCluster]) -> LocalCluster:
     if request.param == "available":
-        return request.getfixturevalue("patient")
+        return request.getfixturevalue("service")
     routing = {"policy": request.param, "plaintext": False}
     service = make_service(settings={"slave": PATIENT, "router": routing, "master": {"plaintext": False}})
     service.start()
@@ -71,9 +58,8 @@ async def test_a_session_goes_on_when_its_master_stops_amid_writes_that_it_does_
             assert received == texts
 
 
-async def test_a_timeline_goes_on_when_its_master_stops(patient: LocalCluster) -> None:
-    await patient.ready()
-    async with patient.client() as client:
+async def test_a_timeline_goes_on_when_its_master_stops(service: LocalCluster) -> None:
+    async with service.client() as client:
         session = client.session()
         await session.login("cem")
         await session.login("dan")
@@ -81,55 +67,52 @@ async def test_a_timeline_goes_on_when_its_master_stops(patient: LocalCluster) -
         async with aclosing(client.timeline("dan")) as posts:
             await session.post("cem", ["before"])
             assert (await anext(posts)).text == "before"
-            name = await patient.leader()
-            with stopped(patient.master_pid(name)):
+            name = await service.leader()
+            with stopped(service.master_pid(name)):
                 await session.post("cem", ["after"])
                 assert (await asyncio.wait_for(anext(posts), 60)).text == "after"
 
 
-async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(patient: LocalCluster) -> None:
-    await patient.ready()
-    async with patient.client() as client:
-        with stopped(patient.pid("router")):
-            leader = await patient.leader()
-            patient.kill_master(leader)
+async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(service: LocalCluster) -> None:
+    async with service.client() as client:
+        with stopped(service.pid("router")):
+            leader = await service.leader()
+            service.kill_master(leader)
 
             async def told() -> bool:
-                return client.route.leader not in ("", patient.client_masters[leader])
+                return client.route.leader not in ("", service.client_masters[leader])
 
             await until(told, "the client hears of the next leader from a backup router")
 
 
 async def test_new_clients_do_not_wait_for_a_router_that_is_down(
-    patient: LocalCluster, monkeypatch: pytest.MonkeyPatch
+    service: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(routes, "_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
-    await patient.ready()
-    with stopped(patient.pid("router")):
-        async with patient.client() as client:
-            assert client.route.routers == patient.client_routers
-    patient.kill("router")
-    async with patient.client() as client:
-        assert client.route.routers == patient.client_routers
+    with stopped(service.pid("router")):
+        async with service.client() as client:
+            assert client.route.routers == service.client_routers
+    service.kill("router")
+    async with service.client() as client:
+        assert client.route.routers == service.client_routers
 
 
-async def test_after_the_cluster_was_founded_again_clients_need_no_restart(patient: LocalCluster) -> None:
-    await patient.ready()
-    async with patient.client() as client:
+async def test_after_the_cluster_was_founded_again_clients_need_no_restart(service: LocalCluster) -> None:
+    async with service.client() as client:
         session = client.session()
         await session.login("ann")
         for _ in range(3):  # terms that the next cluster takes a while to reach
-            await transfer_leadership(patient.masters[await patient.leader()], patient.to_master)
-        await until(lambda: _knows_the_leader(client, patient), "the client knows the leader")
+            await transfer_leadership(service.masters[await service.leader()], service.to_master)
+        await until(lambda: _knows_the_leader(client, service), "the client knows the leader")
         old_term = client.route.term
-        patient.end()
-        for name in patient.names:
-            (patient.folder / name / "data").rename(patient.folder / name / "old")
-            (patient.folder / name / "data").mkdir()
-        patient.start()
-        await patient.ready()
+        service.end()
+        for name in service.names:
+            (service.folder / name / "data").rename(service.folder / name / "old")
+            (service.folder / name / "data").mkdir()
+        service.start()
+        await service.ready()
         await session.login("eve")
-        await until(lambda: _knows_the_leader(client, patient), "the client knows the leader of the new cluster")
+        await until(lambda: _knows_the_leader(client, service), "the client knows the leader of the new cluster")
         assert client.route.term < old_term
         assert (await client.list("eve")).users == ("eve",)
         with pytest.raises(CursorAhead, match="begin again from 0"):

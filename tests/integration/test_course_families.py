@@ -1,9 +1,8 @@
 """Each family of the course's clients, from its proto files alone: from the routing call to a timeline that works."""
 
-import asyncio
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 from typing import Any
@@ -15,6 +14,9 @@ from tests.course_replies import REPLIES, UNFOLLOW
 from tests.integration.course_clients import EDITION2026, MESSENGER, SNS, Interface, User, ask
 from tests.integration.course_scenarios import users
 from tinysns.local.local_cluster import LocalCluster, until
+
+# Only clients that log in twice notice this setting.
+CLUSTER = {"hosts": 3, "settings": {kind: {"single_login": True} for kind in ("master", "router")}}
 
 
 @dataclass(frozen=True)
@@ -61,23 +63,12 @@ FAMILIES = (
 )
 
 
-@pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """A service for all of them. Nobody of a family notices that it wants a single login, who does not log in twice."""
-    single = {"single_login": True}
-    service = LocalCluster(tmp_path_factory.mktemp("families"), 3, settings={"master": single, "router": single})
-    service.start()
-    asyncio.run(service.ready())
-    yield service
-    service.end()
-
-
 @pytest.mark.parametrize("where", ["router", "backup router"])
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
-async def test_from_the_routing_call_to_a_timeline(shared: LocalCluster, family: Family, where: str) -> None:
-    asked = shared.router if where == "router" else next(iter(shared.backup_routers.values()))
+async def test_from_the_routing_call_to_a_timeline(service: LocalCluster, family: Family, where: str) -> None:
+    asked = service.router if where == "router" else next(iter(service.backup_routers.values()))
     address = await routed(family, asked)
-    assert address in shared.routers, "a router that proxies"
+    assert address in service.routers, "a router that proxies"
     number = 1000 * (FAMILIES.index(family) + 1) + len(where)
     ann, bob = str(number), str(number + 1)  # some families have numbers for names
     words = REPLIES[family.dialect]
@@ -94,36 +85,36 @@ async def test_from_the_routing_call_to_a_timeline(shared: LocalCluster, family:
         assert await reader.unfollow(ann) == words["unfollow not followed"]
 
 
-async def test_timelines_of_all_families_survive_the_death_of_the_available_master(shared: LocalCluster) -> None:
+async def test_timelines_of_all_families_survive_the_death_of_the_available_master(service: LocalCluster) -> None:
     async with AsyncExitStack() as stack:
         open_timelines = []
         for number, family in enumerate(FAMILIES):
             ann, bob = str(90_000 + 2 * number), str(90_001 + 2 * number)
-            address = await routed(family, shared.router)
+            address = await routed(family, service.router)
             author, reader = await stack.enter_async_context(users(family.interface, address, ann, bob))
             await reader.follow(ann)
             writing = await stack.enter_async_context(author.timeline())
             reading = await stack.enter_async_context(reader.timeline())
             open_timelines.append((ann, writing, reading))
-        os.kill(shared.master_pid(await shared.leader()), signal.SIGKILL)
+        os.kill(service.master_pid(await service.leader()), signal.SIGKILL)
         for _, writing, _ in open_timelines:
             await writing.type("one", "two")
         for ann, _, reading in open_timelines:
             assert await reading.read(2) == [(ann, "one"), (ann, "two")]
-    await shared.ready()
+    await service.ready()
 
 
-async def test_the_server_that_was_given_answers_a_ping(shared: LocalCluster) -> None:
-    for address in (*shared.routers, *shared.masters.values()):
+async def test_the_server_that_was_given_answers_a_ping(service: LocalCluster) -> None:
+    for address in (*service.routers, *service.masters.values()):
         async with grpc.aio.insecure_channel(address) as channel:
             await ask(channel, "/csce438.SNSService/Ping")
 
 
-async def test_users_of_all_families_see_each_other(shared: LocalCluster) -> None:
-    async with users(SNS, shared.router, "author") as (author,), AsyncExitStack() as stack:
+async def test_users_of_all_families_see_each_other(service: LocalCluster) -> None:
+    async with users(SNS, service.router, "author") as (author,), AsyncExitStack() as stack:
         readings = []
         for number, family in enumerate(FAMILIES):
-            (reader,) = await stack.enter_async_context(users(family.interface, shared.router, f"reader{number}"))
+            (reader,) = await stack.enter_async_context(users(family.interface, service.router, f"reader{number}"))
             await reader.follow(author.name)
             readings.append(await stack.enter_async_context(reader.timeline()))
         writing = await stack.enter_async_context(author.timeline())
@@ -132,9 +123,9 @@ async def test_users_of_all_families_see_each_other(shared: LocalCluster) -> Non
             assert await reading.read(1) == [(author.name, "to all")]
 
 
-async def test_who_is_in_a_timeline_over_one_router_cannot_log_in_over_another(shared: LocalCluster) -> None:
-    others = (*shared.backup_routers.values(), shared.masters[await shared.leader()])
-    async with users(SNS, shared.router, "once") as (first,), AsyncExitStack() as stack:
+async def test_who_is_in_a_timeline_over_one_router_cannot_log_in_over_another(service: LocalCluster) -> None:
+    others = (*service.backup_routers.values(), service.masters[await service.leader()])
+    async with users(SNS, service.router, "once") as (first,), AsyncExitStack() as stack:
         async with first.timeline():
             for address in others:
                 second = User(SNS, address, "once")

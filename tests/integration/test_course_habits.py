@@ -36,8 +36,7 @@ def addresses(service: LocalCluster) -> dict[str, str]:
 
 
 @pytest.fixture(params=["router", "backup router", "master"])
-async def address(request: pytest.FixtureRequest, service: LocalCluster) -> str:
-    await service.ready()
+def address(request: pytest.FixtureRequest, service: LocalCluster) -> str:
     return addresses(service)[request.param]
 
 
@@ -74,7 +73,6 @@ async def test_a_stopped_client_reads_everything_and_posts_again(service: LocalC
                 client.kill()
                 await client.wait()
 
-    await service.ready()
     async with asyncio.TaskGroup() as group:
         for address in addresses(service).values():
             group.create_task(stop_and_continue(address))
@@ -152,7 +150,6 @@ async def test_a_deadline_ends_the_timeline_and_nothing_else(address: str) -> No
 async def test_a_timeline_ends_with_the_process_that_owns_its_port(
     service: LocalCluster, process: str, port: str
 ) -> None:
-    await service.ready()
     async with friends(addresses(service)[port]) as (ann, _), ann.timeline() as stream:
         service.kill(process)
         assert (await stream.failure()).code() is grpc.StatusCode.UNAVAILABLE

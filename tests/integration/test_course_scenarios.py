@@ -4,10 +4,9 @@ Every scenario runs at every kind of address that such a client may have: the Av
 and port 3010 of the router or of a backup router.
 """
 
-import asyncio
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
@@ -20,22 +19,7 @@ INTERFACES = ((SNS, "spring2019"), (MESSENGER, "hw2"))
 # A backup router is a router's wiring in another process, so each of the two has one interface to relay.
 DOORS = [(SNS, "available"), (SNS, "standby"), (SNS, "router")]
 DOORS += [(MESSENGER, "available"), (MESSENGER, "standby"), (MESSENGER, "backup")]
-
-
-@pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """A service for all scenarios; two restart it, and the others have users of their own."""
-    service = LocalCluster(tmp_path_factory.mktemp("course"), 3)
-    service.start()
-    asyncio.run(service.ready())
-    yield service
-    service.end()
-
-
-@pytest.fixture
-def prefix(request: pytest.FixtureRequest) -> str:
-    """Of user names: another one for each test."""
-    return f"t{request.session.items.index(request.node)}."
+CLUSTER = {"hosts": 3}
 
 
 async def addresses(service: LocalCluster) -> dict[str, str]:
@@ -53,9 +37,9 @@ async def addresses(service: LocalCluster) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(("interface", "where"), DOORS, ids=str)
-async def test_the_reply_table(shared: LocalCluster, interface: Interface, where: str, prefix: str) -> None:
+async def test_the_reply_table(service: LocalCluster, interface: Interface, where: str, tag: str) -> None:
     dialect = dict(INTERFACES)[interface]
-    await course_scenarios.reply_table(interface, dialect, (await addresses(shared))[where], prefix)
+    await course_scenarios.reply_table(interface, dialect, (await addresses(service))[where], tag)
 
 
 @pytest.mark.parametrize(("interface", "where"), DOORS, ids=str)
@@ -69,15 +53,13 @@ async def test_the_reply_table(shared: LocalCluster, interface: Interface, where
     ],
     ids=lambda scenario: scenario.__name__,
 )
-async def test_scenario(
-    shared: LocalCluster, scenario: Callable, interface: Interface, where: str, prefix: str
-) -> None:
-    await scenario(interface, (await addresses(shared))[where], prefix)
+async def test_scenario(service: LocalCluster, scenario: Callable, interface: Interface, where: str, tag: str) -> None:
+    await scenario(interface, (await addresses(service))[where], tag)
 
 
 @pytest.mark.parametrize("where", ADDRESSES)
-async def test_set_stream_with_a_newline_is_a_post(shared: LocalCluster, where: str, prefix: str) -> None:
-    await course_scenarios.set_stream_as_a_post((await addresses(shared))[where], prefix)
+async def test_set_stream_with_a_newline_is_a_post(service: LocalCluster, where: str, tag: str) -> None:
+    await course_scenarios.set_stream_as_a_post((await addresses(service))[where], tag)
 
 
 @pytest.mark.parametrize(
@@ -85,14 +67,14 @@ async def test_set_stream_with_a_newline_is_a_post(shared: LocalCluster, where: 
     [("available", "available"), ("available", "standby"), ("standby", "available"), ("router", "backup")],
 )
 async def test_users_of_both_interfaces_see_each_other(
-    shared: LocalCluster, first: str, second: str, prefix: str
+    service: LocalCluster, first: str, second: str, tag: str
 ) -> None:
-    found = await addresses(shared)
-    await course_scenarios.two_interfaces(found[first], found[second], prefix)
+    found = await addresses(service)
+    await course_scenarios.two_interfaces(found[first], found[second], tag)
 
 
-async def test_follower_info_is_the_same_everywhere(shared: LocalCluster, prefix: str) -> None:
-    await course_scenarios.follower_info(tuple((await addresses(shared)).values()), prefix)
+async def test_follower_info_is_the_same_everywhere(service: LocalCluster, tag: str) -> None:
+    await course_scenarios.follower_info(tuple((await addresses(service)).values()), tag)
 
 
 async def test_the_texts_of_fall2022(make_service: Callable[..., LocalCluster]) -> None:
@@ -106,11 +88,10 @@ async def test_the_texts_of_fall2022(make_service: Callable[..., LocalCluster]) 
 
 
 @pytest.mark.parametrize("how", ["in order", "killed"])
-async def test_everything_restarted_in_between(shared: LocalCluster, how: str, prefix: str) -> None:
-    service = shared
+async def test_everything_restarted_in_between(service: LocalCluster, how: str, tag: str) -> None:
     for where, address in (await addresses(service)).items():
         for interface, dialect in INTERFACES:
-            await course_scenarios.before_a_restart(interface, address, f"{prefix}{dialect}.{where}.")
+            await course_scenarios.before_a_restart(interface, address, f"{tag}{dialect}.{where}.")
     if how == "killed":
         kill_everything(service)
     else:
@@ -119,7 +100,7 @@ async def test_everything_restarted_in_between(shared: LocalCluster, how: str, p
     await service.ready()
     for where, address in (await addresses(service)).items():
         for interface, dialect in INTERFACES:
-            await course_scenarios.after_a_restart(interface, dialect, address, f"{prefix}{dialect}.{where}.")
+            await course_scenarios.after_a_restart(interface, dialect, address, f"{tag}{dialect}.{where}.")
 
 
 def kill_everything(service: LocalCluster) -> None:

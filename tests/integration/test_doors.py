@@ -5,8 +5,9 @@ import contextlib
 import importlib
 import os
 import pkgutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, aclosing
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 
@@ -41,13 +42,7 @@ HEALTH = "/grpc.health.v1.Health/Check"
 LISTENS_SECONDS = 0.5  # to streams that last
 MOST_MIB = 64  # that a process may take for whatever it is sent
 EXAMPLES = 40 * int(os.environ.get("FUZZ", "1"))  # `make fuzz` asks for more
-
-
-@pytest.fixture(scope="module")
-def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    with LocalCluster(tmp_path_factory.mktemp("doors"), 2, metrics=True) as service:
-        service.start()
-        yield service
+CLUSTER = {"hosts": 2, "metrics": True}
 
 
 def certified(cluster: LocalCluster, name: str, role: str, authority: str = "pki") -> Opener:
@@ -108,12 +103,11 @@ def listening(pid: int) -> set[str]:
     return {f"127.0.0.1:{port}" for port in ports}
 
 
-async def test_no_port_is_left_out_here(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    pids = [guarded.pid("router"), *map(guarded.pid, guarded.names), *map(guarded.master_pid, guarded.names)]
-    for_anybody = {*guarded.routers, *guarded.masters.values(), *guarded.slaves.values()}
-    over_tls = {*guarded.client_routers, *guarded.client_masters.values()}
-    hosts = guarded.hosts.values()
+async def test_no_port_is_left_out_here(service: LocalCluster) -> None:
+    pids = [service.pid("router"), *map(service.pid, service.names), *map(service.master_pid, service.names)]
+    for_anybody = {*service.routers, *service.masters.values(), *service.slaves.values()}
+    over_tls = {*service.client_routers, *service.client_masters.values()}
+    hosts = service.hosts.values()
     inner = {address for host in hosts for address in (host.inner_router, host.inner_master)}
     frames = {host.peers for host in hosts}  # no gRPC: native/node/src/link/tests.rs
     figures = {
@@ -122,84 +116,76 @@ async def test_no_port_is_left_out_here(guarded: LocalCluster) -> None:
     assert set[str]().union(*map(listening, pids)) == for_anybody | over_tls | inner | frames | figures
 
 
-async def test_who_shows_no_certificate_gets_what_is_for_anybody(guarded: LocalCluster) -> None:
-    await guarded.ready()
+async def test_who_shows_no_certificate_gets_what_is_for_anybody(service: LocalCluster) -> None:
     served = set[str]()
-    for address in (guarded.router, guarded.backup_routers["h2"], guarded.masters["h1"], guarded.slaves["h1"]):
+    for address in (service.router, service.backup_routers["h2"], service.masters["h1"], service.slaves["h1"]):
         found = await answers(open_channel(address))
         assert found == right(found)
         served |= found.keys()
     assert served >= CALLERS.keys(), "there is nothing in the table that nobody serves"
 
 
-async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    for callee, address in (("router", guarded.client_routers[1]), ("master", guarded.client_masters["h1"])):
+async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(service: LocalCluster) -> None:
+    for callee, address in (("router", service.client_routers[1]), ("master", service.client_masters["h1"])):
         for channel in (
-            opener_for_clients(guarded.ca, callee)(address),
-            certified(guarded, "h2.master", callee)(address),
+            opener_for_clients(service.ca, callee)(address),
+            certified(service, "h2.master", callee)(address),
         ):
             found = await answers(channel)
             assert found == right(found)
             assert "/tinysns.v1.Sns/Write" in found or callee == "router"
 
 
-async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    async with guarded.client() as client:
+async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(service: LocalCluster) -> None:
+    async with service.client() as client:
         told = client.route
-        assert {*told.order, told.leader} == set(guarded.client_masters.values())
-        assert told.routers == guarded.client_routers
-        status = await cluster_status(guarded.client_routers[:1], guarded.ca)
-        assert {m.address for m in status.masters} == set(guarded.client_masters.values())
+        assert {*told.order, told.leader} == set(service.client_masters.values())
+        assert told.routers == service.client_routers
+        status = await cluster_status(service.client_routers[:1], service.ca)
+        assert {m.address for m in status.masters} == set(service.client_masters.values())
         assert status.problems() == ()
-    plain = await guarded.route(guarded.router)
+    plain = await service.route(service.router)
     assert plain is not None
-    assert {plain.primary, *plain.backups} == set(guarded.masters.values())
+    assert {plain.primary, *plain.backups} == set(service.masters.values())
 
 
 @pytest.mark.parametrize("role", ROLES)
-async def test_who_shows_a_certificate_gets_what_is_for_its_role(guarded: LocalCluster, role: str) -> None:
-    await guarded.ready()
+async def test_who_shows_a_certificate_gets_what_is_for_its_role(service: LocalCluster, role: str) -> None:
     inner = {
-        "master": [guarded.hosts["h1"].inner_master],
-        "router": [host.inner_router for host in guarded.hosts.values()],
+        "master": [service.hosts["h1"].inner_master],
+        "router": [host.inner_router for host in service.hosts.values()],
     }
     for callee, addresses in inner.items():
         for address in addresses:
-            found = await answers(certified(guarded, f"h2.{role}", callee)(address))
+            found = await answers(certified(service, f"h2.{role}", callee)(address))
             assert found == right(found, role)
 
 
-async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner_ports(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    certificates.make(guarded.folder / "other", "h1.master")
-    (guarded.folder / "other/ca.pem").write_bytes((guarded.folder / "pki/ca.pem").read_bytes())  # it believes us
-    for callee, address in (("master", guarded.hosts["h1"].inner_master), ("router", guarded.hosts["h1"].inner_router)):
-        for channel in (open_channel(address), certified(guarded, "h1.master", callee, "other")(address)):
+async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner_ports(service: LocalCluster) -> None:
+    certificates.make(service.folder / "other", "h1.master")
+    (service.folder / "other/ca.pem").write_bytes((service.folder / "pki/ca.pem").read_bytes())  # it believes us
+    for callee, address in (("master", service.hosts["h1"].inner_master), ("router", service.hosts["h1"].inner_router)):
+        for channel in (open_channel(address), certified(service, "h1.master", callee, "other")(address)):
             async with channel:
                 with pytest.raises(grpc.aio.AioRpcError) as refused:
                     await channel.unary_unary(HEALTH)(b"", timeout=60)
                 assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-async def test_a_host_speaks_of_itself_only(guarded: LocalCluster) -> None:
-    await guarded.ready()
+async def test_a_host_speaks_of_itself_only(service: LocalCluster) -> None:
     state = router_pb2.MasterState(name="h1", incarnation=1 << 40, serving=False)
-    async with certified(guarded, "h2.master", "router")(guarded.hosts["h1"].inner_router) as channel:
+    async with certified(service, "h2.master", "router")(service.hosts["h1"].inner_router) as channel:
         call = router_pb2_grpc.RouterStub(channel).DualPing()
-        await call.write(router_pb2.Message(text=guarded.masters["h1"], state=state))
+        await call.write(router_pb2.Message(text=service.masters["h1"], state=state))
         assert await call.code() is grpc.StatusCode.FAILED_PRECONDITION
         assert "h2 sent a report for 'h1'" in await call.details()
 
 
-async def test_a_registered_name_is_served_only_with_its_token(guarded: LocalCluster) -> None:
-    await guarded.ready()
-
+async def test_a_registered_name_is_served_only_with_its_token(service: LocalCluster) -> None:
     def with_token(token: str) -> Client:
-        return Client(guarded.client_routers, ca=guarded.ca, token=token, limits=HOWEVER_SLOW)
+        return Client(service.client_routers, ca=service.ca, token=token, limits=HOWEVER_SLOW)
 
-    async with guarded.client() as stranger, with_token("old") as owner:
+    async with service.client() as stranger, with_token("old") as owner:
         await owner.session().register("ida", "old")
         await owner.session().login("jon")
         await owner.session().follow("ida", "jon")
@@ -219,15 +205,14 @@ async def test_a_registered_name_is_served_only_with_its_token(guarded: LocalClu
                 await anext(timeline)
         async with with_token("new") as owner_now:
             assert [post.text for post in await owner_now.history("ida")] == ["hello"]
-    await digests_agree(guarded)
+    await digests_agree(service)
 
 
-async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    async with guarded.client() as client:
+async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(service: LocalCluster) -> None:
+    async with service.client() as client:
         await client.session().register("kim", "token")
         await client.session().login("leo")
-    for address in (guarded.router, guarded.masters["h2"]):
+    for address in (service.router, service.masters["h2"]):
         async with open_channel(address) as channel:
             stub = course_pb2_grpc.SNSServiceStub(channel)
             assert (await stub.Login(course_pb2.Request(username="kim"), timeout=60)).msg == "Invalid Username"
@@ -239,9 +224,8 @@ async def test_clients_of_the_course_are_refused_a_registered_name_in_their_word
             assert "'kim' is registered" in await timeline.details()
 
 
-async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    async with open_channel(guarded.masters["h1"]) as channel:
+async def test_a_token_without_tls_is_refused_and_said_to_be_known(service: LocalCluster) -> None:
+    async with open_channel(service.masters["h1"]) as channel:
         call = sns_pb2_grpc.SnsStub(channel).List(
             sns_pb2.ListRequest(user="kim"), metadata=(("authorization", "Bearer token"),), timeout=60
         )
@@ -249,9 +233,8 @@ async def test_a_token_without_tls_is_refused_and_said_to_be_known(guarded: Loca
         assert "others may have read it" in await call.details()
 
 
-async def test_a_proof_that_a_client_brings_along_is_none(guarded: LocalCluster) -> None:
-    await guarded.ready()
-    async with guarded.client() as client, open_channel(guarded.masters["h2"]) as channel:
+async def test_a_proof_that_a_client_brings_along_is_none(service: LocalCluster) -> None:
+    async with service.client() as client, open_channel(service.masters["h2"]) as channel:
         await client.session().register("nat", "token")
         call = sns_pb2_grpc.SnsStub(channel).Write(timeout=60)
         proof = sha256(b"token").digest()  # which masters know, and whoever reads a backup
@@ -260,11 +243,10 @@ async def test_a_proof_that_a_client_brings_along_is_none(guarded: LocalCluster)
 
 
 async def test_the_command_keeps_tokens_where_only_their_owner_reads(
-    guarded: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    service: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    await guarded.ready()
-    monkeypatch.setenv("SNS_ROUTERS", ",".join(guarded.client_routers))
-    monkeypatch.setenv("SNS_CA", str(guarded.ca))
+    monkeypatch.setenv("SNS_ROUTERS", ",".join(service.client_routers))
+    monkeypatch.setenv("SNS_CA", str(service.ca))
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
 
     async def sns(*arguments: str) -> Result:
@@ -285,7 +267,7 @@ async def test_the_command_keeps_tokens_where_only_their_owner_reads(
     assert (await sns("revoke", "mia")).exit_code == 0
     monkeypatch.delenv("SNS_TOKEN")
     assert (await sns("post", "mia", "hello")).exit_code == 0
-    written = [file for file in guarded.folder.rglob("*") if file.is_file()]  # logs, diaries, the log, the state
+    written = [file for file in service.folder.rglob("*") if file.is_file()]  # logs, diaries, the log, the state
     assert written
     assert not [file for file in written if any(token.encode() in file.read_bytes() for token in tokens)]
 
@@ -311,36 +293,43 @@ async def unforeseen(channel: grpc.aio.Channel, method: str, messages: Sequence[
     return ""
 
 
-def test_no_bytes_do_any_harm(guarded: LocalCluster) -> None:
+async def methods_to_try(door: Callable[[], grpc.aio.Channel]) -> list[str]:
+    """Return the methods of this port, and one that it does not serve: no handler reads the messages of those."""
+    served = await answers(door())
+    return [*served, next(method for method in METHODS if method not in served)]
+
+
+def test_no_bytes_do_any_harm(service: LocalCluster) -> None:
     """Of strangers, and of a master that has gone mad."""
     with asyncio.Runner() as runner:
-        runner.run(guarded.ready())
-        processes = ("router", *guarded.names)
+        processes = ("router", *service.names)
         before = {
-            pid: resident_mib(pid) for pid in (*map(guarded.pid, processes), *map(guarded.master_pid, guarded.names))
+            pid: resident_mib(pid) for pid in (*map(service.pid, processes), *map(service.master_pid, service.names))
         }
+
+        doors = [partial(open_channel, a) for a in (service.router, service.masters["h1"], service.slaves["h1"])]
+        doors.append(partial(certified(service, "h2.master", "router"), service.hosts["h1"].inner_router))
+        doors.append(partial(certified(service, "h2.master", "master"), service.hosts["h1"].inner_master))
+        methods = {door: runner.run(methods_to_try(door)) for door in doors}
 
         @settings(max_examples=EXAMPLES, deadline=None)
         @given(messages=st.lists(MESSAGES, min_size=1, max_size=3))
         def send_to_all(messages: list[bytes]) -> None:
             async def send() -> set[str]:
                 async with AsyncExitStack() as stack:
-                    doors = [open_channel(a) for a in (guarded.router, guarded.masters["h1"], guarded.slaves["h1"])]
-                    doors.append(certified(guarded, "h2.master", "router")(guarded.hosts["h1"].inner_router))
-                    doors.append(certified(guarded, "h2.master", "master")(guarded.hosts["h1"].inner_master))
-                    for door in doors:
-                        await stack.enter_async_context(door)
-                    return set(await asyncio.gather(*(unforeseen(d, m, messages) for d in doors for m in METHODS)))
+                    channels = {door: await stack.enter_async_context(door()) for door in doors}
+                    calls = (unforeseen(channels[door], method, messages) for door in doors for method in methods[door])
+                    return set(await asyncio.gather(*calls))
 
             assert runner.run(send()) == {""}
 
         async def is_as_before() -> None:
-            await guarded.ready()
-            async with guarded.client() as client:
+            await service.ready()
+            async with service.client() as client:
                 await client.session().login("eve")
-            await digests_agree(guarded)
+            await digests_agree(service)
 
         send_to_all()
         runner.run(is_as_before())
-    assert before.keys() >= {guarded.master_pid(name) for name in guarded.names}, "none of them has ended"
+    assert before.keys() >= {service.master_pid(name) for name in service.names}, "none of them has ended"
     assert {pid: mib for pid, was in before.items() if (mib := resident_mib(pid)) > was + MOST_MIB} == {}

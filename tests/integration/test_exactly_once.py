@@ -6,14 +6,13 @@ faulty_master.py. What clients see on each master afterwards is judged.
 
 import asyncio
 import contextlib
-import itertools
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Sequence
 
 import pytest
 
 from chaos.bench.signpost import Signpost
 from tests.client.model import Model
-from tests.integration.dying import Doom, mortal_service
+from tests.integration.dying import Doom, mortal_cluster
 from tests.integration.judging import judge
 from tests.waiting import until
 from tinysns.client import Client
@@ -41,28 +40,13 @@ CASES = [
     for case in POINTS_AND_KINDS
     if (through, case[0]) != ("standby", "proposed")
 ]
-
-_case = itertools.count(1)
-
-
-@pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """One for all cases: each has users of its own."""
-    with mortal_service(tmp_path_factory.mktemp("exactly-once")) as service:
-        yield service
-
-
-@pytest.fixture
-def tag() -> str:
-    """What the names of this case's users begin with."""
-    return f"case{next(_case)}."
+CLUSTER = mortal_cluster()
 
 
 @pytest.mark.parametrize(("through", "point", "kind"), CASES)
 async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
     service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
-    await service.ready()
     leader = await service.leader()
     writes, marked = pipeline(tag, kind)
     async with client_through(service, through, leader) as client, Doom(service, leader, point, marked) as doom:

@@ -7,13 +7,13 @@ belongs to a write executed once ("Follow Successful", not "Already Following"),
 import asyncio
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 
 import pytest
 
 from tests.client.model import Model
 from tests.integration.course_clients import SNS, Stream, User
-from tests.integration.dying import Doom, mortal_service
+from tests.integration.dying import Doom, mortal_cluster
 from tests.integration.judging import judge
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
@@ -22,21 +22,7 @@ from tinysns.local.local_cluster import LocalCluster
 USERS = 8
 POSTS = 60
 TYPING_SECONDS = 0.001  # for each line. A stream packs what comes at once into one write: here there are to be several
-
-_case = itertools.count(1)
-
-
-@pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """One for all cases: each has users of its own."""
-    with mortal_service(tmp_path_factory.mktemp("exactly-once-course")) as service:
-        yield service
-
-
-@pytest.fixture
-def tag() -> str:
-    """What the names of this case's users begin with."""
-    return f"case{next(_case)}."
+CLUSTER = mortal_cluster()
 
 
 def address_of(service: LocalCluster, through: str, leader: str) -> str:
@@ -69,7 +55,6 @@ async def test_unary_calls_are_answered_as_if_nobody_had_died(
     service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
     """Eight users at once, each with one call after the other; the leader dies with a call of one of them."""
-    await service.ready()
     leader = await service.leader()
     address, target = address_of(service, through, leader), f"{tag}target"
     names = [f"{tag}user{n}" for n in range(USERS)]
@@ -125,7 +110,6 @@ async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
 
 async def ready_to_post(service: LocalCluster, tag: str) -> tuple[str, str, str, list[str]]:
     """The leader, an author, its only reader, and what it will post."""
-    await service.ready()
     author, reader = f"{tag}author", f"{tag}reader"
     async with service.client() as client:
         session = client.session()

@@ -52,6 +52,7 @@ async def test_kills_of_standbys_are_not_an_outage(service: LocalCluster) -> Non
         term = (await service.master_status(leader)).term
         for name in service.names:
             if name != leader:
+                await traffic.goes_on(1)
                 service.kill_master(name)
                 await traffic.goes_on()
                 await service.leader()
@@ -138,7 +139,6 @@ async def test_a_master_that_is_asked_to_stop_stores_what_it_has_read_on_its_own
     service: LocalCluster, leads: bool
 ) -> None:
     """Clients of the course look at no status."""
-    await service.ready()
     leader = await service.leader()
     name = leader if leads else next(other for other in service.names if other != leader)
     pid, log = service.master_pid(name), service.folder / f"{name}.log"

@@ -1,7 +1,6 @@
 """What people on call look at: metrics, read by a real Prometheus with our alerts and our dashboard's queries; and what
 all hosts said, in one order."""
 
-import asyncio
 import json
 import os
 import re
@@ -27,15 +26,7 @@ PROGRAMS = REPOSITORY / "build/prometheus/usr/bin"  # `scripts/setup test` puts 
 
 _ROW = re.compile(r"^\| `(tinysns_\w+)` \| (.+) \|$", re.MULTILINE)
 _HELP = re.compile(r"^# HELP (tinysns_\w+) (.+)$", re.MULTILINE)
-
-
-@pytest.fixture(scope="module")
-def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """One that is up."""
-    with LocalCluster(tmp_path_factory.mktemp("service"), 3, metrics=True) as service:
-        service.start()
-        asyncio.run(service.ready())
-        yield service
+CLUSTER = {"hosts": 3, "metrics": True}
 
 
 @pytest.fixture

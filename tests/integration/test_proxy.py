@@ -4,10 +4,9 @@ They are made from the proto files alone, and heed neither what becomes of a wri
 """
 
 import asyncio
-import itertools
 import os
 import signal
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
@@ -22,24 +21,7 @@ WORDS = {SNS: ("Follow Successful", "UnFollow Successful"), MESSENGER: ("Join Su
 LINES = 60
 TYPING_SECONDS = 0.01
 BURST = 10_000
-
-_case = itertools.count(1)
-
-
-@pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """One for all cases: each has users of its own."""
-    settings = {"slave": {"silence_seconds": 4.0}}
-    service = LocalCluster(tmp_path_factory.mktemp("proxy"), 3, settings=settings, run_slave=FORGIVING)
-    service.start()
-    yield service
-    service.end()
-
-
-@pytest.fixture
-def tag() -> str:
-    """What the names of this case's users begin with."""
-    return f"case{next(_case)}."
+CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 4.0}}, "run_slave": FORGIVING}
 
 
 @asynccontextmanager
@@ -76,11 +58,6 @@ async def kill(service: LocalCluster, what: str, spared: str) -> None:
             service.kill("router" if spared else other)
 
 
-def revive_all(service: LocalCluster) -> None:
-    for name in ("router", *service.names):
-        service.revive(name)
-
-
 async def all_of(stream: Stream, author: User, lines: list[str]) -> None:
     """The stream shows these lines, and nothing in between."""
     assert await stream.read(len(lines)) == [(author.name, line) for line in lines]
@@ -89,11 +66,10 @@ async def all_of(stream: Stream, author: User, lines: list[str]) -> None:
 @pytest.mark.parametrize("where", ["router", "backup"])
 @pytest.mark.parametrize("what", ["available", "standby", "slave of available", "router"])
 async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
-    shared: LocalCluster, tag: str, where: str, what: str
+    service: LocalCluster, tag: str, where: str, what: str
 ) -> None:
-    await shared.ready()
     spared = "" if where == "router" else "h2"
-    address = shared.router if where == "router" else shared.backup_routers["h2"]
+    address = service.router if where == "router" else service.backup_routers["h2"]
     async with author_and_reader(address, address, tag) as (author, reader):
         early = [f"{tag}early {n}" for n in range(25)]
         await author.post(*early, seen_by=reader)
@@ -102,36 +78,34 @@ async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
             lines = [f"{tag}{n}" for n in range(LINES)]
             blindly = asyncio.create_task(typing.type_blindly(*lines, pause_seconds=TYPING_SECONDS))
             await asyncio.sleep(LINES * TYPING_SECONDS / 3)
-            await kill(shared, what, spared)
+            await kill(service, what, spared)
             await blindly
             await all_of(reading, author, lines)
-            revive_all(shared)
+            service.start()
             await typing.type_blindly(f"{tag}last")  # the streams are the same as in the beginning
             await all_of(reading, author, [f"{tag}last"])
 
 
 async def test_a_burst_of_a_client_that_never_looks_is_stored_once_and_in_order_through_two_kills(
-    shared: LocalCluster, tag: str
+    service: LocalCluster, tag: str
 ) -> None:
-    await shared.ready()
     lines = [f"{tag}{n}" for n in range(BURST)]
-    async with author_and_reader(shared.router, shared.backup_routers["h2"], tag) as (author, reader):
+    async with author_and_reader(service.router, service.backup_routers["h2"], tag) as (author, reader):
         async with author.timeline() as typing, reader.timeline() as reading:
             blindly = asyncio.create_task(typing.type_blindly(*lines))
             seen = asyncio.create_task(all_of(reading, author, lines))
             for _ in range(2):
                 await asyncio.sleep(0.3)
-                await kill(shared, "available", "h2")
+                await kill(service, "available", "h2")
             await blindly
             await typing.call.done_writing()
             await seen
-        async with shared.client() as client:
+        async with service.client() as client:
             assert [post.text for post in await client.history(reader.name)] == [f"{line}\n" for line in lines]
 
 
-async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(shared: LocalCluster, tag: str) -> None:
-    await shared.ready()
-    async with author_and_reader(shared.router, shared.router, tag) as (author, reader):
+async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(service: LocalCluster, tag: str) -> None:
+    async with author_and_reader(service.router, service.router, tag) as (author, reader):
         await author.follow(reader.name)
         await author.post("one", "two", seen_by=reader)
         async with author.timeline() as typing, reader.timeline() as reading:
@@ -139,7 +113,7 @@ async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(shared: 
             await reading.call.done_writing()
             assert await typing.read(1) == [(reader.name, "my last one")]
             assert await reading.read(2) == [(author.name, "two"), (author.name, "one")]
-            await kill(shared, "available", "")
+            await kill(service, "available", "")
             await typing.type_blindly("three")
             assert await reading.read(1) == [(author.name, "three")]
 
@@ -153,7 +127,6 @@ class Writers:
         self._stopping = False
 
     async def __aenter__(self) -> "Writers":
-        await self._service.ready()
         async with user(SNS, self._service.router, f"{self._tag}target"):
             pass
         self._tasks = [asyncio.ensure_future(self._write(number)) for number in range(WRITERS)]
@@ -189,27 +162,28 @@ class Writers:
 
 
 async def test_unary_calls_go_on_through_kills_of_the_available_master_and_take_effect_once(
-    shared: LocalCluster, tag: str
+    service: LocalCluster, tag: str
 ) -> None:
-    async with Writers(shared, tag) as writers:
+    async with Writers(service, tag) as writers:
         await writers.goes_on()
         for _ in range(3):
-            shared.kill_master(await shared.leader())
+            service.kill_master(await service.leader())
             await writers.goes_on()
-    await shared.leader()
-    await digests_agree(shared)
+    await service.leader()
+    await digests_agree(service)
 
 
-async def test_unary_calls_and_timelines_go_on_when_the_available_master_hangs(shared: LocalCluster, tag: str) -> None:
+async def test_unary_calls_and_timelines_go_on_when_the_available_master_hangs(service: LocalCluster, tag: str) -> None:
     async with (
-        Writers(shared, tag) as writers,
-        author_and_reader(shared.router, shared.router, tag) as (author, reader),
+        Writers(service, tag) as writers,
+        author_and_reader(service.router, service.router, tag) as (author, reader),
         author.timeline() as typing,
         reader.timeline() as reading,
     ):
         await writers.goes_on()
-        os.kill(shared.master_pid(await shared.leader()), signal.SIGSTOP)
+        os.kill(service.master_pid(await service.leader()), signal.SIGSTOP)
         lines = [f"{n}" for n in range(20)]
         await typing.type_blindly(*lines)
         await all_of(reading, author, lines)
         await writers.goes_on()
+    await service.leader()  # its slave replaces the master

@@ -47,6 +47,7 @@ async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(
             found = await members.dismiss(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
             assert before.node not in found.leader.voters
         begin_as(service, host, 5)
+        await traffic.goes_on(1)
         admitting = asyncio.create_task(members.admit(service.routers, 5, HOWEVER_SLOW_SECONDS, service.to_master))
 
         async def begun() -> bool:

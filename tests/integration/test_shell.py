@@ -18,6 +18,7 @@ from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Limits
 from tinysns.local.local_cluster import LocalCluster
 
+CLUSTER = {"settings": {"slave": {"silence_seconds": 600.0}}, "run_slave": FORGIVING}  # stopped masters stay
 _friends = itertools.count(1)
 
 
@@ -30,21 +31,11 @@ class Friends:
     bob: str
 
 
-@pytest.fixture(scope="module")
-def _service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """For all tests. No slave kills a master that is stopped."""
-    folder = tmp_path_factory.mktemp("shell")
-    with LocalCluster(folder, settings={"slave": {"silence_seconds": 600.0}}, run_slave=FORGIVING) as service:
-        service.start()
-        yield service
-
-
 @pytest.fixture
-async def friends(_service: LocalCluster) -> Friends:
+async def friends(service: LocalCluster) -> Friends:
     number = next(_friends)
-    friends = Friends(_service, f"ann{number}", f"bob{number}")
-    await _service.ready()
-    async with _service.client() as client:
+    friends = Friends(service, f"ann{number}", f"bob{number}")
+    async with service.client() as client:
         session = client.session()
         for user in (friends.ann, friends.bob):
             await session.login(user)

@@ -8,6 +8,8 @@ from tests.integration.judging import digests_agree
 from tinysns.local.local_cluster import LocalCluster, until
 
 PAUSE_SECONDS = 0.003
+# Tests inject their faults right after `goes_on`. Later they only wait, and the full pace would take a whole core.
+FAST_POSTS, SLOW_PAUSE_SECONDS = 50, 0.05
 
 _traffic = itertools.count(1)
 
@@ -22,6 +24,7 @@ class Traffic:
         self.author, self.reader = f"ann{number}", f"bob{number}"
         self.acknowledged: list[str] = []
         self.received: list[str] = []
+        self._goal = 0
         self._stopping = False
 
     async def __aenter__(self) -> "Traffic":
@@ -41,7 +44,7 @@ class Traffic:
             number += 1
             await self._session.post(self.author, [f"post {number}"])
             self.acknowledged.append(f"post {number}")
-            await asyncio.sleep(PAUSE_SECONDS)
+            await asyncio.sleep(PAUSE_SECONDS if number < self._goal + FAST_POSTS else SLOW_PAUSE_SECONDS)
 
     async def _read(self) -> None:
         async for post in self._client.timeline(self.reader):
@@ -49,7 +52,7 @@ class Traffic:
 
     async def goes_on(self, posts: int = 50) -> None:
         """Returns once so many more posts were acknowledged and received."""
-        goal = len(self.acknowledged) + posts
+        self._goal = goal = len(self.acknowledged) + posts
 
         async def reached() -> bool:
             for task in self._tasks:

@@ -262,13 +262,15 @@ class LocalCluster:
     async def leader(self) -> str:
         """The host of the leader, once all masters serve and agree. Raises CannotStart, TimeoutError."""
         leaders: list[str] = []
+        order = list(self.names)
 
         async def agreed() -> bool:
-            self._check_processes()
+            self.check_processes()
             found = []
-            for name in self.names:  # not all at once: while they start, each question takes time from them
+            for name in order:  # not all at once: while they start, each question takes time from them
                 status = await self.master_status(name)
                 if status is None or not status.serving:
+                    order.sort(key=lambda other: other != name)  # ask it first next time
                     return False
                 found.append(status)
             leaders[:] = [status.name for status in found if status.role == master_pb2.LEADER]
@@ -282,13 +284,13 @@ class LocalCluster:
         await self.leader()
 
         async def routed() -> bool:
-            self._check_processes()
+            self.check_processes()
             routes = await asyncio.gather(*map(self.route, self.client_routers))
             return all(route is not None and len(route.backups) == len(self.names) - 1 for route in routes)
 
         await until(routed, f"all routers know all masters; see the logs in {self.folder}")
 
-    def _check_processes(self) -> None:
+    def check_processes(self) -> None:
         """Raise CannotStart if a slave or the router has ended by itself."""
         for name, process in self._processes.items():
             if process.poll() is not None:
