@@ -1,5 +1,6 @@
 """Rules for all tests."""
 
+import gc
 import logging
 import os
 import signal
@@ -16,6 +17,17 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 _inventory = Path(os.environ.get("ANSIBLE_INVENTORY", "inventory/lab.yml"))
 if not _inventory.is_file() or "chaos_cluster: any" not in _inventory.read_text():
     os.environ.pop("ANSIBLE_INVENTORY", None)
+
+
+gc.set_threshold(20_000)  # with the default of 700, the garbage collector takes a tenth of the time of this process
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "own_lab: creates a lab of its own, so it can run beside the other lab tests")
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # modules and tests stay until the end
 
 
 @pytest.hookimpl(wrapper=True)

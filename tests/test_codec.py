@@ -1,5 +1,7 @@
 """Commands on the wire: what goes out comes in, and the door refuses what must not enter the log."""
 
+import string
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -10,7 +12,7 @@ from tinysns.domain.writes import Command, Follow, Login, Post, Register, Unfoll
 from tinysns.rpc.server import MAX_RECEIVED_BYTES
 from tinysns.wire.v1 import sns_pb2
 
-NAMES = st.from_regex(r"[A-Za-z0-9_.-]{1,64}", fullmatch=True)
+NAMES = st.text(f"{string.ascii_letters}{string.digits}_.-", min_size=1, max_size=64)
 TEXTS = st.lists(st.text(st.characters(exclude_categories=("Cs",)), min_size=1), min_size=1, max_size=5).map(tuple)
 HASHES = st.just(b"") | st.binary(min_size=32, max_size=32)
 WRITES = st.one_of(

@@ -12,6 +12,7 @@ import pytest
 from tests.play.running import Playground
 
 ROOT = Path(__file__).parents[1]
+OWN_CRATES = ("raftnode", "tinysns-member", "tinysns-node", "tinysns-wire")
 
 
 @pytest.fixture(scope="module")
@@ -24,9 +25,13 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     subprocess.run((*git, "commit", "--quiet", "--no-gpg-sign", "--message", "Test"), check=True)
     # Saves minutes. Cargo compiles whatever is missing from the copy.
     subprocess.run(("cp", "--archive", ROOT / "native/target/release", target), check=False)
+    # Cargo compiles our own crates again in pip's clone below TMPDIR. Optimizing them would take most of the time.
+    (target / ".cargo").mkdir()
+    unoptimized = (f"profile.release.package.{crate}.opt-level = 0\n" for crate in OWN_CRATES)
+    (target / ".cargo/config.toml").write_text("".join(unoptimized))
     pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
     options = ("--no-deps", "--no-build-isolation", "--target", str(folder))
-    environment = os.environ | {"CARGO_TARGET_DIR": str(target)}
+    environment = os.environ | {"CARGO_TARGET_DIR": str(target), "TMPDIR": str(target)}
     try:
         subprocess.run((*pip, "install", *options, f"git+{repository.as_uri()}"), env=environment, check=True)
     finally:
@@ -65,6 +70,10 @@ def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(
 def test_an_installed_package_runs_outside_a_checkout(site: Path, arguments: tuple[str, ...]) -> None:
     environment = os.environ | {"PYTHONPATH": str(site)}
     subprocess.run((sys.executable, *arguments), cwd=site, env=environment, check=True, stdout=subprocess.DEVNULL)
+
+
+def test_the_installed_package_is_used_instead_of_the_checkout(site: Path) -> None:
+    environment = os.environ | {"PYTHONPATH": str(site)}
     where = "import raftnode, tinysns; print(raftnode.__file__, tinysns.__file__)"
     found = subprocess.run((sys.executable, "-c", where), cwd=site, env=environment, check=True, capture_output=True)
     assert all(path.startswith(str(site)) for path in found.stdout.decode().split())

@@ -21,6 +21,11 @@ class Outcome:
     status: int
     output: str
 
+    def succeeded(self) -> "Outcome":
+        """Fail the test unless the playbook has succeeded."""
+        assert self.status == 0, self.output
+        return self
+
     @property
     def prose(self) -> str:
         """The output without its line breaks, which fall anywhere in a long message."""

@@ -36,8 +36,7 @@ def test_inventories_of_one_checkout_get_one_ca_each_whatever_their_files(tmp_pa
     def run(inventory: str, tasks_from: str, *more: object) -> None:
         tasks = [{"import_role": {"name": "pki", "tasks_from": tasks_from}}, *more]
         (tmp_path / "pki.yml").write_text(yaml.safe_dump([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
-        outcome = play("pki.yml", "-i", inventory, folder=tmp_path)
-        assert outcome.status == 0, outcome.output
+        play("pki.yml", "-i", inventory, folder=tmp_path).succeeded()
 
     def cas() -> dict[str, str]:
         return {path.parent.name: path.read_text() for path in tmp_path.glob("pki/*/ca.pem")}

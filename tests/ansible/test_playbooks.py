@@ -140,8 +140,7 @@ def test_who_is_not_known_to_serve_counts_as_down(tmp_path: Path) -> None:
     playbook.write_text(
         yaml.safe_dump([{"hosts": "b", "gather_facts": False, "vars_files": [variables], "tasks": tasks}])
     )
-    outcome = play(str(playbook), "-i", str(inventory(tmp_path)))
-    assert outcome.status == 0, outcome.output
+    play(str(playbook), "-i", str(inventory(tmp_path))).succeeded()
 
 
 def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path) -> None:
@@ -184,8 +183,7 @@ def test_what_is_not_well_is_said_also_while_the_first_host_is_away(tmp_path: Pa
     assert outcome.status != 0
     assert "The service did not become healthy within 1 s" in outcome.prose, outcome.output
     assert "playbooks/start.yml starts it. not well: d refuses" in outcome.prose
-    without_it = play(str(playbook), "-i", str(path), "--limit", "all:!a:!d", environment=environment)
-    assert without_it.status == 0, without_it.output
+    play(str(playbook), "-i", str(path), "--limit", "all:!a:!d", environment=environment).succeeded()
 
 
 @pytest.mark.parametrize(("node", "goes_back"), [(3, True), (5, False)])
@@ -223,8 +221,7 @@ def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> No
     backup["tasks"][4:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
     playbook = tmp_path / "backup.yml"
     playbook.write_text(yaml.safe_dump([backup]))
-    outcome = play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path)))
-    assert outcome.status == 0, outcome.output
+    play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path))).succeeded()
 
 
 def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stopped(tmp_path: Path) -> None:
@@ -242,8 +239,7 @@ def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stop
     assert running.status != 0
     assert "Run playbooks/stop.yml, then this playbook" in running.errors
     assert not backups.exists()
-    stopped = play(*command, environment=environment | {"UNIT_STATE": "inactive"})
-    assert stopped.status == 0, stopped.output
+    play(*command, environment=environment | {"UNIT_STATE": "inactive"}).succeeded()
     (folder,) = backups.iterdir()
     for host in HOSTS:
         with tarfile.open(folder / f"{host}.tar.gz") as archive:
@@ -281,8 +277,7 @@ def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
     playbook = tmp_path / "pki.yml"
     playbook.write_text(yaml.safe_dump([{"hosts": "a", "gather_facts": False, "tasks": [pki, shown]}]))
     settings = json.dumps({"pki_folder": str(tmp_path / "pki"), "tinysns_config": "/etc/sns", "tinysns_user": "sns"})
-    outcome = play(str(playbook), "-i", str(inventory(tmp_path)), "-e", settings, "--check")
-    assert outcome.status == 0, outcome.output
+    play(str(playbook), "-i", str(inventory(tmp_path)), "-e", settings, "--check").succeeded()
     assert not (tmp_path / "pki").exists()
 
 
@@ -317,8 +312,7 @@ def test_only_a_restore_that_was_interrupted_half_way_goes_on(tmp_path: Path) ->
     restore |= {"tasks": tasks, "vars": restore["vars"] | {"restore_file": {"stat": {"checksum": "sum"}}}}
     playbook = tmp_path / "restore.yml"
     playbook.write_text(yaml.safe_dump([restore]))
-    outcome = play(str(playbook), "-i", str(inventory(tmp_path)))
-    assert outcome.status == 0, outcome.output
+    play(str(playbook), "-i", str(inventory(tmp_path))).succeeded()
 
 
 def test_destroy_asks_first(tmp_path: Path) -> None:

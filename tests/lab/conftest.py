@@ -16,8 +16,7 @@ class Deployed:
         if policy == self.policy:
             return
         self.policy = ""
-        outcome = play("deploy.yml", "-e", f"router_policy={policy}")
-        assert outcome.status == 0, outcome.output
+        play("deploy.yml", "-e", f"router_policy={policy}").succeeded()
         self.policy = policy
 
 

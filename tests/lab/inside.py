@@ -11,6 +11,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
 import grpc
+import msgspec
+import uvloop
 
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
 from tinysns.client.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
@@ -143,17 +145,15 @@ class _Inside:
     async def status(self) -> object:
         """Of all processes, also while the router is gone: a ClusterStatus."""
         try:
-            routers: tuple[RouterState, ...] = (await cluster_status([ROUTER])).routers
+            found = await cluster_status([ROUTER])
+            if [master.address for master in found.masters] == [*MASTERS.values()]:
+                return dataclasses.replace(found, backup_routers=())
+            routers = found.routers
         except Unreachable as e:
             routers = (RouterState(ROUTER, str(e)),)
-        masters = await asyncio.gather(*(master_state(address) for address in MASTERS.values()))
-        slaves = await asyncio.gather(*(slave_state(address) for address in SLAVES.values()))
-        named = ClusterStatus(
-            routers,
-            tuple(dataclasses.replace(m, name=name) for name, m in zip(MASTERS, masters, strict=True)),
-            tuple(dataclasses.replace(s, name=name) for name, s in zip(SLAVES, slaves, strict=True)),
-        )
-        return dataclasses.asdict(named)
+        masters = await asyncio.gather(*(master_state(address, name=name) for name, address in MASTERS.items()))
+        slaves = await asyncio.gather(*(slave_state(address, name) for name, address in SLAVES.items()))
+        return ClusterStatus(routers, tuple(masters), tuple(slaves))
 
     async def digests(self) -> object:
         """(applied index, SHA-256) of each master."""
@@ -186,13 +186,13 @@ class _Inside:
         return None
 
     async def traffic(self) -> object:
-        return dataclasses.asdict(self._begun().traffic())
+        return self._begun().traffic()
 
     async def end(self) -> object:
         load = self._begun()
         await load.end()
         await load.client.__aexit__(None, None, None)
-        return dataclasses.asdict(load.traffic())
+        return load.traffic()
 
     def _begun(self) -> _Load:
         if self._load is None:
@@ -217,8 +217,8 @@ async def _main() -> None:
             answer = {"result": await work(**arguments)}
         except SnsError as e:
             answer = {"error": str(e)}
-        print(json.dumps(answer), flush=True)
+        print(msgspec.json.encode(answer).decode(), flush=True)
 
 
 if __name__ == "__main__":
-    asyncio.run(_main())
+    uvloop.run(_main())

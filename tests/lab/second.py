@@ -41,3 +41,10 @@ def hosts(
         timeout=seconds,
         check=False,
     )
+
+
+def good(environment: dict[str, str], *arguments: str) -> str:
+    """Run lab/hosts, which must succeed, and return its output."""
+    done = hosts(environment, *arguments)
+    assert done.returncode == 0, f"lab/hosts {' '.join(arguments)}: {done.stdout}{done.stderr}"
+    return done.stdout

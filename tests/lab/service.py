@@ -2,12 +2,13 @@
 
 import contextlib
 import json
+import os
 import secrets
 import selectors
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +16,7 @@ from types import TracebackType
 from typing import Self
 
 import msgspec
+from tinylab import settings, ssh
 
 from tests.lab.inside import ADDRESSES, Traffic
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState
@@ -181,9 +183,9 @@ class Service:
 
     def explain(self) -> str:
         """`sns status`, and the journals of all hosts."""
-        status = run(LAB, "ssh", "h2", "sns status 2>&1", check=False)
+        status = run(*ssh_to("h2"), "sns status 2>&1", check=False)
         journal = f"journalctl --unit={SLAVE} --unit={ROUTER} --lines=30 --no-pager --output=short-precise"
-        journals = [f"--- {host}\n{run(LAB, 'ssh', host, journal, check=False)}" for host in HOSTS]
+        journals = [f"--- {host}\n{run(*ssh_to(host), journal, check=False)}" for host in HOSTS]
         return "\n".join([status, *journals])
 
     def digests(self) -> list[tuple[int, str]]:
@@ -206,12 +208,12 @@ class Service:
 
     def on(self, host: str, script: str) -> str:
         """What a shell command printed there. Raises Failed."""
-        return run(LAB, "ssh", host, script)
+        return run(*ssh_to(host), script)
 
     def on_all(self, script: str, stdin: Path = Path("/dev/null")) -> None:
         """The same on all hosts at once. Raises Failed."""
         with ThreadPoolExecutor(len(HOSTS)) as pool:
-            list(pool.map(lambda host: run(LAB, "ssh", host, script, stdin=stdin), HOSTS))
+            list(pool.map(lambda host: run(*ssh_to(host), script, stdin=stdin), HOSTS))
 
     def signal(self, host: str, pid: int, name: str) -> None:
         self.on(host, f"sudo kill -{name} {pid}")
@@ -267,16 +269,21 @@ class Service:
         assert len(set(found)) == 1, f"equal positions, different states: {found}"
 
 
+def ssh_to(host: str) -> list[str]:
+    """Return the command that `lab/hosts ssh` would run. Starting that script takes ten times as long as ssh."""
+    lab = settings.from_environment(os.environ)
+    return ssh.command(lab, lab.host(host), [])
+
+
 def run(*command: str, check: bool = True, seconds: float = 600.0, stdin: Path = Path("/dev/null")) -> str:
     """Its output, without a terminal. Raises Failed if it fails and that is checked."""
-    words: Sequence[str] = command
     try:
         with stdin.open("rb") as input_:
             done = subprocess.run(
-                words, cwd=REPOSITORY, stdin=input_, capture_output=True, text=True, timeout=seconds, check=False
+                command, cwd=REPOSITORY, stdin=input_, capture_output=True, text=True, timeout=seconds, check=False
             )
     except subprocess.TimeoutExpired:
-        raise Failed(f"`{' '.join(words)}` did not end within {seconds:g} s") from None
+        raise Failed(f"`{' '.join(command)}` did not end within {seconds:g} s") from None
     if check and done.returncode:
-        raise Failed(f"`{' '.join(words)}` ended with status {done.returncode}: {done.stdout}{done.stderr}")
+        raise Failed(f"`{' '.join(command)}` ended with status {done.returncode}: {done.stdout}{done.stderr}")
     return done.stdout + (done.stderr if not check else "")

@@ -15,7 +15,7 @@ from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Re
 from tests.chaos.here import HOSTS
 from tests.lab import second
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(900)]
 
 STATE = Path("/var/lib/labr")
 ENVIRONMENT = second.environment(STATE.name, LAB_STATE=str(STATE), LAB_DATA_MB="64")

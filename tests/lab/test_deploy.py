@@ -17,21 +17,17 @@ import yaml
 
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.lab.conftest import Deployed
-from tests.lab.service import FEW, Inside, Service
+from tests.lab.service import FEW, HOSTS, LAB, Inside, Service, run, ssh_to
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-HOSTS = ("h1", "h2", "h3", "h4")
 UNIT = "/etc/systemd/system/tinysns-slave.service"
 RELEASES, CONFIG = "/opt/tinysns", "/etc/tinysns"
 
 
 def on_host(host: str, command: str) -> str:
     """What the command prints; it must succeed."""
-    ssh = [str(REPOSITORY / "lab" / "hosts"), "ssh", host, command]
-    done = subprocess.run(ssh, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
-    assert done.returncode == 0, f"{host}: {command}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
+    return run(*ssh_to(host), command).strip()
 
 
 def deploy(*arguments: str) -> Outcome:
@@ -46,10 +42,9 @@ def main_pids(unit: str, hosts: str = "1234") -> list[str]:
 def _fresh(request: pytest.FixtureRequest, deployed_on_the_lab: Deployed) -> Iterator[None]:
     """Nothing is deployed."""
     deployed_on_the_lab.policy, failed_before = "", request.session.testsfailed
-    subprocess.run([REPOSITORY / "lab" / "hosts", "up"], stdin=subprocess.DEVNULL, timeout=600, check=True)
-    subprocess.run([sys.executable, REPOSITORY / "scripts" / "build_release"], timeout=600, check=True)
-    destroyed = play("playbooks/destroy.yml", "-e", "destroy_confirm=yes")
-    assert destroyed.status == 0, destroyed.output
+    run(LAB, "up")
+    run(sys.executable, "scripts/build_release")
+    play("playbooks/destroy.yml", "-e", "destroy_confirm=yes").succeeded()
     yield
     if request.session.testsfailed == failed_before:
         deployed_on_the_lab.policy = "available"
@@ -77,8 +72,7 @@ def test_a_firewall_between_the_hosts_is_found_before_anything_is_changed(walled
 
 @pytest.fixture(scope="module")
 def deployed() -> None:
-    outcome = deploy()
-    assert outcome.status == 0, outcome.output
+    deploy().succeeded()
 
 
 def test_a_firewall_is_also_found_in_an_existing_cluster(deployed: None, walled: str) -> None:
@@ -101,7 +95,7 @@ def somebody_deploys(host: str) -> Iterator[None]:
     """Ann holds the lock on that host, as her playbook would."""
     lock = "/run/tinysns-deploy"
     holder = f"sudo flock {lock} sh -c 'printf ann > {lock}.who; echo held; cat'"
-    ssh = [str(REPOSITORY / "lab" / "hosts"), "ssh", host, holder]
+    ssh = [*ssh_to(host), holder]
     with subprocess.Popen(ssh, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "held\n"
@@ -153,14 +147,12 @@ def test_a_lost_disk_is_not_founded_again_and_its_host_is_replaced_and_moves_und
     with Inside() as inside:
         service = Service(inside)
         with service.load(posts_per_second=FEW):  # in the end every acknowledged post is on every master
-            replaced = play("playbooks/replace.yml", "-i", str(moved), "-e", f"replace_host={lost_disk}")
-            assert replaced.status == 0, replaced.output
+            play("playbooks/replace.yml", "-i", str(moved), "-e", f"replace_host={lost_disk}").succeeded()
             refused = deploy()
             assert f"run playbooks/stop.yml --limit {lost_disk} and then deploy again." in refused.prose
             assert refused.changed == {}
             assert play("playbooks/stop.yml", "--limit", lost_disk).status == 0
-            back = deploy()
-            assert back.status == 0, back.output
+            deploy().succeeded()
     assert json.loads(on_host("h1", "sns members --json"))["voters"] == [1, 2, 3, 5]
 
 
@@ -175,8 +167,7 @@ def unit_as_deployed(deployed: None) -> str:
 
 def test_a_dry_run_reports_the_edit_and_changes_nothing(unit_as_deployed: str) -> None:
     before = main_pids("tinysns-slave")
-    outcome = deploy("--check", "--diff")
-    assert outcome.status == 0, outcome.output
+    outcome = deploy("--check", "--diff").succeeded()
     assert outcome.changed == {"h3": 1}  # the file; of restarts it does not speak
     assert "-WatchdogSec=50" in outcome.output
     assert on_host("h3", f"cat {UNIT}") != unit_as_deployed
@@ -202,8 +193,7 @@ def test_an_edit_by_hand_is_repaired_what_was_interrupted_is_finished_and_nothin
     unit_as_deployed: str, interrupted_upgrade: None
 ) -> None:
     before = main_pids("tinysns-slave")
-    outcome = deploy("-e", "release_keep=1", "--diff")
-    assert outcome.status == 0, outcome.output
+    outcome = deploy("-e", "release_keep=1", "--diff").succeeded()
     over = dict.fromkeys(HOSTS, 2)  # the upgrade, and its release
     assert outcome.changed == over | {"h3": 2 + 2, "h2": 2 + 1}  # the file, and the restarts
     assert "-WatchdogSec=50" in outcome.output

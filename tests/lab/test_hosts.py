@@ -1,6 +1,7 @@
 """The lab itself: it comes up, recovers from being killed, and its power cut loses exactly what was not fsynced.
 
 All of this happens in a second lab beside the usual one, with names, addresses and state of its own: see second.py.
+A plain `sync` on a host would also write the disks of other labs, in which tests expect a loss.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import sys
 import textwrap
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -21,32 +23,21 @@ import pytest
 from tests.lab import second
 from tests.lab.second import REPOSITORY
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(1800)]
 
 PREFIX = "labt"
 STATE = Path("/var/lib", PREFIX)
 SILENCE_SECONDS = 1.0
+SUBNETS = "10.76.0.0/24,10.77.0.0/24"
+ENVIRONMENT = second.environment(PREFIX, LAB_STATE=str(STATE), LAB_SUBNETS=SUBNETS, LAB_DATA_MB="64")
 
-
-def environment() -> dict[str, str]:
-    return second.environment(PREFIX, LAB_STATE=str(STATE), LAB_SUBNETS="10.76.0.0/24,10.77.0.0/24", LAB_DATA_MB="64")
-
-
-def hosts(*arguments: str, repository: Path = REPOSITORY) -> subprocess.CompletedProcess[str]:
-    return second.hosts(environment(), *arguments, repository=repository)
-
-
-def good(*arguments: str) -> str:
-    """What lab/hosts prints when it succeeds, which it must."""
-    done = hosts(*arguments)
-    assert done.returncode == 0, f"lab/hosts {' '.join(arguments)}: {done.stdout}{done.stderr}"
-    return done.stdout
+hosts, good = partial(second.hosts, ENVIRONMENT), partial(second.good, ENVIRONMENT)
 
 
 def background(*arguments: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [REPOSITORY / "lab/hosts", *arguments],
-        env=environment(),
+        env=ENVIRONMENT,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -74,8 +65,8 @@ def leftovers() -> list[str]:
     loops = subprocess.run(
         ["losetup", "--list", "--noheadings", "--output", "BACK-FILE"], capture_output=True, text=True, check=True
     ).stdout.splitlines()
-    groups = Path("/sys/fs/cgroup").glob(f"**/{PREFIX}-h*")
-    found = [*mounts, *(loop for loop in loops if loop.startswith(f"{STATE}/")), *map(str, groups)]
+    groups = [folder for folder, _, _ in os.walk("/sys/fs/cgroup") if f"/{PREFIX}-h" in folder]
+    found = [*mounts, *(loop for loop in loops if loop.startswith(f"{STATE}/")), *groups]
     found += [str(path) for path in (Path("/run/netns", PREFIX),) if path.exists()]
     for process in Path("/proc").glob("[0-9]*"):
         try:
@@ -163,7 +154,7 @@ class TestPowerCut:
         on_host("h1", "sudo mount -o remount,commit=600 /srv/data")
         on_host(
             "h1",
-            """sudo sh -c 'cd /srv/data; rm -rf *; echo yes > kept; echo first > grown; sync
+            """sudo sh -c 'cd /srv/data; rm -rf *; echo yes > kept; echo first > grown; sync --file-system .
             echo no > lost; echo second >> grown; mkdir folder; mv kept renamed'""",
         )
         good("power-cut", "h1")
@@ -241,7 +232,7 @@ class TestPowerCut:
     def test_a_host_with_a_frozen_disk_can_be_cut_too(self, two_hosts: None) -> None:
         on_host(
             "h1",
-            "echo x | sudo tee /srv/data/x; sync; sudo fsfreeze -f /srv/data;"
+            "echo x | sudo tee /srv/data/x; sync --file-system /srv/data; sudo fsfreeze -f /srv/data;"
             " sudo systemd-run -q sh -c 'echo y > /srv/data/y'",
         )
         good("power-cut", "h1")
@@ -275,7 +266,7 @@ class TestMessages:
 
     def test_hosts_that_run_with_another_state_folder_are_left_alone(self, two_hosts: None, tmp_path: Path) -> None:
         before = booted_at("h1")
-        done = second.hosts(environment() | {"LAB_STATE": str(tmp_path)}, "purge")
+        done = second.hosts(ENVIRONMENT | {"LAB_STATE": str(tmp_path)}, "purge")
         said = f"lab: h1 runs with another LAB_STATE than {tmp_path}: set it as it was for `up`\n"
         assert (done.returncode, done.stdout, done.stderr) == (1, "", said)
         assert booted_at("h1") == before
@@ -285,7 +276,7 @@ class TestMessages:
         done = subprocess.run(
             [sys.executable, REPOSITORY / "lab/hosts", "up"],
             stdin=subprocess.DEVNULL,
-            env=environment() | {"PATH": str(tmp_path)},
+            env=ENVIRONMENT | {"PATH": str(tmp_path)},
             capture_output=True,
             text=True,
             check=False,
@@ -301,7 +292,7 @@ class TestMessages:
             LAB_STATE="$1/merged" "$2" up"""
         done = subprocess.run(
             ["unshare", "--mount", "sh", "-c", script, "sh", tmp_path, REPOSITORY / "lab/hosts"],
-            env=environment(),
+            env=ENVIRONMENT,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -312,14 +303,7 @@ class TestMessages:
         assert not list((tmp_path / "upper").iterdir())
 
     def test_a_state_folder_that_cannot_be_made_is_said(self) -> None:
-        done = subprocess.run(
-            [REPOSITORY / "lab/hosts", "up"],
-            env=environment() | {"LAB_STATE": "/proc/lab"},
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
+        done = second.hosts(ENVIRONMENT | {"LAB_STATE": "/proc/lab"}, "up")
         assert done.returncode == 1
         assert done.stderr.startswith("lab: the lab cannot keep its state in /proc/lab")
 

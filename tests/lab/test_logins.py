@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from tests.ansible.playbook import REPOSITORY, Outcome, play
-from tests.lab.service import LAB, run
+from tests.lab.service import LAB, run, ssh_to
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -22,7 +22,7 @@ WITH_PASSWORD = ("-e", f"ansible_become_password={PASSWORD}")
 
 
 def as_root(script: str) -> None:
-    run(LAB, "ssh", "h1", f"sudo sh -ec '{script}'")
+    run(*ssh_to("h1"), f"sudo sh -ec '{script}'")
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -84,7 +84,6 @@ def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path
     (tmp_path / "play.yml").write_text(yaml.safe_dump(plays))
     (tmp_path / "action_plugins").symlink_to(REPOSITORY / "roles/release/action_plugins")
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
-    outcome = play(str(tmp_path / "play.yml"), *AS_GUEST, *WITH_PASSWORD, "-e", setting, environment=environment)
-    assert outcome.status == 0, outcome.output
+    play(str(tmp_path / "play.yml"), *AS_GUEST, *WITH_PASSWORD, "-e", setting, environment=environment).succeeded()
     assert (tmp_path / "received").read_bytes() == content
     as_root(f"flock --wait 120 {LOCK} true")  # the lock ends with the playbook

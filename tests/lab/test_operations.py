@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ansible.playbook import Outcome, play
+from tests.ansible.playbook import play
 from tests.lab.conftest import Deployed
 from tests.lab.service import DATA, FEW, HOSTS, REPOSITORY, SLAVE, Failed, Inside, Service, run
 
@@ -68,11 +68,6 @@ def releases(service: Service) -> list[str]:
     return [service.on(host, command).strip() for host in HOSTS]
 
 
-def succeeded(outcome: Outcome) -> Outcome:
-    assert outcome.status == 0, outcome.output
-    return outcome
-
-
 def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service, upgrade: str) -> None:
     service.healthy()
     leader, before = service.leader(), releases(service)
@@ -89,12 +84,12 @@ def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service
 def test_an_upgrade_under_load_and_the_way_back(service: Service, upgrade: str) -> None:
     before = releases(service)
     with service.load(posts_per_second=FEW) as load:
-        outcome = succeeded(play(upgrade, *PATIENT))
+        outcome = play(upgrade, *PATIENT).succeeded()
         assert "waited for" in outcome.prose
         assert [new.replace("b/site", "/site") for new in releases(service)] == before
         assert releases(service) != before
         load.goes_on()
-        succeeded(play("playbooks/rollback.yml"))
+        play("playbooks/rollback.yml").succeeded()
         assert releases(service) == before
 
 
@@ -102,7 +97,7 @@ def test_all_certificates_are_replaced_while_clients_go_on(service: Service) -> 
     authority = "/etc/tinysns/tls/ca.pem"
     service.on("h2", f"cp --force {authority} old.pem")
     with service.load(posts_per_second=FEW):
-        succeeded(play("playbooks/rotate_certificates.yml"))
+        play("playbooks/rotate_certificates.yml").succeeded()
     assert service.on("h2", f"grep -c BEGIN {authority}").strip() == "1"
     assert service.on("h2", "sns login rotated").strip() == "Login Successful!"
     with pytest.raises(Failed):  # the old one is not believed any more
@@ -112,7 +107,7 @@ def test_all_certificates_are_replaced_while_clients_go_on(service: Service) -> 
 def test_a_backup_brings_everything_back_when_all_data_is_lost(service: Service, tmp_path: Path) -> None:
     with service.clients() as load:
         acknowledged = load.traffic().acknowledged
-        succeeded(play("playbooks/backup.yml", "-e", f"backup_folder={tmp_path}"))
+        play("playbooks/backup.yml", "-e", f"backup_folder={tmp_path}").succeeded()
         everything = load.end().acknowledged
     (backup,) = tmp_path.iterdir()
     assert backup.stat().st_mode & 0o777 == 0o600
@@ -120,7 +115,7 @@ def test_a_backup_brings_everything_back_when_all_data_is_lost(service: Service,
     assert "These hosts hold a cluster that has users, and nothing was changed" in refused.prose
     assert refused.changed == {}
     service.on_all(f"sudo systemctl stop {SLAVE}; sudo find {DATA}/tinysns -mindepth 1 -delete")
-    succeeded(play("playbooks/restore.yml", "-e", f"restore_from={backup}"))
+    play("playbooks/restore.yml", "-e", f"restore_from={backup}").succeeded()
     service.healthy()
     for host in HOSTS:
         restored = service.history(host, load)  # the follow is there, too

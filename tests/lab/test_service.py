@@ -13,7 +13,7 @@ import pytest
 
 from tests.lab.conftest import Deployed
 from tests.lab.inside import MASTERS
-from tests.lab.service import DATA, FLOOD, HOSTS, SLAVE, Failed, Inside, Load, Seen, Service, run
+from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Inside, Load, Seen, Service, run
 from tests.lab.service import ROUTER as ROUTER_UNIT
 from tinysns.client.status import MasterState
 
@@ -174,7 +174,7 @@ def delayed_host(service: Service) -> Iterator[str]:
 
 
 def test_a_master_is_restarted_only_after_the_restart_delay(service: Service, delayed_host: str) -> None:
-    with service.load() as load:
+    with service.load(posts_per_second=FEW) as load:
         before = service.look().master(delayed_host)
         killed_at = float(service.on(delayed_host, f"date +%s.%N && sudo kill -KILL {before.pid}"))
         waiting = service.until(lambda seen: seen.slave(delayed_host).next_start_in_seconds > 0, "the slave waits")
@@ -209,7 +209,7 @@ def test_connected_clients_do_not_notice_the_death_of_the_router(service: Servic
 
 
 def test_without_a_router_for_long_new_clients_get_in_and_connected_ones_notice_nothing(service: Service) -> None:
-    with service.load() as load:
+    with service.load(posts_per_second=FEW) as load:
 
         def check() -> None:
             leader, clients_went_to, before = service.leader(), load.traffic().masters, service.look()
@@ -391,7 +391,9 @@ def without_fsync(service: Service, tmp_path: Path) -> Iterator[Service]:
             {found} --invite no-fsync /etc/tinysns/master.toml"""
         )
         service.on("h1", f"sudo systemctl restart {ROUTER_UNIT}")  # it refuses masters of another cluster
-        service.on_all(f"{found} --confirm /etc/tinysns/master.toml && sync && sudo systemctl start {SLAVE}")
+        service.on_all(f"{found} --confirm /etc/tinysns/master.toml && sudo systemctl start {SLAVE}")
+        service.healthy()
+        service.on_all(f"sync --file-system {DATA}")  # or the cut could leave the files of the first start empty
         yield service
     finally:
         bring_fsync_back(service)
@@ -415,7 +417,6 @@ def bring_fsync_back(service: Service) -> None:
 
 def test_without_fsync_the_same_power_cut_loses_posts(without_fsync: Service) -> None:
     service = without_fsync
-    service.healthy()
     with service.clients() as load:
         cut_all_hosts(service)
         acknowledged = load.traffic().acknowledged

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -21,7 +22,7 @@ from tests.ansible.playbook import Outcome, play
 from tests.ansible.specs import SET_ALONE, specifications
 from tests.lab import second
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(3600)]
 
 ENVIRONMENT = second.environment("labthree", LAB_DATA_MB="512")
 HOSTS = ("h1", "h2", "h3")
@@ -36,12 +37,7 @@ CACHE_TAG = "$(python3 -c 'import sys; print(sys.implementation.cache_tag)')"
 BYTE_CODE = f"/srv/releases/tinysns/*/site/tinysns/__pycache__/__init__.{CACHE_TAG}.pyc"
 ONLY_ROOT_READS = "echo 'Defaults umask_override, umask=0077' | sudo tee /etc/sudoers.d/umask"
 
-
-def good(*arguments: str) -> str:
-    """What lab/hosts prints when it succeeds, which it must."""
-    done = second.hosts(ENVIRONMENT, *arguments)
-    assert done.returncode == 0, f"lab/hosts {' '.join(arguments)}: {done.stdout}{done.stderr}"
-    return done.stdout
+good = partial(second.good, ENVIRONMENT)
 
 
 def strange(inventory: str, folder: Path) -> str:
@@ -86,16 +82,13 @@ def _deployed(three: str) -> Iterator[None]:
         good("up", "--hosts", "3", *second.suites())
         for host in HOSTS:
             good("ssh", host, f"sudo mkdir -m 755 /home/sns && {ONLY_ROOT_READS}")
-        dry = deploy(three, "--check", "--diff")
-        assert dry.status == 0, dry.output
+        deploy(three, "--check", "--diff").succeeded()
         for task in ("Unpack the release", "Create the data of every master", "Enable and start the slave"):
             kill_deploy_in(task, three)
-        outcome = deploy(three)
-        assert outcome.status == 0, outcome.output
+        deploy(three).succeeded()
         yield
         destroy = ("playbooks/destroy.yml", "-e", "destroy_confirm=yes", "-i", three)
-        destroyed = play(*destroy, environment=ENVIRONMENT)
-        assert destroyed.status == 0, destroyed.output
+        play(*destroy, environment=ENVIRONMENT).succeeded()
     finally:
         good("purge")
 
