@@ -22,7 +22,9 @@ WRITES = st.one_of(
     st.builds(Post, NAMES, TEXTS),
     st.builds(Register, NAMES, HASHES),
 )
-COMMANDS = st.builds(Command, st.integers(1, (1 << 64) - 1), st.integers(1, (1 << 64) - 1), WRITES, proof=HASHES)
+NUMBERS = st.integers(1, (1 << 64) - 1)
+# Name every field: for a named tuple, Hypothesis also draws those with a default, from all integers.
+COMMANDS = st.builds(Command, NUMBERS, NUMBERS, WRITES, since=st.just(0) | NUMBERS, proof=HASHES, keep_posts=st.just(0))
 
 
 @given(COMMANDS)
