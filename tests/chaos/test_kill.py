@@ -6,6 +6,7 @@ import itertools
 import re
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,6 +18,7 @@ from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victi
 from chaos.faults.signals import KillAgain
 from chaos.remotes import RemoteError
 from tests.chaos.here import HOSTS, Here, cluster
+from tests.memory_holder import memory_holder_of
 from tinysns.client.status import MasterState, RouterState, SlaveState
 
 
@@ -90,6 +92,18 @@ def test_successors_that_have_just_started_are_killed_too(tmp_path: Path) -> Non
         evidence = injected.result().evidence
     assert processes[-1].wait(60) == -9
     assert re.findall(r"successor (\d+)", evidence) == [str(process.pid) for process in processes[1:]]
+
+
+def test_the_memory_holder_of_a_master_is_not_its_successor(tmp_path: Path) -> None:
+    code = "import raftnode, signal; raftnode.start_memory_holder(); print(flush=True); signal.pause()"
+    with subprocess.Popen((sys.executable, "-c", code, tmp_path), stdout=subprocess.PIPE) as master:
+        try:
+            master.stdout.readline()
+            pid, holder = str(master.pid), str(memory_holder_of(master.pid))
+            assert on_host.command_line(holder) == on_host.command_line(pid)
+            assert on_host.successor(pid, on_host.command_line(pid), time.monotonic() + 0.1) == ""
+        finally:
+            master.kill()
 
 
 def test_a_process_without_a_successor_was_killed_all_the_same(

@@ -2,12 +2,15 @@
 
 import asyncio
 import os
+import select
 import signal
 
 import pytest
 
+from chaos.bench.accounting import resident_bytes
 from tests.integration.course_clients import SNS, Stream, User
 from tests.integration.traffic import Traffic
+from tests.memory_holder import memory_holder_of
 from tinysns.cli import why
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -26,6 +29,34 @@ async def test_kills_of_the_available_master_lose_and_double_nothing(service: Lo
             assert after.pid != before.pid
             assert after.incarnation == before.incarnation + 1
             assert leading.term > before.term
+
+
+async def test_the_memory_holder_keeps_the_memory_of_a_killed_master_but_no_socket_or_lock(
+    service: LocalCluster,
+) -> None:
+    async with Traffic(service) as traffic:
+        leader = await service.leader()
+        holder = memory_holder_of(service.master_pid(leader))
+        ended = os.pidfd_open(holder)
+        os.kill(holder, signal.SIGSTOP)
+        service.kill_master(leader)
+        await traffic.goes_on()
+        await service.leader()  # the next master has the ports and locks
+        assert resident_bytes(holder) > 0
+        os.kill(holder, signal.SIGCONT)
+        assert (await asyncio.to_thread(select.select, [ended], [], [], 60))[0]
+        os.close(ended)
+
+
+async def test_a_master_needs_no_memory_holder(service: LocalCluster) -> None:
+    async with Traffic(service) as traffic:
+        leader = await service.leader()
+        pid = service.master_pid(leader)
+        os.kill(memory_holder_of(pid), signal.SIGKILL)
+        await traffic.goes_on()
+        assert (await service.master_status(leader)).pid == pid
+        service.kill_master(leader)
+        await traffic.goes_on()
 
 
 async def test_each_host_knows_afterwards_who_leads_and_why(service: LocalCluster) -> None:

@@ -100,8 +100,9 @@ def running(host: str) -> list[str]:
 
 
 def test_a_deploy_that_was_killed_thrice_ends_with_one_router_three_masters_and_three_slaves() -> None:
-    assert running("h1") == ["tinysns.master", "tinysns.router", "tinysns.slave"]
-    assert running("h2") == running("h3") == ["tinysns.master", "tinysns.slave"]
+    master = ["tinysns.master"] * 2  # with its memory holder
+    assert running("h1") == [*master, "tinysns.router", "tinysns.slave"]
+    assert running("h2") == running("h3") == [*master, "tinysns.slave"]
     status = json.loads(good("ssh", "h3", "sns status --json"))
     assert [(master["name"], master["serving"]) for master in status["masters"]] == [(host, True) for host in HOSTS]
     good("ssh", "h1", "systemd-analyze security --threshold=20 tinysns-slave tinysns-router")  # 2.0 of 10 at most

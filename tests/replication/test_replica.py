@@ -118,7 +118,7 @@ async def test_a_peer_that_died_is_lost_until_it_is_back(tmp_path: Path) -> None
         other = next(m for m in cluster.alive if m is not leader)
         assert not other.replica.lost_peers
         await leader.kill()
-        await until(lambda: other.replica.lost_peers == {leader.node: 1}, "its lifeline has ended")
+        await until(lambda: other.replica.lost_peers == {leader.node: 1}, "its link has ended")
         await leader.start()
         await cluster.settled()
         assert not other.replica.lost_peers

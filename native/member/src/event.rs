@@ -93,8 +93,7 @@ pub enum Event {
     /// A new link to this peer is up. Frames on an older one may be lost. `start`: the position of the peer's disk when
     /// the peer started. Release 0.1.0 does not send it.
     LinkUp { peer: NodeId, incarnation: u64, start: Option<DiskPosition> },
-    /// The link or the liveness connection to this peer has ended, or the peer is silent. The peer may still run
-    /// (ARCHITECTURE.md, rule 11).
+    /// The link to this peer has ended, or the peer is silent. The peer may still run (ARCHITECTURE.md, rule 11).
     LinkLost { peer: NodeId },
     /// A frame has arrived from this peer.
     Frame { from: NodeId, frame: Frame },

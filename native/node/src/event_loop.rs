@@ -24,8 +24,6 @@ use crate::clock::{self, AwakeTime};
 use crate::disk::log_thread::Job;
 use crate::disk::watch::DiskWatch;
 use crate::inbox::Inbox;
-use crate::lifeline::lifelines::Lifelines;
-use crate::link::greeting::Peer;
 use crate::link::links::Links;
 use crate::outbox::{Loss, Made, Outbox, Output};
 use crate::published::Published;
@@ -42,7 +40,6 @@ pub struct EventLoop {
     pub poll: Poll,
     pub member: Member,
     pub links: Links,
-    pub lifelines: Lifelines,
     pub jobs: Sender<Job>,
     pub disk: DiskWatch,
     pub inbox: Arc<Inbox>,
@@ -112,8 +109,8 @@ impl Running {
 
     /// When the next turn begins at the latest, on the monotonic clock.
     fn deadline(&self) -> Duration {
-        let EventLoop { member, links, lifelines, disk, watchdog, .. } = &self.this;
-        let awake = [links.deadline(), lifelines.deadline(), disk.deadline(), watchdog.deadline()];
+        let EventLoop { member, links, disk, watchdog, .. } = &self.this;
+        let awake = [links.deadline(), disk.deadline(), watchdog.deadline()];
         let awake = awake.into_iter().flatten().map(|deadline| self.awake.on_the_clock(deadline));
         awake.chain(self.wake.deadline()).fold(member.deadline(), Duration::min)
     }
@@ -121,18 +118,13 @@ impl Running {
     // -- input -------------------------------------------------------------------------------------------------------
 
     fn read_sockets(&mut self, events: &Events) {
-        let EventLoop { links, lifelines, .. } = &mut self.this;
+        let links = &mut self.this.links;
         links.read_on(&mut self.turn);
         for event in events {
             let closed = event.is_read_closed() || event.is_error();
             match event.token() {
                 WAKER => {}
                 LISTENER => links.accept(&mut self.turn),
-                Token(token) if Lifelines::owns(token) => {
-                    if let Some(peer) = lifelines.ready(token, links.identity(), self.turn.awake) {
-                        links.ended(peer, &mut self.turn);
-                    }
-                }
                 Token(token) => links.ready(token, closed, &mut self.turn),
             }
         }
@@ -155,9 +147,7 @@ impl Running {
     fn timers(&mut self) {
         let Turn { now, awake, .. } = self.turn;
         self.this.links.clock(&mut self.turn);
-        let EventLoop { links, lifelines, disk, watchdog, outbox, .. } = &mut self.this;
-        let linked = |peer: Peer| links.address(peer.node).map(|address| (peer, address));
-        lifelines.clock(&links.linked().filter_map(linked).collect::<Vec<_>>(), awake);
+        let EventLoop { disk, watchdog, outbox, .. } = &mut self.this;
         if let Some(health) = disk.look(now, awake) {
             self.turn.events.push(Event::Disk(health.disk.for_member()));
             self.turn.made.push(Made::Output(Output::Health(health)));

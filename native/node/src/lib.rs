@@ -3,7 +3,7 @@
 //! ```text
 //!   Python  -- inbox -->  event loop  -- jobs -->  log thread        writes the log, and waits for the disk
 //!   Python  <- outbox --  (member)    <- inbox --  log thread
-//!                           |     \-- hand over --> holder thread    has the connections that close first after a kill
+//!                           |
 //!                         links to the peers
 //! ```
 //!
@@ -15,8 +15,8 @@ mod disk;
 mod event_loop;
 mod inbox;
 mod journal;
-mod lifeline;
 mod link;
+mod memory_holder;
 mod node;
 mod outbox;
 mod published;
@@ -29,6 +29,7 @@ pub use disk::space::Space;
 pub use inbox::Overloaded;
 pub use link::frame::COMMAND_BYTES;
 pub use link::tls::Credentials;
+pub use memory_holder::start_memory_holder;
 pub use node::{found, Counters, Node};
 pub use outbox::{Batch, DiskState, Health, Loss, Output};
 pub use settings::{timing, Settings, StartError};

@@ -22,14 +22,12 @@ use crate::disk::space::{Space, SpaceNote};
 use crate::disk::watch::DiskWatch;
 use crate::event_loop::{EventLoop, LISTENER, WAKER};
 use crate::inbox::{Inbox, Overloaded};
-use crate::lifeline::holder;
-use crate::lifeline::lifelines::Lifelines;
 use crate::link::frame::COMMAND_BYTES;
 use crate::link::greeting::{life, Identity};
 use crate::link::links::Links;
 use crate::link::listen;
 use crate::link::tls::Tls;
-use crate::outbox::{Batch, Made, Outbox, Output};
+use crate::outbox::{Batch, Outbox, Output};
 use crate::published::Published;
 use crate::settings::{Settings, StartError};
 use crate::threads::{self, Signals};
@@ -88,20 +86,16 @@ impl Node {
         let inbox = Arc::new(Inbox::new(waker, settings.first_ticket(), member.room()));
         let outbox = Arc::new(Outbox::new(log.clone()).map_err(no_resources)?);
         let published = Arc::new(Published::new(&member));
-        let (hand_over, lifelines) = holder::pair().map_err(no_resources)?;
         let (jobs, queue) = mpsc::channel();
-        let registry = || poll.registry().try_clone().map_err(no_resources);
         let event_loop = EventLoop {
             links: Links::new(
                 identity(&settings, &log, &member),
                 settings.timing,
                 other_addresses(&settings),
-                registry()?,
+                poll.registry().try_clone().map_err(no_resources)?,
                 listener,
-                hand_over,
-                tls.clone(),
+                tls,
             ),
-            lifelines: Lifelines::new(registry()?, settings.timing.redial, tls),
             poll,
             member,
             jobs,
@@ -119,11 +113,8 @@ impl Node {
             inbox: inbox.clone(),
             space: space.clone(),
         };
-        let notes = outbox.clone();
         let threads = vec![
             threads::spawn("tinysns-log", move || log_thread.run()).map_err(no_resources)?,
-            threads::spawn("tinysns-life", move || lifelines.run(|table| note_table(&notes, table)))
-                .map_err(no_resources)?,
             threads::spawn("tinysns-loop", move || event_loop.run()).map_err(no_resources)?,
         ];
         Ok(Node { inbox, outbox, published, log, space, threads: Mutex::new(threads) })
@@ -264,16 +255,6 @@ fn identity(settings: &Settings, log: &Log, member: &Member) -> Identity {
 
 fn other_addresses(settings: &Settings) -> BTreeMap<NodeId, SocketAddr> {
     settings.peers.iter().filter(|(node, _)| *node != settings.node).copied().collect()
-}
-
-fn note_table(outbox: &Outbox, own_table: io::Result<()>) {
-    if let Err(error) = own_table {
-        let text = format!(
-            "cannot give a thread its own descriptor table ({error}): other members notice some milliseconds \
-             later when this process is killed"
-        );
-        outbox.publish([Made::Output(Output::Note { text, warning: true })], false);
-    }
 }
 
 fn no_resources(error: io::Error) -> StartError {

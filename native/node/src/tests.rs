@@ -76,10 +76,6 @@ impl Authority {
         credentials_in(self.0.path(), holder)
     }
 
-    pub fn path(&self) -> &Path {
-        self.0.path()
-    }
-
     fn make(&self, name: &str, more: &[&str]) {
         let path = |end: &str| self.0.path().join(format!("{name}.{end}"));
         let made = Command::new("openssl")
@@ -96,7 +92,7 @@ impl Authority {
 }
 
 /// Credentials that an `Authority` has made in this folder.
-pub fn credentials_in(folder: &Path, holder: &str) -> Credentials {
+fn credentials_in(folder: &Path, holder: &str) -> Credentials {
     Credentials {
         ca: folder.join("ca.pem"),
         certificate: folder.join(format!("{holder}.pem")),

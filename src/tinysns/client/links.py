@@ -111,7 +111,7 @@ class Link:
         return calls.timeline(self.channel)(request)
 
     def lost(self) -> None:
-        """End all streams at once, because routers report this master as dead. Its sockets may close later."""
+        """End all streams at once, because routers report this master as dead. Its sockets may stay open."""
         self._lost = True
         self._probe_wanted.set()
         self._set_ready(False)

@@ -2,9 +2,12 @@
 CONFIG: create the data of a member, as the playbook deploy.yml does."""
 
 import argparse
+import logging
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+
+import raftnode
 
 from tinysns.master import founding
 from tinysns.master.master_process import Master
@@ -13,9 +16,15 @@ from tinysns.runtime.failed_starts import cannot_start
 from tinysns.runtime.process import CannotStart, Process, run
 from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
+log = logging.getLogger("tinysns.master")
+
 
 def _serve(settings: MasterSettings) -> int:
     async def work(process: Process) -> None:
+        try:
+            raftnode.start_memory_holder()
+        except OSError as e:
+            log.warning("cannot start the memory holder (%s): a failover takes some milliseconds longer", e)
         await Master(settings, process).run()
 
     return run("master", work)

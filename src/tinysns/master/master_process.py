@@ -124,17 +124,16 @@ class Master:
     async def _report(self, replica: Replica, server: Server) -> None:
         """Report each change to the slave, the routers and health checks.
 
-        Problems and lost peers are reported at once, because clients must move. A new leader can wait: every master
-        accepts calls, and during an election the processors have more urgent work.
+        Problems are reported at once, because clients must move. A new leader and lost peers can wait: every master
+        accepts calls, clients notice a killed one themselves, and an election needs the processors.
         """
-        reported: object = None
+        reported: str | None = None
         while True:
             change = replica.next_change()
-            urgent = replica.problem, replica.lost_peers
-            if urgent != reported:
-                reported = urgent
+            if replica.problem != reported:
+                reported = replica.problem
                 self._router_links.changed()
-                self._heartbeats.set_state(self._incarnation, replica.problem)
+                self._heartbeats.set_state(self._incarnation, reported)
             else:
                 self._router_links.changed_soon()
             await server.set_serving(not replica.problem)

@@ -14,7 +14,7 @@ from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
 log = logging.getLogger(__name__)
 
-# Pause between reports to a router while nothing changes. Changes are reported at once, and the other masters report a
+# Pause between reports to a router while nothing changes. Changes have their own reports, and the others report a
 # master that hangs or is cut off (`lost_peers`). So these reports only let a router notice that it alone has lost a
 # master (RoutingSettings.silence_seconds). They are most of the work of an idle cluster.
 DUAL_PING_SECONDS = 1.0

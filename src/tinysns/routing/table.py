@@ -3,7 +3,7 @@
 - The leader is the one of the newest term that connected masters report (reports.py). So a router never contradicts
   the consensus group.
 - Clients are not sent to a master if its stream has ended, if it is silent, or if most other masters have lost it.
-  The other masters notice a death first. A master that most others cannot reach has no quorum. In the first two cases,
+  The other masters notice a hang first. A master that most others cannot reach has no quorum. In the first two cases,
   only this router has lost the master, and the next report brings it back.
 - If the leader reports that it does not lead, the table has no leader until a newer term, or until it leads again.
 - The table is empty after a restart, and fills as soon as the masters have connected again.

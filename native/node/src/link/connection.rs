@@ -174,11 +174,6 @@ impl Connection {
         self.sent = 0;
         Ok(())
     }
-
-    /// Whether all output was sent.
-    pub fn is_flushed(&self) -> bool {
-        self.output.is_empty() && self.sealed.is_empty()
-    }
 }
 
 fn keep_unsent(out: &mut Vec<u8>, sent: &mut usize) -> io::Result<()> {

@@ -126,13 +126,13 @@ fn is_older(life: u64, other: u64) -> bool {
 }
 
 impl Identity {
-    pub fn hello(&self, purpose: Purpose) -> LinkHello {
+    pub fn hello(&self) -> LinkHello {
         LinkHello {
             cluster_id: self.cluster_id.clone(),
             node: self.node,
             incarnation: self.incarnation,
             format: FORMAT,
-            purpose: purpose.into(),
+            purpose: Purpose::Link.into(),
             listen: self.listen.clone(),
             life: self.life,
             to: 0,
@@ -142,8 +142,8 @@ impl Identity {
     }
 
     /// A hello for a known peer, with the newest `life` that is known of it.
-    pub fn hello_to(&self, peer: NodeId, purpose: Purpose) -> LinkHello {
-        LinkHello { to: peer, heard: self.heard.get(&peer).copied().unwrap_or(0), ..self.hello(purpose) }
+    pub fn hello_to(&self, peer: NodeId) -> LinkHello {
+        LinkHello { to: peer, heard: self.heard.get(&peer).copied().unwrap_or(0), ..self.hello() }
     }
 
     /// Whether the sender of this hello is accepted. `dialed`: the peer that this side has dialed, if it did.
@@ -192,17 +192,17 @@ mod tests {
 
     #[test]
     fn members_of_one_cluster_know_each_other() {
-        let hello = identity(2).hello(Purpose::Lifeline);
+        let hello = identity(2).hello();
         let peer = Peer { node: 2, incarnation: 5, start: Some(DiskPosition::default()) };
-        assert_eq!(identity(1).check(&hello, None), Ok((peer, Purpose::Lifeline)));
-        assert_eq!(identity(1).check(&hello, Some(2)), Ok((peer, Purpose::Lifeline)));
+        assert_eq!(identity(1).check(&hello, None), Ok((peer, Purpose::Link)));
+        assert_eq!(identity(1).check(&hello, Some(2)), Ok((peer, Purpose::Link)));
         let joined = Identity { admitted: vec![1, 2, 5], ..identity(1) };
-        assert!(joined.check(&identity(5).hello(Purpose::Link), None).is_ok());
+        assert!(joined.check(&identity(5).hello(), None).is_ok());
     }
 
     #[test]
     fn whoever_is_not_one_is_refused() {
-        let hello = || identity(2).hello(Purpose::Link);
+        let hello = || identity(2).hello();
         let refused = |hello: LinkHello, dialed| identity(1).check(&hello, dialed).expect_err("refused");
         let other = LinkHello { cluster_id: "the\nirs".into(), ..hello() };
         assert_eq!(refused(other, None), Refusal::OtherCluster("theirs".into()));
@@ -218,15 +218,15 @@ mod tests {
         let mut one = identity(1);
         let known = life(9);
         one.heard.insert(2, known);
-        let told = one.hello_to(2, Purpose::Link);
+        let told = one.hello_to(2);
         let two = |life| Identity { life, ..identity(2) };
         for life in [known, life(10)] {
-            assert!(one.check(&two(life).hello(Purpose::Link), None).is_ok());
+            assert!(one.check(&two(life).hello(), None).is_ok());
             assert!(two(life).check(&told, Some(1)).is_ok());
         }
         for life in [known ^ 1, life(8)] {
             let older = Refusal::Older { node: 2, incarnation: 9 };
-            assert_eq!(one.check(&two(life).hello(Purpose::Link), None), Err(older));
+            assert_eq!(one.check(&two(life).hello(), None), Err(older));
             assert_eq!(two(life).check(&told, Some(1)), Err(Refusal::RolledBack { by: 1, incarnation: 9 }));
         }
     }

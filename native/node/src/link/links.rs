@@ -16,12 +16,9 @@ use super::connection::{Connection, Reading, Stage};
 use super::frame::{self, Garbled, Received};
 use super::greeting::{Identity, Peer, Refusal};
 use super::tls::Tls;
-use crate::lifeline::holder::HandOver;
 use crate::outbox::{Made, Output};
 use crate::turn::Turn;
 
-/// The tokens of links are even, those of liveness connections odd.
-pub const TOKEN_STEP: usize = 2;
 /// The most connections without an accepted hello. Further ones are closed at once.
 const UNKNOWN_MOST: usize = 64;
 /// The size of the buffer that all connections share for reads.
@@ -38,7 +35,6 @@ pub struct Links {
     moved: BTreeSet<NodeId>,
     registry: Registry,
     listener: TcpListener,
-    hand_over: HandOver,
     tls: Option<Tls>,
     pub(super) connections: HashMap<usize, Connection>,
     pub(super) linked: BTreeMap<NodeId, usize>,
@@ -59,7 +55,6 @@ impl Links {
         addresses: BTreeMap<NodeId, SocketAddr>,
         registry: Registry,
         listener: TcpListener,
-        hand_over: HandOver,
         tls: Option<Tls>,
     ) -> Links {
         let mut links = Links {
@@ -71,7 +66,6 @@ impl Links {
             moved: BTreeSet::new(),
             registry,
             listener,
-            hand_over,
             tls,
             connections: HashMap::new(),
             linked: BTreeMap::new(),
@@ -82,10 +76,6 @@ impl Links {
         };
         links.choose_whom_to_dial();
         links
-    }
-
-    pub fn identity(&self) -> &Identity {
-        &self.identity
     }
 
     /// `Member::members` has changed. It includes members that joined after the settings were written.
@@ -105,13 +95,8 @@ impl Links {
         }
     }
 
-    /// Peers with a link.
-    pub fn linked(&self) -> impl Iterator<Item = Peer> + '_ {
-        self.linked.values().filter_map(|token| self.connections[token].peer())
-    }
-
     /// The address in the settings, or the one in the peer's hello if nobody answers there.
-    pub fn address(&self, peer: NodeId) -> Option<SocketAddr> {
+    pub(super) fn address(&self, peer: NodeId) -> Option<SocketAddr> {
         let (set, told) = (self.addresses.get(&peer), self.told.get(&peer));
         let (first, second) = if self.moved.contains(&peer) { (told, set) } else { (set, told) };
         first.or(second).copied()
@@ -155,7 +140,7 @@ impl Links {
         let token = self.next_token;
         let interest = Interest::READABLE | Interest::WRITABLE;
         if self.registry.register(&mut stream, Token(token), interest).is_ok() {
-            self.next_token += TOKEN_STEP;
+            self.next_token += 1;
             self.connections.insert(token, Connection::new(stream, stage, session.flatten(), turn.awake));
         }
     }
@@ -167,7 +152,7 @@ impl Links {
             match connection.is_connected() {
                 Ok(true) => {
                     connection.stage = Stage::Unknown { dialed: Some(to), deadline };
-                    frame::encode_hello(&self.identity.hello_to(to, Purpose::Link), connection.output());
+                    frame::encode_hello(&self.identity.hello_to(to), connection.output());
                 }
                 Ok(false) => return,
                 Err(_) => {
@@ -203,7 +188,7 @@ impl Links {
         match reading {
             Ok(Reading::Drained | Reading::More) => {}
             Err(error) if error.kind() == ErrorKind::InvalidData => self.drop_insecure(token, &error, turn),
-            _ => self.close(token, turn),
+            _ => self.ended(token, turn),
         }
     }
 
@@ -233,7 +218,6 @@ impl Links {
         self.learn_address(peer.node, &hello.listen, turn);
         self.remember(peer.node, hello.life, turn);
         match (purpose, dialed) {
-            (Purpose::Lifeline, None) => self.hand_over(token, peer, turn),
             (Purpose::Link, None) if peer.node < self.identity.node => {
                 self.close(token, turn);
                 self.knocked(peer, turn);
@@ -241,7 +225,7 @@ impl Links {
             (Purpose::Link, dialed) if dialed.is_none() == (peer.node > self.identity.node) => {
                 self.link(token, peer, turn);
             }
-            _ => self.close(token, turn), // an answer that this side did not request
+            _ => self.close(token, turn), // a purpose of older releases, or an answer without a request
         }
     }
 
@@ -251,7 +235,7 @@ impl Links {
             Refusal::Older { node, .. } => {
                 let connection = self.connections.get_mut(&token).expect("it has just sent a frame");
                 if connection.dialed().is_none() {
-                    frame::encode_hello(&self.identity.hello_to(*node, Purpose::Link), connection.output());
+                    frame::encode_hello(&self.identity.hello_to(*node), connection.output());
                     let _ = connection.flush(turn.awake); // a new socket has room for a hello
                 }
             }
@@ -293,29 +277,13 @@ impl Links {
         }
         let connection = self.connections.get_mut(&token).expect("it has just sent a frame");
         if connection.dialed().is_none() {
-            frame::encode_hello(&self.identity.hello_to(peer.node, Purpose::Link), connection.output());
+            frame::encode_hello(&self.identity.hello_to(peer.node), connection.output());
         }
         connection.stage = Stage::Greeted(peer);
         self.linked.insert(peer.node, token);
         let Peer { node: peer, incarnation, start } = peer;
         turn.events.push(Event::LinkUp { peer, incarnation, start });
         turn.made.push(Made::Output(Output::Contact { peer, up: true, incarnation }));
-    }
-
-    /// Answers on a liveness connection, and passes it to the thread that holds them (../lifeline). This thread closes
-    /// its own descriptor.
-    fn hand_over(&mut self, token: usize, peer: Peer, turn: &mut Turn) {
-        let Some(mut connection) = self.connections.remove(&token) else { return };
-        frame::encode_hello(&self.identity.hello(Purpose::Lifeline), connection.output());
-        if connection.flush(turn.awake).is_err() || !connection.is_flushed() {
-            return; // the peer is gone, because a new socket has room for a hello
-        }
-        // epoll watches the connection and not the descriptor, and would report events of the other thread's copy
-        let _ = self.registry.deregister(&mut connection.stream);
-        if let Err(error) = self.hand_over.give(peer.node, &connection.stream) {
-            let text = || format!("cannot keep the liveness connection of member #{}: {error}", peer.node);
-            turn.journal.warn_rarely(turn.now, "hand over", text);
-        }
     }
 
     /// A peer that this side dials has just started. Dials it at once.
@@ -373,15 +341,13 @@ impl Links {
         self.close(token, turn);
     }
 
-    /// The process of this peer has ended. Reads what it sent before, and closes its link.
-    pub fn ended(&mut self, peer: Peer, turn: &mut Turn) {
-        let Some(token) = self.linked.get(&peer.node).copied() else { return };
-        if self.connections[&token].peer() == Some(peer) {
-            self.read(token, false, turn);
-            self.close(token, turn);
-            // A call to a dead process would only delay the election. The next process knocks.
-            self.dial_at.entry(peer.node).and_modify(|at| *at = turn.awake + self.timing.redial);
+    /// The other side has closed this connection. If its process has ended, a call would only delay the election. So
+    /// the next call waits, unless a new process knocks.
+    fn ended(&mut self, token: usize, turn: &mut Turn) {
+        if let Some(peer) = self.connections.get(&token).and_then(Connection::peer) {
+            self.dial_at.entry(peer.node).and_modify(|at| *at = turn.awake + self.timing.succession);
         }
+        self.close(token, turn);
     }
 
     pub(super) fn close(&mut self, token: usize, turn: &mut Turn) {

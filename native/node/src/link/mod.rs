@@ -1,7 +1,7 @@
 //! Links: one TCP connection for each pair of members. It delivers frames in order. If it breaks, the frames on
 //! their way are lost.
 
-pub mod connection;
+mod connection;
 pub mod frame;
 pub mod greeting;
 pub mod links;

@@ -15,12 +15,11 @@ use tinysns_wire::LinkHello;
 
 use super::connection::{Connection, Reading, Stage};
 use super::frame::{self, Received, FRAME_BYTES};
-use super::greeting::{life, Identity, Peer};
+use super::greeting::{life, Identity};
 use super::links::Links;
 use super::listen;
 use super::tls::{Credentials, Tls};
 use crate::clock;
-use crate::lifeline::holder;
 use crate::outbox::{Made, Output};
 use crate::tests::Authority;
 use crate::turn::Turn;
@@ -46,7 +45,6 @@ struct Side {
     links: Links,
     turn: Turn,
     address: SocketAddr,
-    _holder: holder::Holder,
 }
 
 fn identity(node: NodeId, incarnation: u64) -> Identity {
@@ -60,12 +58,11 @@ impl Side {
         let listener = listen(any, poll.registry(), LISTENER).expect("there are ports");
         let address = listener.local_addr().expect("it listens");
         let registry = poll.registry().try_clone().expect("there are descriptors");
-        let (hand_over, holder) = holder::pair().expect("there are sockets");
         let addresses: BTreeMap<_, _> = peers.iter().copied().collect();
         let identity = identity(node, incarnation);
         let tls = credentials(node).map(|credentials| Tls::load(&credentials).expect("they are whole"));
-        let links = Links::new(identity, Timing::default(), addresses, registry, listener, hand_over, tls);
-        Side { poll, links, turn: Turn::starting(clock::monotonic()), address, _holder: holder }
+        let links = Links::new(identity, Timing::default(), addresses, registry, listener, tls);
+        Side { poll, links, turn: Turn::starting(clock::monotonic()), address }
     }
 
     fn spin(&mut self) {
@@ -96,7 +93,8 @@ impl Side {
     }
 
     fn linked(&self) -> Vec<(NodeId, u64)> {
-        self.links.linked().map(|peer| (peer.node, peer.incarnation)).collect()
+        let peers = self.links.linked.values().filter_map(|token| self.links.connections[token].peer());
+        peers.map(|peer| (peer.node, peer.incarnation)).collect()
     }
 
     fn notes(&mut self) -> Vec<String> {
@@ -137,7 +135,7 @@ impl Raw {
         stream.set_nonblocking(true).expect("it can be");
         let stage = Stage::Unknown { dialed: None, deadline: Duration::MAX };
         let connection = Connection::new(TcpStream::from_std(stream), stage, None, Duration::ZERO);
-        Raw { connection, to: side.links.identity().node }
+        Raw { connection, to: side.links.identity.node }
     }
 
     /// Uses TLS with this certificate.
@@ -167,7 +165,7 @@ impl Raw {
 
     fn greeted(side: &mut Side, node: NodeId, incarnation: u64) -> Raw {
         let mut raw = Raw::dial(side);
-        raw.hello(&identity(node, incarnation).hello(Purpose::Link));
+        raw.hello(&identity(node, incarnation).hello());
         until("a link", || {
             side.spin();
             raw.is_closed();
@@ -234,7 +232,7 @@ fn a_smaller_one_that_has_just_started_is_dialed_at_once() {
     });
     // a hello of the linked process changes nothing; the hello of a later start makes the greater one dial again
     let mut raw = Raw::dial(&two);
-    raw.hello(&identity(1, 10).hello(Purpose::Link));
+    raw.hello(&identity(1, 10).hello());
     raw.is_closed();
     until("nothing happens", || {
         spin_all(&mut [&mut one, &mut two]);
@@ -243,7 +241,7 @@ fn a_smaller_one_that_has_just_started_is_dialed_at_once() {
     assert_eq!(two.linked(), [(1, 10)]);
     two.turn.events.clear();
     let mut raw = Raw::dial(&two);
-    raw.hello(&identity(1, 11).hello(Purpose::Link));
+    raw.hello(&identity(1, 11).hello());
     until("a new link", || {
         spin_all(&mut [&mut one, &mut two]);
         raw.is_closed();
@@ -255,7 +253,7 @@ fn a_smaller_one_that_has_just_started_is_dialed_at_once() {
 #[test]
 fn strangers_other_clusters_and_other_formats_are_refused() {
     let mut side = Side::new(1, 10, &[]);
-    let ours = identity(2, 1).hello(Purpose::Link);
+    let ours = identity(2, 1).hello();
     let wrong = [
         LinkHello { node: 9, ..ours.clone() },
         LinkHello { cluster_id: "theirs".into(), ..ours.clone() },
@@ -445,11 +443,11 @@ fn what_a_peer_said_before_its_end_counts() {
     let mut bytes = vec![];
     frame::encode(&Frame::Raft(Message { from: 2, to: 1, term: 9, ..Message::default() }), &mut bytes);
     raw.say(&bytes);
-    side.wait_for_bytes(2);
-    let peer = |incarnation| Peer { node: 2, incarnation, start: Some(DiskPosition::default()) };
-    side.links.ended(peer(4), &mut side.turn); // of an earlier process
-    assert_eq!(side.linked(), [(2, 5)]);
-    side.links.ended(peer(5), &mut side.turn);
+    drop(raw);
+    until("lost", || {
+        side.spin();
+        side.linked().is_empty()
+    });
     assert!(matches!(side.turn.events[..], [Event::Frame { from: 2, .. }, Event::LinkLost { peer: 2 }]));
 }
 
@@ -462,12 +460,27 @@ fn a_dead_peer_is_not_dialed_during_the_election() {
         two.linked() == [(1, 10)]
     });
     two.pass(Timing::default().redial);
-    let peer = two.links.linked().next().expect("it is linked");
-    two.links.ended(peer, &mut two.turn);
-    two.spin();
+    one.links.isolate(true, &mut one.turn);
+    until("lost", || {
+        two.spin();
+        two.linked().is_empty()
+    });
     assert!(two.links.connections.is_empty());
-    two.pass(Timing::default().redial);
+    two.pass(Timing::default().succession);
     assert_eq!(two.links.connections.len(), 1);
+}
+
+#[test]
+fn the_liveness_connection_of_an_older_release_is_closed_and_its_link_stays() {
+    let mut side = Side::new(1, 10, &[]);
+    let _link = Raw::greeted(&mut side, 2, 5);
+    let mut raw = Raw::dial(&side);
+    raw.hello(&LinkHello { purpose: Purpose::Lifeline.into(), ..identity(2, 5).hello() });
+    until("closed", || {
+        side.spin();
+        raw.is_closed()
+    });
+    assert_eq!(side.events(), ["5 of 2 is up"]);
 }
 
 #[test]
@@ -491,7 +504,7 @@ fn an_isolated_member_looks_dead_until_that_is_over() {
     side.links.isolate(true, &mut side.turn);
     until("ended", || raw.is_closed());
     let mut again = Raw::dial(&side);
-    again.hello(&identity(2, 1).hello(Purpose::Link));
+    again.hello(&identity(2, 1).hello());
     until("refused", || {
         side.spin();
         again.is_closed()
@@ -542,7 +555,7 @@ mod encrypted {
         let mut side = Side::new(1, 10, &[]);
         let mut raw = Raw::dial(&side);
         show(&mut raw);
-        raw.hello(&identity(2, 1).hello(Purpose::Link));
+        raw.hello(&identity(2, 1).hello());
         raw.expect_refusal(&mut side);
         side.notes().concat()
     }
@@ -588,7 +601,7 @@ mod encrypted {
         let mut side = Side::new(1, 10, &[]);
         ENCRYPTED.set(false);
         let mut raw = Raw::dial(&side);
-        raw.hello(&identity(2, 1).hello(Purpose::Link));
+        raw.hello(&identity(2, 1).hello());
         raw.expect_refusal(&mut side);
         assert!(side.notes().concat().contains("it does not use TLS"));
     }

@@ -1,4 +1,4 @@
-//! TLS 1.3 on links and liveness connections. Both sides have certificates.
+//! TLS 1.3 on links. Both sides have certificates.
 //!
 //! Each certificate has a name such as `h1.master.tinysns`, for the master of host h1. Host names and addresses do not
 //! count. A member that dials expects the name of the member that it dials. A member that is dialed expects the name of
@@ -31,7 +31,6 @@ pub struct Credentials {
 }
 
 /// The settings that all sessions of a member share.
-#[derive(Clone)]
 pub struct Tls {
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
@@ -67,7 +66,7 @@ impl Tls {
             .with_root_certificates(authorities)
             .with_client_auth_cert(chain, key_of_it)
             .map_err(|error| unusable(certificate, &error))?;
-        // links are not resumed, and only a hello may arrive on a liveness connection
+        // links are not resumed
         server.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
         let name = |(node, name): (&NodeId, &String)| match ServerName::try_from(name.clone()) {
