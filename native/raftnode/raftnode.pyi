@@ -212,7 +212,7 @@ class Node:
     def lazy(self, milliseconds: float) -> None:
         """Sets how long committed entries may wait before they wake Python. Own proposals and reads never wait.
 
-        Use 0 while clients have timelines open."""
+        Use 0 while clients have timelines open. Otherwise, a follower may learn of a commit only with a heartbeat."""
     def installed(self, index: int) -> None:
         """The state that `StateWanted` requested is durable, at this index."""
     def compact(self, index: int, keep: int) -> None:

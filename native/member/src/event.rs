@@ -108,6 +108,8 @@ pub enum Event {
     Installed { index: u64 },
     /// The state machine is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
     Compact { index: u64, keep: u64 },
+    /// True: only clients that write or read here wait for commits, so this member may learn of others late.
+    Lazy(bool),
     /// Hand leadership to the best other member, if this one leads.
     Transfer,
     /// The health of the disk has changed.

@@ -17,6 +17,7 @@ use crate::rollback::{DiskPosition, Proofs};
 use crate::snapshots::Fetching;
 use crate::store::{Archive, Records, Store, Unusable};
 use crate::timing::Timing;
+use crate::turn::LAZY;
 
 /// The parameters of `Member::open`.
 pub struct Opening {
@@ -36,12 +37,17 @@ pub struct Opening {
 }
 
 /// A peer that is linked.
+#[derive(Default)]
 pub(crate) struct Link {
     incarnation: u64,
     /// It accepts commands before it leads. Members of release 0.1.0 drop them.
     takes_early_commands: bool,
     /// The last term in which it requested votes over this link.
     candidate_in: u64,
+    /// As follower, it needs no message for a new commit index (`Member::announce`).
+    pub lazy: bool,
+    /// The commit index that this member has sent to it as leader.
+    pub announced: u64,
 }
 
 impl Link {
@@ -85,8 +91,8 @@ pub struct Member {
     /// A compaction is being written, and the index of the last one.
     pub(crate) compacting: bool,
     pub(crate) compacted: u64,
-    /// The commit index that the followers know.
-    pub(crate) announced: u64,
+    /// See `Event::Lazy`.
+    pub(crate) lazy: bool,
     /// The last acknowledgement on each link: (term, index).
     pub(crate) acknowledged: BTreeMap<NodeId, (u64, u64)>,
     pub(crate) next_tick: Duration,
@@ -138,7 +144,7 @@ impl Member {
             restoring: 0,
             compacting: false,
             compacted,
-            announced: 0,
+            lazy: false,
             acknowledged: BTreeMap::new(),
             next_tick: now.monotonic + timing.tick,
             out: Vec::new(),
@@ -226,6 +232,7 @@ impl Member {
             }
             Event::Installed { index } => self.installed(index),
             Event::Compact { index, keep } => self.compact(index, keep),
+            Event::Lazy(lazy) => self.lazy = lazy,
             Event::Transfer => {
                 if !self.transfer() {
                     self.transfer(); // all were asked before: the best one again
@@ -251,7 +258,7 @@ impl Member {
         if start.is_some_and(|start| self.proofs.refute(peer, incarnation, start)) {
             return self.out.push(Action::Refuse { peer });
         }
-        self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), candidate_in: 0 });
+        self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
         self.probe_again(peer);
         self.ask_for_vote_again(peer);
         if self.view.leads() {
@@ -312,8 +319,10 @@ impl Member {
         }
         let link = self.links.get_mut(&from).expect("frames arrive over links");
         self.proofs.note(link.incarnation, &message);
-        if message.get_msg_type() == MessageType::MsgRequestVote {
-            link.candidate_in = message.term;
+        match message.get_msg_type() {
+            MessageType::MsgRequestVote => link.candidate_in = message.term,
+            MessageType::MsgAppendResponse => link.lazy = message.priority == LAZY,
+            _ => {}
         }
         match message.get_msg_type() {
             // A follower would pass these on to the leader, in the name of the sender. The sender repeats a read

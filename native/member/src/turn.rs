@@ -20,6 +20,9 @@ use crate::member::Member;
 use crate::proposals::{pieces, tickets_of};
 use crate::snapshots::Fetching;
 
+/// The `priority` in an acknowledgement of a follower where no client waits. raft uses this field only in elections.
+pub(crate) const LAZY: i64 = -1;
+
 impl Member {
     pub(crate) fn turn(&mut self) {
         if self.fetching.is_some() {
@@ -56,7 +59,7 @@ impl Member {
             self.queue.clear(); // a candidate that wins keeps the commands of its voters
         }
         self.gather_until = None;
-        self.announced = 0;
+        self.links.values_mut().for_each(|link| link.announced = 0);
         self.failover.role_is(view.role);
         if view.leader != 0 && (view.leader, view.term) != (old.leader, old.term) {
             self.reads.request_soon();
@@ -94,7 +97,8 @@ impl Member {
         if self.raft.step(message).is_ok() {
             let log = &self.raft.raft.raft_log;
             self.queue.proposed(items, log.last_index());
-            self.announced = log.committed; // the appends carry it
+            self.links.values_mut().for_each(|link| link.announced = log.committed);
+            // the appends carry it
         }
     }
 
@@ -122,13 +126,18 @@ impl Member {
         true
     }
 
-    /// As leader: sends a new commit index to the followers at once, unless the last appends carried it. raft-rs would
-    /// send it each time.
+    /// As leader: sends a new commit index at once to the followers where clients wait, unless the last append carried
+    /// it. The others get it with the next append or heartbeat, which saves them a turn. raft-rs would send it to all.
     fn announce(&mut self) {
-        let committed = self.raft.raft.raft_log.committed;
-        if self.view.leads() && committed > self.announced {
-            self.announced = committed;
-            self.raft.raft.bcast_append();
+        if !self.view.leads() {
+            return;
+        }
+        let raft = &mut self.raft.raft;
+        for (peer, link) in &mut self.links {
+            if !link.lazy && link.announced < raft.raft_log.committed && raft.prs().get(*peer).is_some() {
+                link.announced = raft.raft_log.committed;
+                raft.send_append(*peer);
+            }
         }
     }
 
@@ -260,6 +269,7 @@ impl Member {
             MessageType::MsgRequestVote => self.failover.asked_for_votes(&message),
             // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
             MessageType::MsgHeartbeat => message.index = self.raft.raft.raft_log.persisted,
+            MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,
             _ => {}
         }
         if !self.links.contains_key(&message.to) || self.is_echo(&message) {

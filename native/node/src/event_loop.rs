@@ -140,6 +140,7 @@ impl Running {
         self.turn.events.extend(mail.events);
         if let Some(lazy) = mail.lazy {
             self.wake.set_lazy(lazy, self.turn.now);
+            self.turn.events.push(Event::Lazy(!lazy.is_zero()));
         }
         mail.stop
     }

@@ -148,6 +148,7 @@ impl Node {
     }
 
     /// Sets how long committed entries may wait before they wake Python. Those with proposals of this node never wait.
+    /// Unless `lazy` is zero, a follower may also learn of a commit only with the next heartbeat.
     pub fn lazy(&self, lazy: Duration) {
         self.inbox.lazy(lazy);
     }

@@ -164,7 +164,7 @@ impl Host {
         self.process = Some(Process {
             pid: self.pids,
             member,
-            inbox: VecDeque::new(),
+            inbox: VecDeque::from([Event::Lazy(plan.lazy_members.contains(&self.node))]),
             turn_at: None,
             last_turn: now,
             idle_turns: 0,

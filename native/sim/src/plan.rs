@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use tinysns_member::{Limits, Timing};
+use tinysns_member::{Limits, NodeId, Timing};
 
 use crate::network::Latency;
 use crate::rng::Rng;
@@ -104,6 +104,8 @@ pub struct Plan {
     pub patience: Duration,
     /// The delay of the applier.
     pub apply: Duration,
+    /// The members that get `Event::Lazy`.
+    pub lazy_members: Vec<NodeId>,
     /// `Now::owner_late`.
     pub owner_late: Duration,
     /// The probability that the applier makes its state durable when it runs.
@@ -149,6 +151,7 @@ impl Plan {
             keep: *rng.pick(&[0, 5, 100]),
             limits,
             timing: Timing::default(),
+            lazy_members: (1..=9).filter(|_| rng.chance(0.5)).collect(),
         }
     }
 
@@ -170,6 +173,7 @@ impl Plan {
             command_bytes: 0,
             patience: ms(400),
             apply: us(500),
+            lazy_members: Vec::new(),
             owner_late: us(0),
             checkpoint: 0.3,
             copy_state: ms(40),

@@ -46,6 +46,29 @@ fn rounds_are_fewer_on_a_busy_machine() {
 }
 
 #[test]
+fn a_follower_where_no_client_waits_learns_of_a_commit_with_the_next_heartbeat() {
+    let mut group = World::idle_with(4, |plan| plan.lazy_members = vec![2, 3]);
+    let before = group.status(1).commit;
+    group.write(1, 1);
+    group.until(ms(10), |group| group.status(4).commit > before);
+    assert_eq!([2, 3].map(|node| group.status(node).commit), [before, before]);
+    group.until(group.plan.timing.heartbeat * 2, |group| group.status(2).commit > before);
+}
+
+#[test]
+fn a_lazy_follower_learns_at_once_of_its_own_write_even_if_its_disk_is_the_slowest() {
+    let mut group = World::idle_with(4, |plan| plan.lazy_members = vec![1, 2, 3, 4]);
+    for _ in 0..10 {
+        group.write(1, 1);
+        group.pass(ms(7));
+        let before = group.status(1).commit;
+        group.host(3).stall = Some(ms(4));
+        group.write(3, 1);
+        group.until(ms(10), |group| group.status(3).commit > before);
+    }
+}
+
+#[test]
 fn the_first_write_of_a_new_leader_has_the_commands_that_waited_at_its_voters() {
     let mut group = World::idle(4);
     group.kill(1, None);
