@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::outbox::Made;
+use crate::outbox::{Made, Output};
 
 /// Times are those of the monotonic clock.
 #[derive(Default)]
@@ -38,10 +38,12 @@ impl WakePolicy {
     }
 }
 
-/// Whether it must reach Python at once.
+/// Whether it must reach Python at once. The loss of a peer or leader can wait, so that an election has the processors.
 fn is_urgent(made: &Made) -> bool {
     match made {
         Made::Commit(entry) => !entry.own.is_empty(),
+        Made::Output(Output::Contact { up, .. }) => *up,
+        Made::Output(Output::View(view)) => view.leader != 0,
         Made::Output(output) => !output.is_news_for_people(),
     }
 }
@@ -89,7 +91,6 @@ mod tests {
     use tinysns_member::{Committed, View};
 
     use super::*;
-    use crate::outbox::Output;
 
     const fn ms(milliseconds: u64) -> Duration {
         Duration::from_millis(milliseconds)
@@ -120,13 +121,22 @@ mod tests {
 
     #[test]
     fn what_somebody_waits_for_pulls_the_rest_forward() {
-        for urgent in [commit(&[7]), Made::Output(Output::View(View::default()))] {
+        for urgent in [commit(&[7]), Made::Output(Output::View(View { leader: 1, ..View::default() }))] {
             let mut policy = WakePolicy::default();
             policy.set_lazy(ms(20), ms(0));
             assert!(!policy.decide(&[commit(&[])], ms(5)));
             assert!(policy.decide(&[urgent], ms(6)));
             assert_eq!(policy.deadline(), None);
         }
+    }
+
+    #[test]
+    fn the_loss_of_the_leader_waits() {
+        let mut policy = WakePolicy::default();
+        policy.set_lazy(ms(20), ms(0));
+        let lost = [Output::Contact { peer: 1, up: false, incarnation: 1 }, Output::View(View::default())];
+        assert!(!policy.decide(&lost.map(Made::Output), ms(5)));
+        assert!(policy.decide(&[], ms(25)));
     }
 
     #[test]
