@@ -23,7 +23,7 @@ from tinysns.storage.state import StateMachine
 
 ON_LOOP_BYTES = 16 * 1024
 # A transaction stays open for so long, or until it has ON_LOOP_BYTES. Only other processes can notice this delay.
-COMMIT_SECONDS = 0.05
+COMMIT_SECONDS = 0.1
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01

@@ -102,13 +102,18 @@ class Subscription:
         """Return True once there is something to `take`, or a step to repeat. Return False after `silence_seconds`
         without either. Raise NotServing."""
         self.check()
-        try:
-            async with asyncio.timeout(silence_seconds):
+        if self.collecting and not self._queue:
+            self._news.clear()
+            # This runs once for each post and timeline, and asyncio.timeout costs twice as much as a timer.
+            loop = asyncio.get_running_loop()
+            timer = None if silence_seconds is None else loop.call_later(silence_seconds, self._news.set)
+            try:
                 await self._news.wait()
-        except TimeoutError:
-            return False
-        self.check()
-        return True
+            finally:
+                if timer is not None:
+                    timer.cancel()
+            self.check()
+        return bool(self._queue) or not self.collecting
 
     def take(self) -> list[Batch]:
         """Remove and return queued batches, up to about BATCH_BYTES."""
@@ -119,8 +124,6 @@ class Subscription:
             size += batch.weight_bytes
             taken.append(batch)
         self._queued_bytes -= size
-        if not self._queue:
-            self._news.clear()
         return taken
 
     @property

@@ -55,7 +55,7 @@ class _InForce:
         self._folder = folder
 
     def commit(self) -> None:
-        """Do nothing: the master commits within 50 ms."""
+        """Do nothing: the master commits within 0.1 s."""
 
     def database(self) -> Path:
         database = database_in_force(self._folder)
