@@ -101,10 +101,10 @@ class CourseClient(RecordedClient):
                         async for _ in stream:
                             pass
                     self.record("thrown out")
-                    await self._change_router()
                 finally:
                     typing.cancel()
                     await asyncio.gather(typing, return_exceptions=True)  # a write to the ended stream fails
+            await self._change_router()
 
     async def _type(self, stream: "grpc.aio.StreamStreamCall[Any, Message]") -> None:
         await stream.write(Message(username=self.user, msg="Set Stream"))

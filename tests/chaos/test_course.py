@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import json
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -54,3 +55,5 @@ async def test_a_client_that_is_thrown_out_goes_on_by_the_next_router(tmp_path: 
     assert history.timelines[0].ended_ns
     assert history.timelines[1].typed[0] == goes_on
     assert not history.timelines[1].ended_ns
+    events = [json.loads(line)["e"] for line in (tmp_path / "course-1.jsonl").read_text().splitlines()]
+    assert events[events.index("thrown out") + 1] == "enter", "it types nothing into a timeline that has ended"
