@@ -7,6 +7,7 @@ import signal
 from collections.abc import Generator
 from pathlib import Path
 
+import hypothesis
 import pytest
 
 # A shell's background jobs ignore it, and hand that down to every process that tests start and interrupt.
@@ -18,6 +19,11 @@ _inventory = Path(os.environ.get("ANSIBLE_INVENTORY", "inventory/lab.yml"))
 if not _inventory.is_file() or "chaos_cluster: any" not in _inventory.read_text():
     os.environ.pop("ANSIBLE_INVENTORY", None)
 
+# A busy machine can miss any deadline. With CI=true, Hypothesis also draws the same examples each time.
+hypothesis.settings.register_profile(
+    "patient", hypothesis.settings(), deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
+hypothesis.settings.load_profile("patient")
 
 gc.set_threshold(20_000)  # with the default of 700, the garbage collector takes a tenth of the time of this process
 
