@@ -3,8 +3,8 @@
 The waits of its client show how long this machine delays any client. The number of answered calls shows the pace of the
 machine. On a slow machine, the service gets more time to recover.
 
-The runner also kills the server a few times. It replicates and stores nothing, so no service with failover can be
-faster.
+The runner also kills the server a few times. It replicates and stores nothing, so its client waits only for the kernel
+and for gRPC.
 """
 
 import asyncio
