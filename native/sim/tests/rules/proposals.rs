@@ -3,6 +3,7 @@
 use raft::eraftpb::MessageType;
 use tinysns_member::{Event, Frame, Item, Role};
 use tinysns_sim::entry::Command;
+use tinysns_sim::host::Read;
 use tinysns_sim::network::Latency;
 use tinysns_sim::world::World;
 
@@ -65,6 +66,19 @@ fn a_lazy_follower_learns_at_once_of_its_own_write_even_if_its_disk_is_the_slowe
         group.host(3).stall = Some(ms(4));
         group.write(3, 1);
         group.until(ms(10), |group| group.status(3).commit > before);
+    }
+}
+
+#[test]
+fn a_read_at_a_lazy_follower_does_not_wait_for_a_heartbeat() {
+    let mut group = World::idle_with(4, |plan| plan.lazy_members = vec![2]);
+    for ticket in 1..=10 {
+        let session = group.write(1, 1);
+        group.until(ms(10), |group| group.checker.executed(session) == 1);
+        let read = Read { floor: group.status(1).commit, began: group.now };
+        group.process(2).reads.insert(ticket, read);
+        group.notify(2, Event::Read { ticket });
+        group.until(ms(10), |group| group.processes().all(|(_, process)| process.reads.is_empty()));
     }
 }
 
