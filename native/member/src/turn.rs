@@ -97,8 +97,8 @@ impl Member {
         if self.raft.step(message).is_ok() {
             let log = &self.raft.raft.raft_log;
             self.queue.proposed(items, log.last_index());
+            // the appends carry the commit index
             self.links.values_mut().for_each(|link| link.announced = log.committed);
-            // the appends carry it
         }
     }
 
