@@ -10,6 +10,7 @@ from pathlib import Path
 
 from chaos.history import Recorder
 from tinysns.client import SnsError
+from tinysns.runtime import tasks
 
 
 @dataclass
@@ -64,7 +65,6 @@ class RecordedClient(ABC):
 
 async def cancel(task: asyncio.Task[None]) -> None:
     """Cancel a task, and wait for its end. If it has failed before, raise its error."""
-    task.cancel()
-    await asyncio.wait((task,))
+    await tasks.cancel(task)
     if not task.cancelled():
         task.result()

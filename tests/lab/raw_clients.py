@@ -83,8 +83,8 @@ class RawClient:
 
     async def leave(self) -> None:
         assert self._staying is not None
-        self._staying.cancel()
-        await asyncio.gather(self._staying, return_exceptions=True)
+        while self._staying.cancel():  # gRPC drops a cancellation if a stream fails to open at that moment
+            await asyncio.wait((self._staying,), timeout=0.05)
 
     async def enter_for_the_backlog(self) -> None:
         """Raises TimeoutError unless it is complete in time."""

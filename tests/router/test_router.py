@@ -5,6 +5,7 @@ import contextlib
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from tests.waiting import until
 from tinysns.master import reporting
 from tinysns.master.reporting import RouterLink, RouterLinks
 from tinysns.rpc.channels import open_channel
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.tasks import Tasks, cancel
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
 
@@ -60,9 +61,7 @@ class FakeMaster:
         self._links[asyncio.create_task(link.run())] = link
 
     async def disconnect(self) -> None:
-        for task in self._links:
-            task.cancel()
-        await asyncio.gather(*self._links, return_exceptions=True)
+        await cancel(*self._links)
         self._links.clear()
 
 
@@ -348,6 +347,17 @@ async def test_a_killed_router_is_filled_again_and_an_orderly_stop_waits_for_no_
                     router.send_signal(number)
                     assert await asyncio.to_thread(router.wait, WITHIN_SECONDS / 2) == status
     assert routes[0] == routes[1]
+
+
+async def test_a_task_that_reopens_a_stream_ends_whenever_it_is_cancelled() -> None:
+    nobody = free_address()
+    for turns in [*range(12)] * 20:
+        link = asyncio.create_task(RouterLink(nobody, open_channel, pb.Message).run())
+        for _ in range(turns):
+            await asyncio.sleep(0)
+            time.sleep(0.0007)  # noqa: ASYNC251  # gRPC's threads get ahead of the event loop, as on a busy machine
+        async with asyncio.timeout(WITHIN_SECONDS):
+            await cancel(link)
 
 
 async def test_a_port_in_use_is_one_sentence(tmp_path: Path, router: Router) -> None:

@@ -33,17 +33,20 @@ class Tasks:
             self._on_crash(error)
 
     async def stop(self) -> None:
-        """Cancel all running tasks, and wait until they have ended.
-
-        Cancel more than once. Python 3.11 loses a cancellation that coincides with the timeout of an `asyncio.wait_for`
-        (bpo-37658).
-        """
+        """Cancel all running tasks, and wait until they have ended."""
         while self._running:
-            running = list(self._running)
-            for task in running:
-                task.cancel()
-            await asyncio.wait(running, timeout=CANCEL_AGAIN_SECONDS)
+            await cancel(*self._running)
             await asyncio.sleep(0)  # `_ended` runs in the next turn
+
+
+async def cancel(*tasks: asyncio.Task[Any]) -> None:
+    """Cancel tasks until they have ended. Their errors stay in them.
+
+    One cancellation is not enough. gRPC drops it if a two-way stream fails to open at that moment, and a loop that
+    opens the stream again would then run forever.
+    """
+    while running := [task for task in tasks if task.cancel()]:
+        await asyncio.wait(running, timeout=CANCEL_AGAIN_SECONDS)
 
 
 async def readable(descriptor: int) -> None:
