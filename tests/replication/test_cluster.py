@@ -12,7 +12,7 @@ from tests.replication.cluster import Member, running, until
 from tinysns.domain.events import Elected
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.domain.writes import Follow, Login, Outcome, Post, check_write
-from tinysns.replication import compaction, replica
+from tinysns.replication import applier, replica
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.storage.schema import connect
 
@@ -219,7 +219,7 @@ async def test_a_log_of_large_entries_is_cut_long_before_it_has_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replica, "CHECKPOINT_SECONDS", 0.05)
-    monkeypatch.setattr(compaction, "MAX_LOG_BYTES", 1 << 20)
+    monkeypatch.setattr(applier, "MAX_LOG_BYTES", 1 << 20)
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))

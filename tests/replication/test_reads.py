@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tinysns.replication.interface import NotServing
-from tinysns.replication.reads import Reads
+from tinysns.replication.pending import Reads
 
 
 class Tickets:

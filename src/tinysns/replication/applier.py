@@ -1,4 +1,4 @@
-"""Apply committed log entries to the state, in log order.
+"""Apply committed log entries to the state, in log order, and remove them from the log once the state is on disk.
 
 Small batches are applied on the event loop, which saves a hand-over between threads. They share a transaction, which is
 committed after their clients were answered. Larger batches are applied in a thread, so that the event loop keeps
@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from raftnode import Committed, Node
 
 from tinysns.domain.writes import Effect
+from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
@@ -28,6 +29,7 @@ COMMIT_SECONDS = 0.1
 TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01
 NAMELESS_TRIES = 200  # then an unknown process is reported; our own checkpoint holds the lock for less time
+MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 
 
 class Applier:
@@ -142,3 +144,34 @@ class Applier:
         if sentence != self._lock:
             self._lock = sentence
             self._locked(sentence)
+
+
+class Compactor:
+    """Compacts the log of one member, up to the last checkpoint of its state.
+
+    Later entries must stay. A power cut takes the state back to its last fsync, and the log is replayed from there.
+    Each member has a different threshold. If all compacted at once, the leader could lose its quorum.
+    """
+
+    def __init__(self, settings: MasterSettings, node: Node, state: StateMachine, applier: Applier) -> None:
+        self._node, self._state, self._applier = node, state, applier
+        phase = settings.members.index(settings.me) / len(settings.members)
+        self._threshold_entries = round(settings.consensus.compact_every_entries * (1 + phase))
+        self._keep_entries = settings.consensus.keep_entries
+        self._durable = -1
+
+    async def turn(self) -> None:
+        """Write a checkpoint, and compact the log if it is long enough.
+
+        Do not call this while the state is being replaced.
+        """
+        if self._state.applied_index == self._durable:
+            return
+        self._durable = await self._applier.checkpoint()
+        status = self._node.status()
+        held = self._durable - status.first
+        if held > 1 and status.log_bytes > MAX_LOG_BYTES:
+            in_a_quarter = held * (MAX_LOG_BYTES // 4) // status.log_bytes
+            self._node.compact(self._durable, min(self._keep_entries, in_a_quarter))
+        elif held >= self._threshold_entries:
+            self._node.compact(self._durable, self._keep_entries)

@@ -18,12 +18,10 @@ import raftnode
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.writes import Answer, Command, Effect
 from tinysns.replication import snapshot_fetcher
-from tinysns.replication.applier import Applier
-from tinysns.replication.compaction import Compactor
+from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
-from tinysns.replication.pending import Name, Pending
+from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
-from tinysns.replication.reads import Reads
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.entries import encode_command
 from tinysns.storage.state import StateMachine
