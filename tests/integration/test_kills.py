@@ -4,7 +4,7 @@ import asyncio
 import os
 import select
 import signal
-from pathlib import Path
+from collections.abc import Callable
 
 import pytest
 
@@ -60,15 +60,22 @@ async def test_a_master_needs_no_memory_holder(service: LocalCluster) -> None:
         await traffic.goes_on()
 
 
-async def test_a_master_serves_and_warns_if_the_system_refuses_its_memory_holder(tmp_path: Path) -> None:
-    refuse = "import os, raftnode, runpy; raftnode.start_memory_holder = lambda: os.pidfd_open(0)"
-    run_master = ("-c", f"{refuse}; runpy.run_module('tinysns.master', run_name='__main__')")
-    with LocalCluster(tmp_path, 1, run_master=run_master) as cluster:
-        cluster.start()
-        await cluster.ready()
-        async with cluster.client() as client:
-            await client.session().login("ann")
-    assert "cannot start the memory holder" in (tmp_path / "h1.log").read_text()
+async def test_a_master_serves_and_warns_if_the_system_refuses_its_memory_holder(
+    make_service: Callable[..., LocalCluster],
+) -> None:
+    master = """
+import raftnode, runpy
+def refuse():
+    raise PermissionError("not in this sandbox")
+raftnode.start_memory_holder = refuse
+runpy.run_module("tinysns.master", run_name="__main__")
+"""
+    service = make_service(1, run_master=("-c", master))
+    service.start()
+    await service.ready()
+    async with service.client() as client:
+        await client.session().login("ann")
+    assert "cannot start the memory holder" in (service.folder / "h1.log").read_text()
 
 
 async def test_each_host_knows_afterwards_who_leads_and_why(service: LocalCluster) -> None:

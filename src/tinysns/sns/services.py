@@ -54,6 +54,8 @@ class MasterGateway(Gateway):
 
     Such a router forwards the calls of course clients unchanged. It adds a session and a number to the metadata of each
     write. If the master dies, it sends the write to another one, with the same session and number.
+
+    Delete this class when no cluster has such routers.
     """
 
     def __init__(self, submitter: Submitter, service: Service, tasks: Tasks, settings: ServingSettings) -> None:
