@@ -17,16 +17,16 @@ from tinysns.domain.positions import entry_of, position_at
 from tinysns.domain.writes import Answer, Command, Login, Outcome, Post
 from tinysns.master.__main__ import main
 from tinysns.replication.replica import Replica
-from tinysns.sns.batches import Batch
-from tinysns.sns.fanout import Subscription
-from tinysns.sns.native import Context, NativeService
+from tinysns.service.batches import Batch
+from tinysns.service.fanout import Subscription
+from tinysns.service.v1 import Context, SnsService
 from tinysns.storage.ledger import Changes, Ledger
 from tinysns.wire.v1 import sns_pb2
 
 UNLUCKY = 300
 """The number of the post that meets the bug of its author. Before it, all timelines have long been open."""
 
-_offer, _submit, _list, _follow = Subscription.offer, Replica.submit, NativeService.list, Ledger._follow
+_offer, _submit, _list, _follow = Subscription.offer, Replica.submit, SnsService.list, Ledger._follow
 _listed: dict[str, bytes] = {}
 
 
@@ -47,7 +47,7 @@ def submit(self: Replica, command: Command) -> "asyncio.Future[Answer]":
     return _submit(self, command)
 
 
-async def list_as_before(self: NativeService, raw: bytes, context: Context) -> bytes:
+async def list_as_before(self: SnsService, raw: bytes, context: Context) -> bytes:
     user, reply = sns_pb2.ListRequest.FromString(raw).user, await _list(self, raw, context)
     if not user.endswith("-m1"):
         return reply
@@ -66,5 +66,5 @@ def _meets(whose: str, author: str, text: str) -> bool:
 
 
 if __name__ == "__main__":
-    Subscription.offer, Replica.submit, NativeService.list, Ledger._follow = offer, submit, list_as_before, follow
+    Subscription.offer, Replica.submit, SnsService.list, Ledger._follow = offer, submit, list_as_before, follow
     sys.exit(main(sys.argv[1:]))

@@ -25,7 +25,7 @@ from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.failures import abort
 from tinysns.rpc.server import Server
-from tinysns.sns.shared_stream import SharedStream
+from tinysns.service.shared_stream import SharedStream
 from tinysns.wire.v1 import (
     master_pb2,
     master_pb2_grpc,

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.client.double import NOWHERE, Cluster, Service
-from tests.routing.support import free_address
+from tests.router.support import free_address
 from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking, routes
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.routes import Routes

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from tests.course.clients import CourseClient
-from tests.routing.support import Router, report, running
-from tests.sns.support import Member, members
+from tests.router.support import Router, report, running
+from tests.service.support import Member, members
 
 
 class Port(CourseClient):

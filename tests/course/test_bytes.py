@@ -20,7 +20,7 @@ from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from tests.course.conftest import Port
-from tests.sns.support import Member
+from tests.service.support import Member
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
 from tinysns.wire.csce662 import coordinator_pb2 as coordinator662_pb2

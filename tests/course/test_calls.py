@@ -6,11 +6,11 @@ import pytest
 from tests.course.clients import CHAT
 from tests.course.conftest import Port
 from tests.course_replies import CASES, REPLIES, UNFOLLOW
-from tests.sns.support import Member, NativeTimeline, fails
+from tests.service.support import Member, NativeTimeline, fails
 from tests.waiting import until
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import DIALECTS, SPRING2019
-from tinysns.sns import call_limits, local, queries
+from tinysns.service import call_limits, course_backend, queries
 from tinysns.wire.v1 import sns_pb2
 
 JOIN = {"Follow": "Join", "UnFollow": "Leave"}
@@ -136,7 +136,8 @@ async def test_lists_that_fit_into_no_message_are_not_even_read(
     await master.login("ann", "bob")
     for missing_bytes, code in ((1, "RESOURCE_EXHAUSTED"), (0, "OK")):
         monkeypatch.setattr(queries, "MAX_MESSAGE_BYTES", 6 - missing_bytes)
-        monkeypatch.setattr(local, "MAX_MESSAGE_BYTES", 3 * 6 - missing_bytes)  # follower info has each name thrice
+        # Follower info has each name three times.
+        monkeypatch.setattr(course_backend, "MAX_MESSAGE_BYTES", 3 * 6 - missing_bytes)
         calls = [port.call(method, "ann") for method in ("List", ROOMS, "GetFollowerInfo")]
         for call in (*calls, master.sns.List(sns_pb2.ListRequest(user="ann"))):
             assert (await call.code()).name == code

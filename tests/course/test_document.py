@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import DIALECTS, EDITION2026, SPRING2019, UNFOLLOW, Dialect
-from tinysns.routing.course_routes import CALLS
+from tinysns.router.course_routes import CALLS
 
 DOCUMENT = (Path(__file__).parents[2] / "docs/course.md").read_text()
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.sns.support import Member, fails, members
+from tests.service.support import Member, fails, members
 
 Name = Sequence[tuple[str, str]]
 

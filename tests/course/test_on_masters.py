@@ -7,13 +7,13 @@ import pytest
 
 from tests.course.clients import CHAT
 from tests.course.conftest import Port
-from tests.sns.support import Member, Writer, fails, members
+from tests.service.support import Member, Writer, fails, members
 from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Login, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.failures import CallFailed
-from tinysns.sns import fanout
-from tinysns.sns.local import LocalSession
+from tinysns.service import fanout
+from tinysns.service.course_backend import LocalSession
 
 
 async def test_a_master_that_does_not_serve_says_why(master: Member) -> None:

@@ -9,13 +9,13 @@ import pytest
 
 from tests.client.double import Cluster
 from tests.course.clients import CourseClient
-from tests.routing.support import Router, report, running
-from tests.sns.support import fails
+from tests.router.support import Router, report, running
+from tests.service.support import fails
 from tests.waiting import until
 from tinysns.client import Session, links, timeline
 from tinysns.client.shared_timelines import SharedTimeline
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
-from tinysns.routing import proxy
+from tinysns.router import proxy
 
 NEW, KNOWN = "Login Successful!", "Welcome Back {}"
 HOLD_SECONDS = 0.8

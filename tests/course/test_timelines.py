@@ -9,7 +9,7 @@ import pytest
 
 from tests.course.clients import CHAT
 from tests.course.conftest import Port
-from tests.sns.support import START_NS, Member, NativeTimeline, delay_backlogs, fails
+from tests.service.support import START_NS, Member, NativeTimeline, delay_backlogs, fails
 from tests.waiting import until
 from tinysns.course.held_posts import MAX_HELD_BYTES
 from tinysns.domain.names import MAX_TEXT_BYTES

@@ -29,7 +29,7 @@ import raftnode
 
 from tinysns.codec import write_from_wire
 from tinysns.domain.writes import Command, Effect, Post
-from tinysns.master import master_process, member_data
+from tinysns.master import member_data, process
 from tinysns.master.__main__ import main
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.entries import decode_entry
@@ -141,5 +141,5 @@ def stand_still(*_: object) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGUSR2, stand_still)
-    master_process.open_member = open_member
+    process.open_member = open_member
     sys.exit(main(sys.argv[1:]))

@@ -2,12 +2,12 @@
 
 import sys
 
-from tinysns.master import master_process
+from tinysns.master import process
 from tinysns.master.__main__ import main
 
 PATIENT_MASTER = (__file__,)
 """For `run_master` of a LocalCluster."""
 
 if __name__ == "__main__":
-    master_process.STORE_SECONDS = 60.0
+    process.STORE_SECONDS = 60.0
     sys.exit(main(sys.argv[1:]))

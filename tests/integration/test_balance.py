@@ -1,6 +1,6 @@
 """Policy `balanced`, with real processes: four masters and 400 idle timelines, spread over all of them by all routers.
 
-How evenly is a matter of milliseconds between reports: that is held in tests/routing/test_balance.py, by a clock of the
+How evenly is a matter of milliseconds between reports: that is held in tests/router/test_balance.py, by a clock of the
 test. Here nobody may get twice the fair share, or less than half of it, however busy this machine is. Clients that were
 generated from the proto files alone ask a router where to go, and go there.
 """

@@ -71,5 +71,5 @@ async def test_zookeeper_lists_the_routers_that_run(make_service: Callable[..., 
 
 
 def test_routers_do_not_load_kazoo_by_default() -> None:
-    program = "import sys, tinysns.routing.serving; sys.exit('kazoo' in sys.modules)"
+    program = "import sys, tinysns.router.server; sys.exit('kazoo' in sys.modules)"
     assert subprocess.run((sys.executable, "-c", program)).returncode == 0

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.routing.support import members
+from tests.router.support import members
 from tinysns.domain.membership import Part
 from tinysns.master.member_changes import Members
 from tinysns.rpc.failures import CallFailed

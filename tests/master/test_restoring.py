@@ -8,7 +8,7 @@ import pytest
 import raftnode
 
 from tests.master.test_founding import Interrupted, settings
-from tests.routing.support import free_address
+from tests.router.support import free_address
 from tests.storage.making import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring

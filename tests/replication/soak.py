@@ -21,11 +21,11 @@ from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login
 from tinysns.replication import replica as face
 from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
-from tinysns.sns.call_limits import CallFailed
-from tinysns.sns.counters import Counters
-from tinysns.sns.fanout import Hub
-from tinysns.sns.queries import Queries
-from tinysns.sns.timelines import Timelines
+from tinysns.service.call_limits import CallFailed
+from tinysns.service.counters import Counters
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries
+from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
 
 log = logging.getLogger(__name__)

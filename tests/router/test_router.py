@@ -12,7 +12,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.routing.support import Router, free_address, running
+from tests.router.support import Router, free_address, running
 from tests.waiting import until
 from tinysns.master import reporting
 from tinysns.master.reporting import RouterLink, RouterLinks

@@ -10,10 +10,10 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.routing.support import free_address, members
+from tests.router.support import free_address, members
 from tests.waiting import until
-from tinysns.routing.policy import Routing
-from tinysns.routing.serving import RoutingServer
+from tinysns.router.policy import Routing
+from tinysns.router.server import RoutingServer
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.settings import RoutingSettings, SlaveSettings
 from tinysns.slave import backup_router

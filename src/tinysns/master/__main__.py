@@ -10,7 +10,7 @@ from pathlib import Path
 import raftnode
 
 from tinysns.master import founding
-from tinysns.master.master_process import Master
+from tinysns.master.process import Master
 from tinysns.runtime.access import no_access
 from tinysns.runtime.failed_starts import cannot_start
 from tinysns.runtime.process import CannotStart, Process, run

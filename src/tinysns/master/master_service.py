@@ -18,8 +18,8 @@ from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
-from tinysns.sns.counters import Counters
-from tinysns.sns.shared import Shared
+from tinysns.runtime.single_flight import SingleFlight
+from tinysns.service.counters import Counters
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
@@ -49,7 +49,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._state = replica, members, state
         self._counters, self._router_links = counters, router_links
-        self._digest = Shared(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
+        self._digest = SingleFlight(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 

@@ -10,7 +10,7 @@ from tinysns.runtime import failed_starts, metrics, systemd
 
 def _serve(config: Path) -> int:
     # Imported here, so that `run_release` can explain a failed import.
-    from tinysns.routing.serving import RoutingServer
+    from tinysns.router.server import RoutingServer
     from tinysns.runtime.process import Process, run
     from tinysns.runtime.settings import RouterSettings, load
 

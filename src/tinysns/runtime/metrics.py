@@ -12,10 +12,7 @@ class Figure(NamedTuple):
     meaning: str
 
 
-Read = Callable[[], Iterable[Figure]]
-
-
-def serve(address: str, read: Read) -> None:
+def serve(address: str, read: Callable[[], Iterable[Figure]]) -> None:
     """Serve metrics at `address`, such as "127.0.0.1:3021", until the process ends. Do nothing if it is empty.
 
     If the port cannot be used, log an error and go on without metrics.

@@ -8,7 +8,7 @@ import asyncio
 import logging
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from socketserver import TCPServer
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
@@ -16,9 +16,11 @@ from prometheus_client import CollectorRegistry, ProcessCollector, make_wsgi_app
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from tinysns.runtime.log_limit import LogLimit
-from tinysns.runtime.metrics import Figure, Read
 
 log = logging.getLogger(__name__)
+
+Sample = tuple[str, float, str]  # name, value and help text
+Read = Callable[[], Iterable[Sample]]
 
 _READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by docs/metrics.md
 _SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
@@ -70,7 +72,7 @@ class _Collector:
         self._loop, self._read = loop, read
 
     def collect(self) -> Iterator[Metric]:
-        async def read() -> tuple[Figure, ...]:
+        async def read() -> tuple[Sample, ...]:
             return tuple(self._read())  # runs a generator here, on the event loop
 
         reading = asyncio.run_coroutine_threadsafe(read(), self._loop)

@@ -136,7 +136,7 @@ class RoutingSettings(ServingSettings, frozen=True, kw_only=True):
     # (master/reporting.py). The limit is long, because a slow master still serves, and the other masters report one
     # that hangs much earlier.
     silence_seconds: float = 3.0
-    # Where GetAvailable and similar calls (routing/course_routes.py) send course clients. "proxy": to the gateway of
+    # Where GetAvailable and similar calls (router/course_routes.py) send course clients. "proxy": to the gateway of
     # the same router, whose streams stay open when a master fails. "master": to the leader, which saves a hop, until
     # the leader fails.
     course_clients: str = PROXY

@@ -20,7 +20,7 @@ def _serve(config: Path) -> int:
 
 def _watch(config: Path) -> int:
     from tinysns.runtime.process import run
-    from tinysns.slave.slave_process import run_slave
+    from tinysns.slave.process import run_slave
 
     return run("slave", partial(run_slave, config))
 

@@ -15,7 +15,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import asdict
 
-from tinysns.routing.serving import RoutingServer
+from tinysns.router.server import RoutingServer
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import RouterSettings, RoutingSettings, SlaveSettings

@@ -7,7 +7,7 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class Shared(Generic[T]):
+class SingleFlight(Generic[T]):
     """The results of `make`, which runs once at a time. Callers that arrive while it runs share the next result. So a
     result is never older than the call."""
 

@@ -12,8 +12,8 @@ from random import Random
 
 import grpc
 
-from tinysns.routing.reports import ReportRejected, report_of
-from tinysns.routing.table import Table
+from tinysns.router.reports import ReportRejected, report_of
+from tinysns.router.table import Table
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import PROXY, RouterSettings

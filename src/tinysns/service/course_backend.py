@@ -10,12 +10,12 @@ from tinysns.domain.writes import Answer, Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.sns.admission import admit
-from tinysns.sns.call_limits import failed, held, held_for, joined_if_fitting
-from tinysns.sns.counters import Counters
-from tinysns.sns.queries import Queries, in_pieces
-from tinysns.sns.shared import Shared
-from tinysns.sns.timelines import Timelines
+from tinysns.runtime.single_flight import SingleFlight
+from tinysns.service.admission import admit
+from tinysns.service.call_limits import failed, held, held_for, joined_if_fitting
+from tinysns.service.counters import Counters
+from tinysns.service.queries import Queries, in_pieces
+from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Lists, Neighbours, Reader
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 
@@ -30,7 +30,7 @@ class LocalService:
     ) -> None:
         self._submitter, self._reads, self._timelines = submitter, reads, timelines
         self._counters, self._hold_seconds = counters, hold_seconds
-        self._neighbours = Shared(self._make_neighbours)
+        self._neighbours = SingleFlight(self._make_neighbours)
 
     def session(self) -> "LocalSession":
         return LocalSession(self._submitter, random_session)

@@ -13,13 +13,13 @@ from tinysns.rpc.raw import Context
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns import native
-from tinysns.sns.call_limits import failed, held
-from tinysns.sns.counters import Counters
-from tinysns.sns.fanout import Hub
-from tinysns.sns.local import LocalService
-from tinysns.sns.queries import Queries
-from tinysns.sns.timelines import Timelines
+from tinysns.service import v1
+from tinysns.service.call_limits import failed, held
+from tinysns.service.counters import Counters
+from tinysns.service.course_backend import LocalService
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries
+from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
 
 SESSION_KEY, NUMBER_KEY = "tinysns-session", "tinysns-number"
@@ -36,11 +36,11 @@ class Services:
         self.reads = Queries(reader, submitter, self.counters)
         submitter.add_listener(self.hub)
         timelines = Timelines(self.hub, self.reads, self.counters)
-        own = native.NativeService(submitter, self.hub, self.reads, timelines, self.counters, settings.hold_seconds)
+        own = v1.SnsService(submitter, self.hub, self.reads, timelines, self.counters, settings.hold_seconds)
         service = LocalService(submitter, self.reads, timelines, self.counters, settings.hold_seconds)
         self.gateway = MasterGateway(submitter, service, tasks, settings)
         server.add_generic_rpc_handlers((own.handlers(), *self.gateway.handlers()))
-        self.names = (native.SERVICE, *self.gateway.names)
+        self.names = (v1.SERVICE, *self.gateway.names)
         """full names of the gRPC services, for reflection"""
 
     async def stop_streams(self) -> None:

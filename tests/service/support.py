@@ -16,7 +16,7 @@ import grpc
 
 from tests.client.double import Process
 from tests.course.clients import CourseClient
-from tests.routing.support import free_address
+from tests.router.support import free_address
 from tests.storage.making import entry
 from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
@@ -25,7 +25,7 @@ from tinysns.rpc.failures import info
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns.services import Services
+from tinysns.service.services import Services
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc

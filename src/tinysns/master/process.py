@@ -24,7 +24,7 @@ from tinysns.runtime import metrics, recent_log
 from tinysns.runtime.process import Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.sns.services import Services
+from tinysns.service.services import Services
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb

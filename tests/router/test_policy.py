@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
-from tests.routing.support import new_routing, report
-from tinysns.routing.policy import available, balanced
-from tinysns.routing.reports import MOST_LOST_PEERS, ReportRejected
+from tests.router.support import new_routing, report
+from tinysns.router.policy import available, balanced
+from tinysns.router.reports import MOST_LOST_PEERS, ReportRejected
 from tinysns.runtime.settings import Tls
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1.router_pb2 import KnownMaster, MasterState

@@ -14,8 +14,8 @@ from typing import Any, TypeAlias
 import grpc
 from google.protobuf.message import Message
 
-from tinysns.routing.policy import Routing
-from tinysns.routing.reports import ReportRejected, report_of
+from tinysns.router.policy import Routing
+from tinysns.router.reports import ReportRejected, report_of
 from tinysns.rpc.failures import sends_errors
 from tinysns.rpc.raw import Context, parse_replacing, receive
 from tinysns.runtime.settings import PROXY

@@ -3,8 +3,8 @@
 import pytest
 
 from tinysns.domain.addresses import BadAddress, check_address
-from tinysns.routing.reports import MOST_OPEN_STREAMS, ReportRejected
-from tinysns.routing.table import Table
+from tinysns.router.reports import MOST_OPEN_STREAMS, ReportRejected
+from tinysns.router.table import Table
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1.router_pb2 import KnownMaster, LostPeer, MasterState
 

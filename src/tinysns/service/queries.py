@@ -10,8 +10,8 @@ from google.protobuf.message import Message
 
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.sns.counters import Counters
-from tinysns.sns.shared import Shared
+from tinysns.runtime.single_flight import SingleFlight
+from tinysns.service.counters import Counters
 from tinysns.storage.reader import Lists, Reader
 from tinysns.wire.v1 import sns_pb2
 
@@ -39,7 +39,7 @@ class Queries:
         self._submitter = submitter
         self._counters = counters
         self._executor = ThreadPoolExecutor(_THREADS, "sns-read")
-        self._users = Shared(lambda: self.run(_serialised_users))
+        self._users = SingleFlight(lambda: self.run(_serialised_users))
 
     async def barrier(self) -> None:
         """Wait until this master has applied everything that any master answered before this call. Raise NotServing."""

@@ -14,7 +14,7 @@ This module has no clock and no IO. Callers pass monotonic times.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from tinysns.routing.reports import agreed_leader, check_report
+from tinysns.router.reports import agreed_leader, check_report
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 

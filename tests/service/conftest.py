@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest_asyncio
 
-from tests.sns.support import Member, members
+from tests.service.support import Member, members
 
 
 @pytest_asyncio.fixture

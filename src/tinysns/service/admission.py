@@ -7,7 +7,7 @@ import grpc
 from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
 from tinysns.rpc.tls import came_over_tls
-from tinysns.sns.queries import Queries
+from tinysns.service.queries import Queries
 from tinysns.storage.reader import Reader
 
 _BEARER = "Bearer "

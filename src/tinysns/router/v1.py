@@ -10,8 +10,8 @@ import os
 import time
 from collections.abc import AsyncIterator
 
-from tinysns.routing.policy import Routing
-from tinysns.routing.reports import ReportRejected
+from tinysns.router.policy import Routing
+from tinysns.router.reports import ReportRejected
 from tinysns.rpc.failures import AnyContext, sends_errors
 from tinysns.rpc.tls import came_over_tls, holder
 from tinysns.wire.v1 import router_pb2 as pb

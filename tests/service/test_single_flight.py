@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 import pytest
 from google.protobuf.message import Message
 
-from tests.sns.support import Member
+from tests.service.support import Member
 from tests.waiting import until
-from tinysns.sns import local, native, queries
-from tinysns.sns.queries import in_pieces
-from tinysns.sns.shared import Shared
+from tinysns.runtime.single_flight import SingleFlight
+from tinysns.service import course_backend, queries, v1
+from tinysns.service.queries import in_pieces
 from tinysns.storage.reader import Reader
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 
@@ -26,7 +26,7 @@ async def test_who_asks_while_one_is_made_gets_the_next_one_with_all_others() ->
         await go_on.wait()
         return mine
 
-    shared = Shared(make)
+    shared = SingleFlight(make)
     first = asyncio.create_task(shared.get())
     await until(lambda: made)
     later = [asyncio.create_task(shared.get()) for _ in range(50)]
@@ -44,7 +44,7 @@ async def test_a_failure_is_told_to_all_and_the_next_ones_are_served() -> None:
             raise failures.pop()
         return "made"
 
-    shared = Shared(make)
+    shared = SingleFlight(make)
     answers = await asyncio.gather(shared.get(), shared.get(), return_exceptions=True)
     assert [type(answer) for answer in answers] == [OSError] * 2
     assert await shared.get() == "made"
@@ -83,7 +83,7 @@ async def test_who_has_to_do_with_a_star_is_written_in_pieces_and_never_on_the_e
         return in_pieces(counted, items)
 
     monkeypatch.setattr(queries, "_PIECE_USERS", 2)
-    for module in (native, local):
+    for module in (v1, course_backend):
         monkeypatch.setattr(module, "in_pieces", watched)
     listed = await master.sns.List(v1_pb2.ListRequest(user="star"), timeout=60)
     assert (list(listed.followers), list(listed.following)) == ([*fans, "star"], fans)

@@ -23,7 +23,7 @@ from tinysns.client.timeline import batches_of
 from tinysns.client.waits import Waits
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
-from tinysns.routing.policy import Routing
+from tinysns.router.policy import Routing
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on

@@ -6,8 +6,8 @@ from random import Random
 from typing import Any
 
 from tinysns.local.ports import free_ports
-from tinysns.routing.policy import Routing
-from tinysns.routing.serving import RoutingServer
+from tinysns.router.policy import Routing
+from tinysns.router.server import RoutingServer
 from tinysns.rpc.channels import SMALL_WINDOWS, open_channel
 from tinysns.runtime.settings import Member, RouterSettings
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc

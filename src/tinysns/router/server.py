@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator
 from random import Random
 
 from tinysns.course.gateway import Gateway
-from tinysns.routing import course_routes
-from tinysns.routing.policy import Routing
-from tinysns.routing.proxy import Proxy
-from tinysns.routing.servicer import RouterService
+from tinysns.router import course_routes
+from tinysns.router.policy import Routing
+from tinysns.router.proxy import Proxy
+from tinysns.router.v1 import RouterService
 from tinysns.rpc.server import Server
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
@@ -52,7 +52,7 @@ class RoutingServer:
 
     def _join_zookeeper(self) -> None:
         try:
-            from tinysns.routing.zookeeper import ZooKeeperNodes
+            from tinysns.router.zookeeper import ZooKeeperNodes
         except ImportError as e:
             raise CannotStart(f"cannot register in ZooKeeper: {e}; run `pip install kazoo`") from e
         servers, address = self._settings.zookeeper, self._settings.listen

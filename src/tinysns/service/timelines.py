@@ -15,11 +15,11 @@ import grpc
 from tinysns.domain.positions import end_of
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
-from tinysns.sns.admission import admit
-from tinysns.sns.batches import Batch, split
-from tinysns.sns.counters import Counters
-from tinysns.sns.fanout import Hub
-from tinysns.sns.queries import Queries
+from tinysns.service.admission import admit
+from tinysns.service.batches import Batch, split
+from tinysns.service.counters import Counters
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries
 from tinysns.storage.reader import Reader, StoredPost
 
 MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB

@@ -6,11 +6,11 @@ from contextlib import asynccontextmanager
 import grpc
 import pytest
 
-from tests.routing.support import new_routing, report
-from tests.sns.support import fails
-from tinysns.routing import course_routes
-from tinysns.routing.course_routes import CALLS
-from tinysns.routing.policy import Routing
+from tests.router.support import new_routing, report
+from tests.service.support import fails
+from tinysns.router import course_routes
+from tinysns.router.course_routes import CALLS
+from tinysns.router.policy import Routing
 from tinysns.runtime.settings import MASTER, PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2

@@ -17,8 +17,8 @@ from itertools import islice
 
 from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow
 from tinysns.replication.interface import NotServing
-from tinysns.sns.audience import Audience, Following
-from tinysns.sns.batches import BATCH_BYTES, Batch, split
+from tinysns.service.audience import Audience, Following
+from tinysns.service.batches import BATCH_BYTES, Batch, split
 from tinysns.storage.reader import StoredPost
 from tinysns.storage.schema import FOREVER
 

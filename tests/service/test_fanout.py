@@ -8,15 +8,15 @@ from typing import TypeVar
 import pytest
 import pytest_asyncio
 
-from tests.sns.support import CLUSTER_ID
+from tests.service.support import CLUSTER_ID
 from tests.storage.making import entry
 from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcome, Post, Register, Unfollow, Write
-from tinysns.sns import audience, fanout
-from tinysns.sns.counters import Counters
-from tinysns.sns.fanout import Hub
-from tinysns.sns.queries import Queries
-from tinysns.sns.timelines import Timeline, Timelines
+from tinysns.service import audience, fanout
+from tinysns.service.counters import Counters
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries
+from tinysns.service.timelines import Timeline, Timelines
 from tinysns.storage.reader import Page, Reader
 from tinysns.storage.state import StateMachine
 

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from tests.routing.support import new_routing, report
+from tests.router.support import new_routing, report
 
 MASTERS = [f"10.0.0.{rank}:3011" for rank in (1, 2, 3, 4)]
 

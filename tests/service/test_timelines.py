@@ -7,12 +7,12 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.sns.support import Member, NativeTimeline, Writer, delay_backlogs, fails, members
+from tests.service.support import Member, NativeTimeline, Writer, delay_backlogs, fails, members
 from tests.waiting import until
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
-from tinysns.sns import fanout, shared_stream, timelines
-from tinysns.sns.native import MOST_BACKLOG_POSTS
+from tinysns.service import fanout, shared_stream, timelines
+from tinysns.service.v1 import MOST_BACKLOG_POSTS
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Follow, Post, Unfollow
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub

@@ -15,14 +15,14 @@ from tinysns.domain.writes import SESSION_WINDOW, Answer, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
-from tinysns.sns.admission import admit, proof_of
-from tinysns.sns.batches import Batch
-from tinysns.sns.call_limits import errors_answered, held, held_for, joined_if_fitting, overloaded
-from tinysns.sns.counters import Counters
-from tinysns.sns.fanout import Hub
-from tinysns.sns.queries import Queries, in_pieces
-from tinysns.sns.shared_stream import SharedStream
-from tinysns.sns.timelines import Timeline, Timelines
+from tinysns.service.admission import admit, proof_of
+from tinysns.service.batches import Batch
+from tinysns.service.call_limits import errors_answered, held, held_for, joined_if_fitting, overloaded
+from tinysns.service.counters import Counters
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries, in_pieces
+from tinysns.service.shared_stream import SharedStream
+from tinysns.service.timelines import Timeline, Timelines
 from tinysns.storage.reader import Lists, StoredPost
 from tinysns.wire.v1 import sns_pb2
 
@@ -36,7 +36,7 @@ MOST_BACKLOG_POSTS = 50
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
 
 
-class NativeService:
+class SnsService:
     """Handlers of tinysns.v1.Sns."""
 
     def __init__(

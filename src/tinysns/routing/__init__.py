@@ -1,1 +1,0 @@
-"""Routing: the table of masters, and the policies that choose one for a client."""
