@@ -2,7 +2,7 @@
 
 import os
 
-__version__ = "0.2.0"
+__version__ = "0.3.0.dev0"
 
 # gRPC's core reads this once, when it is imported. By default, it logs every connection that ends. The errors that
 # matter reach us as exceptions. Set the variable to see gRPC's log.
