@@ -33,7 +33,7 @@ _CLASSES = {
     "consensus": "Consensus",
     "tls": "Tls",
     "backup_router": "RoutingSettings",
-    "deputy": "RoutingSettings",  # a backup router in commit 4a76d1e
+    "deputy": "RoutingSettings",  # a backup router in release 0.1.0
 }
 
 

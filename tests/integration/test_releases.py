@@ -6,7 +6,20 @@ import pytest
 
 from tests.integration.judging import digests_agree
 from tests.storage import releases
-from tinysns.local.local_cluster import LocalCluster
+from tinysns.client import Client, Definite
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+
+
+async def check_that_only_its_token_opens(name: str, user: releases.User, service: LocalCluster) -> None:
+    def with_token(token: str) -> Client:
+        return Client(service.client_routers, ca=service.ca, token=token, limits=HOWEVER_SLOW)
+
+    async with with_token(user.token) as owner:
+        assert (await owner.list(name), await owner.history(name)) == (user.listing, user.timeline)
+    for token in ("", *user.former_tokens):
+        async with with_token(token) as stranger:
+            with pytest.raises(Definite, match=f"'{name}' is registered"):
+                await stranger.history(name)
 
 
 @pytest.mark.parametrize("release", releases.RELEASES)
@@ -17,10 +30,13 @@ async def test_data_of_an_earlier_release_is_served_whole(
     releases.unpack(release, service.folder)
     service.start()
     await service.ready()
+    users = releases.users(release)
     async with service.client() as client:
-        expected = releases.answers(release)
-        for user, answers in expected.items():
-            assert (await client.list(user), await client.history(user)) == answers
+        for name, user in users.items():
+            if user.token:
+                await check_that_only_its_token_opens(name, user, service)
+            else:
+                assert (await client.list(name), await client.history(name)) == (user.listing, user.timeline)
         await digests_agree(service)
 
         session = client.session()
@@ -33,6 +49,6 @@ async def test_data_of_an_earlier_release_is_served_whole(
         restarted = await service.leader()
         service.kill_master(restarted)
         await service.ready()
-        _, timeline = expected["u1"]  # who follows u3
+        timeline = users["u1"].timeline  # u1 follows u3
         assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, new]
         await digests_agree(service)

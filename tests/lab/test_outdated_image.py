@@ -11,7 +11,7 @@ from tinylab.settings import Lab, from_environment
 
 @pytest.fixture
 def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A lab of commit 4a76d1e: its root file system has another recipe, and its host has no link to it."""
+    """A lab of release 0.1.0: its root file system has another recipe, and its host has no link to it."""
     for folder in ("base", "hosts/h1/upper"):
         (tmp_path / folder).mkdir(parents=True)
 

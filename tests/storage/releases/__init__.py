@@ -1,20 +1,30 @@
-"""Data of earlier releases, named by their commits: folders of four masters, and what the service answered from them.
+"""Data of earlier releases: folders of four masters, and what the service answered from them.
 
-data-COMMIT.tar.xz holds data-COMMIT/HOST/data of the hosts h1 to h4. answers-COMMIT.json.xz holds the list (all users,
-followers, following) and the timeline (position, author, text, time) of each user.
+data-RELEASE.tar.xz holds one folder, with HOST/data of the hosts h1 to h4. answers-RELEASE.json.xz holds the list (all
+users, followers, following) and the timeline (position, author, text, time) of each user. Registered names are under
+the key `registered`, with their tokens.
 """
 
 import json
 import lzma
 import tarfile
+from dataclasses import dataclass
 from pathlib import Path
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("4a76d1e", "392849c")
+RELEASES = ("0.1.0", "0.1.1", "0.2.0")
 HOSTS = ("h1", "h2", "h3", "h4")
 CLUSTER = "bench"
 _HERE = Path(__file__).parent
+
+
+@dataclass(frozen=True)
+class User:
+    listing: Listing
+    timeline: list[TimelinePost]
+    token: str = ""  # empty: the name is not registered
+    former_tokens: tuple[str, ...] = ()
 
 
 def unpack(release: str, folder: Path) -> None:
@@ -22,15 +32,21 @@ def unpack(release: str, folder: Path) -> None:
     with tarfile.open(_HERE / f"data-{release}.tar.xz") as archive:
         for member in archive:
             if (file := archive.extractfile(member)) is not None:
-                path = folder / Path(member.name).relative_to(f"data-{release}")
+                path = folder.joinpath(*Path(member.name).parts[1:])
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_bytes(file.read())
 
 
-def answers(release: str) -> dict[str, tuple[Listing, list[TimelinePost]]]:
-    """The list and the timeline of each user."""
+def users(release: str) -> dict[str, User]:
+    """Return all users by name, with what the release answered for them."""
     found = json.loads(lzma.decompress((_HERE / f"answers-{release}.json.xz").read_bytes()))
+    unregistered = {name: {"list": one, "timeline": found["timelines"][name]} for name, one in found["lists"].items()}
     return {
-        user: (Listing(*map(tuple, listing)), [TimelinePost(*post) for post in found["timelines"][user]])
-        for user, listing in found["lists"].items()
+        name: User(
+            Listing(*map(tuple, one["list"])),
+            [TimelinePost(*post) for post in one["timeline"]],
+            one.get("token", ""),
+            tuple(one.get("former_tokens", ())),
+        )
+        for name, one in (unregistered | found.get("registered", {})).items()
     }
