@@ -1,7 +1,8 @@
 """Register a router in ZooKeeper, where course clients of 2026 look for servers. Loaded only if that is configured.
 
 Clients hash their user to one of three "clusters", and take a server named CLUSTER_NUMBER. Every router serves every
-user, so each one registers in all three. A failure of ZooKeeper never stops a router.
+user, so it registers in all three. A backup router registers only while the router is absent: it runs in a slave, and
+its clients lose their timelines when that slave is killed. A failure of ZooKeeper never stops a router.
 """
 
 import logging
@@ -9,15 +10,21 @@ import threading
 from contextlib import suppress
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import KazooException, NoNodeError
+from kazoo.exceptions import ConnectionLoss, KazooException, NodeExistsError, NoNodeError
 from kazoo.handlers.threading import KazooTimeoutError
+from kazoo.protocol.states import KazooState
 
 log = logging.getLogger(__name__)
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)  # it logs each attempt to connect
 
 _PARENT = "/services/TinySNS-service"
 _CLUSTERS = (1, 2, 3)
+_ROUTER = 1  # the number of the router; backup routers have the following ones
 _SESSION_SECONDS = 6.0  # ZooKeeper removes the nodes of a killed router after this time
+# kazoo keeps the session while it reconnects, for about 8 s. It must give up: a server that has lost its data rejects
+# the old session for ever.
+_RECONNECT = {"max_tries": 12, "delay": 0.1, "max_delay": 1.0}
+_UPDATE_SECONDS = 0.1  # the least time between two updates of the nodes
 _RETRY_SECONDS = 1.0
 _LEAVE_SECONDS = 1.0
 
@@ -25,14 +32,14 @@ _LEAVE_SECONDS = 1.0
 class ZooKeeperNodes:
     """The ephemeral nodes of one router. kazoo blocks, so a thread keeps them.
 
-    `servers`: "host:port,host:port". `number`: differs between routers. `address`: the router's, for clients.
+    `servers`: "host:port,host:port". `number`: the router's place in the list of routers, from 1. `address`: the
+    router's, for clients.
     """
 
     def __init__(self, servers: str, number: int, address: str) -> None:
-        self._servers, self._address = servers, address
-        self._paths = [f"{_PARENT}/{cluster}_{number}" for cluster in _CLUSTERS]
+        self._servers, self._number, self._address = servers, number, address.encode()
         self._leaving, self._wake = threading.Event(), threading.Event()
-        self._warned = False
+        self._problem = ""
         self._thread = threading.Thread(target=self._run, name="zookeeper", daemon=True)
         self._thread.start()
 
@@ -47,26 +54,55 @@ class ZooKeeperNodes:
             try:
                 self._keep_session()
             except (KazooException, KazooTimeoutError, OSError, ValueError) as e:
-                if not self._warned:
-                    log.warning("cannot register in ZooKeeper at %s: %r; check router_zookeeper", self._servers, e)
-                self._warned = True
+                self._report(f"{e!r}; check router_zookeeper")
             self._leaving.wait(_RETRY_SECONDS)
 
     def _keep_session(self) -> None:
-        """Create the nodes. Return when the connection breaks, or the router stops."""
-        client = KazooClient(self._servers, timeout=_SESSION_SECONDS)
+        """Update the nodes after each change in ZooKeeper. Return when the session is lost, or the router stops."""
+        client = KazooClient(self._servers, timeout=_SESSION_SECONDS, connection_retry=_RECONNECT)
+        client.add_listener(self._on_change)
         try:
             client.start(_SESSION_SECONDS)
-            self._wake.clear()
-            client.add_listener(lambda _: self._wake.set())
-            for path in self._paths:
-                with suppress(NoNodeError):  # the node of a killed incarnation would vanish with its session
-                    client.delete(path)
-                client.create(path, self._address.encode(), ephemeral=True, makepath=True)
-            log.info("registered in ZooKeeper at %s", self._servers)
-            self._warned = False
-            if not self._leaving.is_set():
+            while True:
+                self._wake.clear()
+                if self._leaving.is_set() or client.state == KazooState.LOST:
+                    return
+                with suppress(ConnectionLoss, NodeExistsError, NoNodeError):  # the listener or a watch wakes us again
+                    problems = [self._update(client, cluster) for cluster in _CLUSTERS]
+                    self._report(next(filter(None, problems), ""))
                 self._wake.wait()
+                self._leaving.wait(_UPDATE_SECONDS)
         finally:
             client.stop()
             client.close()
+
+    def _update(self, client: KazooClient, cluster: int) -> str:
+        """Create or delete this router's node in one cluster, and watch for changes. Return the problem, if any."""
+        path = f"{_PARENT}/{cluster}_{self._number}"
+        wanted = self._number == _ROUTER or not client.exists(f"{_PARENT}/{cluster}_{_ROUTER}", self._on_change)
+        if not client.exists(path, self._on_change):
+            if wanted:
+                client.create(path, self._address, ephemeral=True, makepath=True)
+                log.info("created %s in ZooKeeper at %s", path, self._servers)
+            return ""
+        address, node = client.get(path)
+        if address != self._address:
+            return f"{path} belongs to {address.decode(errors='replace')}; give each cluster its own ZooKeeper"
+        if not wanted:
+            client.delete(path)
+            log.info("deleted %s in ZooKeeper at %s: the router is registered", path, self._servers)
+        elif client.client_id and node.ephemeralOwner != client.client_id[0]:
+            # The node would vanish with the session of an earlier incarnation. Clients must not see a gap.
+            replacement = client.transaction()
+            replacement.delete(path)
+            replacement.create(path, self._address, ephemeral=True)
+            replacement.commit()
+        return ""
+
+    def _on_change(self, _: object) -> None:
+        self._wake.set()
+
+    def _report(self, problem: str) -> None:
+        if problem and problem != self._problem:
+            log.warning("cannot register in ZooKeeper at %s: %s", self._servers, problem)
+        self._problem = problem
