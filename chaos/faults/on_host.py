@@ -77,7 +77,7 @@ def successor(pid: str, words: list[str], end: float) -> str:
 
 
 def is_memory_holder(pid: str) -> bool:
-    """Return whether this is the second process of a master, which has the same command line."""
+    """Return whether this is the child that a master of release 0.2.0 has, with the same command line."""
     with open(f"/proc/{pid}/comm", "rb") as file:
         return file.read() == b"tinysns-memory\n"
 

@@ -35,11 +35,6 @@ def found(path: str, voters: Sequence[int], index: int = 1) -> None:
     interruption: does nothing if the log was created in the same way and never used. Raises Unusable for any other log
     that exists, and names its members. Raises NoAccess, InUse."""
 
-def start_memory_holder() -> None:
-    """Makes the kernel close the sockets of this process at once when it is killed (node/src/memory_holder.rs).
-
-    Call it once. Raises OSError if the system does not allow it."""
-
 class Disk:
     """The health of the data disk."""
 

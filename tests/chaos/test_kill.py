@@ -18,7 +18,6 @@ from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victi
 from chaos.faults.signals import KillAgain
 from chaos.remotes import RemoteError
 from tests.chaos.here import HOSTS, Here, cluster
-from tests.memory_holder import memory_holder_of
 from tinysns.client.status import MasterState, RouterState, SlaveState
 
 
@@ -94,16 +93,17 @@ def test_successors_that_have_just_started_are_killed_too(tmp_path: Path) -> Non
     assert re.findall(r"successor (\d+)", evidence) == [str(process.pid) for process in processes[1:]]
 
 
-def test_the_memory_holder_of_a_master_is_not_its_successor(tmp_path: Path) -> None:
-    code = "import raftnode, signal; raftnode.start_memory_holder(); print(flush=True); signal.pause()"
-    with subprocess.Popen((sys.executable, "-c", code, tmp_path), stdout=subprocess.PIPE) as master:
+@pytest.mark.parametrize(("name", "succeeds"), [("tinysns-master", True), ("python3", True), ("tinysns-memory", False)])
+def test_the_child_of_a_master_of_0_2_0_is_not_its_successor(tmp_path: Path, name: str, succeeds: bool) -> None:
+    code = f"import os; os.write(os.open('/proc/self/comm', os.O_WRONLY), b'{name}'); print(flush=True); input()"
+    with subprocess.Popen((sys.executable, "-c", code, tmp_path), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as it:
         try:
-            master.stdout.readline()
-            pid, holder = str(master.pid), str(memory_holder_of(master.pid))
-            assert on_host.command_line(holder) == on_host.command_line(pid)
-            assert on_host.successor(pid, on_host.command_line(pid), time.monotonic() + 0.1) == ""
+            it.stdout.readline()
+            end = time.monotonic() + (60 if succeeds else 0.1)
+            found = on_host.successor("the killed one", on_host.command_line(str(it.pid)), end)
+            assert found == (str(it.pid) if succeeds else "")
         finally:
-            master.kill()
+            it.kill()
 
 
 def test_a_process_without_a_successor_was_killed_all_the_same(

@@ -21,6 +21,10 @@ set -aeo pipefail
 trap 'export -p >variables' EXIT
 sudo() { "$@"; }
 sleep() { :; }
+pkill() { # only the master of one host: the real command would find all masters on this machine
+  local pid=$(<"${SNS_CONFIG%/*}/run/master.lock")
+  [ "$2 $3" = "-x $(</proc/$pid/comm)" ] && kill "$1" "$pid"
+}
 lab/hosts() {
   case $1 in
     exec) "${@:2}" ;;

@@ -2,16 +2,13 @@
 
 import asyncio
 import os
-import select
 import signal
-from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
-from chaos.bench.accounting import resident_bytes
 from tests.integration.course_clients import SNS, Stream, User
 from tests.integration.traffic import Traffic
-from tests.memory_holder import memory_holder_of
 from tinysns.cli import why
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -32,50 +29,11 @@ async def test_kills_of_the_available_master_lose_and_double_nothing(service: Lo
             assert leading.term > before.term
 
 
-async def test_the_memory_holder_keeps_the_memory_of_a_killed_master_but_no_socket_or_lock(
-    service: LocalCluster,
-) -> None:
-    async with Traffic(service) as traffic:
-        leader = await service.leader()
-        holder = memory_holder_of(service.master_pid(leader))
-        ended = os.pidfd_open(holder)
-        os.kill(holder, signal.SIGSTOP)
-        service.kill_master(leader)
-        await traffic.goes_on()
-        await service.leader()  # the next master has the ports and locks
-        assert resident_bytes(holder) > 0
-        os.kill(holder, signal.SIGCONT)
-        assert (await asyncio.to_thread(select.select, [ended], [], [], 60))[0]
-        os.close(ended)
-
-
-async def test_a_master_needs_no_memory_holder(service: LocalCluster) -> None:
-    async with Traffic(service) as traffic:
-        leader = await service.leader()
-        pid = service.master_pid(leader)
-        os.kill(memory_holder_of(pid), signal.SIGKILL)
-        await traffic.goes_on()
-        assert (await service.master_status(leader)).pid == pid
-        service.kill_master(leader)
-        await traffic.goes_on()
-
-
-async def test_a_master_serves_and_warns_if_the_system_refuses_its_memory_holder(
-    make_service: Callable[..., LocalCluster],
-) -> None:
-    master = """
-import raftnode, runpy
-def refuse():
-    raise PermissionError("not in this sandbox")
-raftnode.start_memory_holder = refuse
-runpy.run_module("tinysns.master", run_name="__main__")
-"""
-    service = make_service(1, run_master=("-c", master))
-    service.start()
-    await service.ready()
-    async with service.client() as client:
-        await client.session().login("ann")
-    assert "cannot start the memory holder" in (service.folder / "h1.log").read_text()
+def test_each_process_has_its_name_and_a_master_has_no_child(service: LocalCluster) -> None:
+    master = service.master_pid("h1")
+    for role, pid in {"master": master, "slave": service.pid("h1"), "router": service.pid("router")}.items():
+        assert Path(f"/proc/{pid}/comm").read_text() == f"tinysns-{role}\n"
+    assert Path(f"/proc/{master}/task/{master}/children").read_text() == ""
 
 
 async def test_each_host_knows_afterwards_who_leads_and_why(service: LocalCluster) -> None:

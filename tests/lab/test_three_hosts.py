@@ -20,7 +20,7 @@ import yaml
 from chaos.record import read_record
 from tests.ansible.playbook import Outcome, play
 from tests.ansible.specs import SET_ALONE, specifications
-from tests.lab import second
+from tests.lab import census, second
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(3600)]
 
@@ -93,16 +93,8 @@ def _deployed(three: str) -> Iterator[None]:
         good("purge")
 
 
-def running(host: str) -> list[str]:
-    """The service's processes there, by their modules."""
-    listed = good("ssh", host, "ps -u sns -o args=").splitlines()
-    return sorted(line.partition(" -m ")[2].split()[0] for line in listed)
-
-
 def test_a_deploy_that_was_killed_thrice_ends_with_one_router_three_masters_and_three_slaves() -> None:
-    master = ["tinysns.master"] * 2  # with its memory holder
-    assert running("h1") == [*master, "tinysns.router", "tinysns.slave"]
-    assert running("h2") == running("h3") == [*master, "tinysns.slave"]
+    assert census.count_and_kill_the_leader(partial(good, "ssh"), HOSTS, "sns") == 7
     status = json.loads(good("ssh", "h3", "sns status --json"))
     assert [(master["name"], master["serving"]) for master in status["masters"]] == [(host, True) for host in HOSTS]
     good("ssh", "h1", "systemd-analyze security --threshold=20 tinysns-slave tinysns-router")  # 2.0 of 10 at most

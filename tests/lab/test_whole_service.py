@@ -12,9 +12,10 @@ from dataclasses import dataclass
 import msgspec
 import pytest
 
+from tests.lab import census
 from tests.lab.conftest import Deployed
 from tests.lab.raw_clients import BACKLOG_POSTS
-from tests.lab.service import HOSTS, LAB, REPOSITORY, run
+from tests.lab.service import HOSTS, LAB, REPOSITORY, run, ssh_to
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -155,3 +156,9 @@ def newest_before(crowd: Crowd, user: str, at_ns: int) -> int:
     """Place of the newest post that its author had been told of by then, among those that this user sees; or -1."""
     known = {text for _, author, text, told_ns in crowd.acknowledged if told_ns < at_ns}
     return max((n for n, (_, text) in enumerate(crowd.visible_to(user)) if text in known), default=-1)
+
+
+def test_four_hosts_run_nine_processes_and_the_leader_is_killed_by_its_name(deployed_on_the_lab: Deployed) -> None:
+    run(LAB, "up")
+    deployed_on_the_lab.under(deployed_on_the_lab.policy or "available")
+    assert census.count_and_kill_the_leader(lambda host, script: run(*ssh_to(host), script), HOSTS, "tinysns") == 9

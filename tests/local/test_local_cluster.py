@@ -41,7 +41,7 @@ def test_no_process_outlives_the_one_that_started_the_cluster(tmp_path: Path, nu
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as player:
         assert player.stdout is not None
         assert player.stdout.readline()
-        assert len(processes(tmp_path)) == 3  # the router, the master and its memory holder
+        assert len(processes(tmp_path)) == 2  # the router and the master
         player.send_signal(number)
         player.wait(120)
     deadline = time.monotonic() + 60

@@ -25,11 +25,6 @@ fn abort_on_panic() {
     }));
 }
 
-#[pyfunction]
-fn start_memory_holder() -> PyResult<()> {
-    Ok(tinysns_node::start_memory_holder()?)
-}
-
 #[pymodule]
 fn raftnode(py: Python<'_>, module: &Bound<'_, PyModule>) -> PyResult<()> {
     abort_on_panic();
@@ -43,7 +38,6 @@ fn raftnode(py: Python<'_>, module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("CannotListen", py.get_type::<CannotListen>())?;
     module.add("Overloaded", py.get_type::<Overloaded>())?;
     module.add_function(wrap_pyfunction!(node::found, module)?)?;
-    module.add_function(wrap_pyfunction!(start_memory_holder, module)?)?;
     module.add_class::<node::Node>()?;
     module.add_class::<node::Status>()?;
     module.add_class::<events::Committed>()?;

@@ -90,7 +90,7 @@ pub struct Plan {
     /// The largest error of a clock, per second.
     pub drift: f64,
     /// Peers notice the death of a process within half a millisecond, not within 20.
-    pub memory_holders: bool,
+    pub quick_closes: bool,
     pub clients: usize,
     /// Writes that a client has on their way at once, at most.
     pub window: u64,
@@ -135,7 +135,7 @@ impl Plan {
             },
             fsync: *rng.pick(&[us(300), us(900), ms(3), ms(12)]),
             drift: *rng.pick(&[0.0, 0.001, 0.05]),
-            memory_holders: rng.chance(0.7),
+            quick_closes: rng.chance(0.7),
             clients: rng.between(1, 6) as usize,
             window: *rng.pick(&[1, 4, 16, 64]),
             think: *rng.pick(&[ms(5), ms(20), ms(60)]),
@@ -165,7 +165,7 @@ impl Plan {
             latency: Latency { least: us(60), jitter: us(60) },
             fsync: us(900),
             drift: 0.001,
-            memory_holders: true,
+            quick_closes: true,
             clients: 3,
             window: 16,
             think: ms(10),

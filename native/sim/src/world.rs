@@ -226,7 +226,7 @@ impl World {
         Bug::after_crash(self.bug, self.hosts.get_mut(&node).expect("it was there"), power, before);
         for (conn, end) in self.network.ends_of(node) {
             self.network.end(conn, end);
-            let (soon, late) = if self.plan.memory_holders { (200, 500) } else { (9_000, 20_000) };
+            let (soon, late) = if self.plan.quick_closes { (200, 500) } else { (9_000, 20_000) };
             let delay = Duration::from_micros(self.rng.between(soon, late));
             if !power {
                 self.network.notify_other_end(conn, end, delay, now, &mut self.agenda);

@@ -2,47 +2,46 @@
 CONFIG: create the data of a member, as the playbook deploy.yml does."""
 
 import argparse
-import logging
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-import raftnode
-
-from tinysns.master import founding
-from tinysns.master.process import Master
-from tinysns.runtime.access import no_access
-from tinysns.runtime.failed_starts import cannot_start
-from tinysns.runtime.process import CannotStart, Process, run
-from tinysns.runtime.settings import MasterSettings, SettingsError, load
-
-log = logging.getLogger("tinysns.master")
+from tinysns.runtime.process_name import name_process
 
 
-def _serve(settings: MasterSettings) -> int:
-    async def work(process: Process) -> None:
-        try:
-            raftnode.start_memory_holder()
-        except OSError as e:
-            log.warning("cannot start the memory holder (%s): a failover takes some milliseconds longer", e)
-        await Master(settings, process).run()
+def _run(arguments: argparse.Namespace, founds: bool) -> int:
+    # Imported here, so that the process has its name while these imports run.
+    from tinysns.master import founding
+    from tinysns.master.process import Master
+    from tinysns.runtime.access import no_access
+    from tinysns.runtime.failed_starts import cannot_start
+    from tinysns.runtime.process import CannotStart, run
+    from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
-    return run("master", work)
-
-
-def _found(settings: MasterSettings, arguments: argparse.Namespace) -> int:
-    if arguments.invite:
-        founding.invite(settings, arguments.invite)
-    elif arguments.confirm:
-        founding.confirm(settings)
-    else:
-        founding.join(settings, arguments.join)
+    try:
+        settings = load(arguments.config, MasterSettings)
+        if not founds:
+            return run("master", lambda process: Master(settings, process).run())
+        if arguments.invite:
+            founding.invite(settings, arguments.invite)
+        elif arguments.confirm:
+            founding.confirm(settings)
+        else:
+            founding.join(settings, arguments.join)
+    except (SettingsError, CannotStart) as e:
+        return cannot_start("master", e)
+    except OSError as e:
+        if why := no_access(e):
+            return cannot_start("master", why)
+        raise
     return 0
 
 
 def main(words: Sequence[str]) -> int:
     """Run the command in `words`, and return the exit status."""
     founds = words[:1] == ["found"]
+    if not founds:
+        name_process("master")
     parser = argparse.ArgumentParser(prog="python -m tinysns.master", description=__doc__)
     if founds:
         parser.add_argument("found", choices=["found"])
@@ -51,16 +50,7 @@ def main(words: Sequence[str]) -> int:
         steps.add_argument("--confirm", action="store_true", help="create the member (phase 2)")
         steps.add_argument("--join", metavar="CLUSTER_ID", help="prepare this empty host to join a cluster")
     parser.add_argument("config", type=Path)
-    arguments = parser.parse_args(words)
-    try:
-        settings = load(arguments.config, MasterSettings)
-        return _found(settings, arguments) if founds else _serve(settings)
-    except (SettingsError, CannotStart) as e:
-        return cannot_start("master", e)
-    except OSError as e:
-        if why := no_access(e):
-            return cannot_start("master", why)
-        raise
+    return _run(parser.parse_args(words), founds)
 
 
 if __name__ == "__main__":

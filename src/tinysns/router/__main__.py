@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from tinysns.runtime import failed_starts, metrics, systemd
+from tinysns.runtime.process_name import name_process
 
 
 def _serve(config: Path) -> int:
@@ -31,6 +32,7 @@ def _serve(config: Path) -> int:
 
 def main() -> int:
     """Run the router, and return the exit status."""
+    name_process("router")
     parser = argparse.ArgumentParser(prog="python -m tinysns.router", description=__doc__)
     parser.add_argument("config", type=Path)
     return failed_starts.run_release("router", partial(_serve, parser.parse_args().config))

@@ -6,12 +6,14 @@ import sys
 from functools import partial
 from pathlib import Path
 
+from tinysns.runtime.process_name import name_process
 from tinysns.slave import stopping
 
 _MODES = {"announce-stop": stopping.announce_stop, "stop-master": stopping.stop_master}
 
 
 def _serve(config: Path) -> int:
+    name_process("slave")
     # Imported here and below, to keep announce-stop and stop-master fast: a new slave has to wait for them.
     from tinysns.runtime.failed_starts import run_release
 
