@@ -56,7 +56,7 @@ class PostPipeline:
             while self._flying and self._flying[0].answer.done():
                 self._settle()
             await self._window.room()
-            post = Post(self._author, tuple(texts))
+            post = Post(self._author, tuple(each_text(texts)))
             answer = self._window.submit(post)
             answer.add_done_callback(_looked_at)
             self._flying.append(_SentBatch(post, answer))
@@ -107,10 +107,15 @@ def _looked_at(answer: asyncio.Future[Answer]) -> None:
         answer.exception()
 
 
-def packed(texts: Iterable[str]) -> Iterator[tuple[str, ...]]:
+def each_text(texts: str | Iterable[str]) -> Iterable[str]:
+    """Treat a string as one text, and not as one text for each character."""
+    return (texts,) if isinstance(texts, str) else texts
+
+
+def packed(texts: str | Iterable[str]) -> Iterator[tuple[str, ...]]:
     """Group texts into batches of limited size."""
     batch, size_bytes = list[str](), 0
-    for text in texts:
+    for text in each_text(texts):
         text_bytes = len(text.encode(errors="surrogatepass"))  # `add` rejects text that is not valid UTF-8
         if batch and (len(batch) == _BATCH_POSTS or size_bytes + text_bytes > _BATCH_BYTES):
             yield tuple(batch)

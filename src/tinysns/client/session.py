@@ -25,7 +25,7 @@ from tinysns.client.limits import Limits
 from tinysns.client.links import Link, cancelled_from_outside
 from tinysns.client.masters import Backoff, Masters
 from tinysns.client.outbox import Item, Next, Outbox
-from tinysns.client.post_pipeline import PostPipeline, packed
+from tinysns.client.post_pipeline import PostPipeline, each_text, packed
 from tinysns.client.waits import Waits
 from tinysns.client.writing import SessionStream
 from tinysns.domain.names import Refused
@@ -108,11 +108,11 @@ class Session:
         """Raise Refusal with UNKNOWN_USER, NOT_FOLLOWING or INVALID_TARGET."""
         return await self._call(Unfollow(user, target))
 
-    async def post(self, author: str, texts: Sequence[str]) -> int:
-        """Post all of `texts` or none. Return the position of the first. Raise Refusal with UNKNOWN_USER."""
-        return (await self._call(Post(author, tuple(texts)))).position
+    async def post(self, author: str, texts: str | Sequence[str]) -> int:
+        """Post one text, or all of `texts` or none. Return the first position. Raise Refusal with UNKNOWN_USER."""
+        return (await self._call(Post(author, tuple(each_text(texts))))).position
 
-    async def post_all(self, author: str, texts: Iterable[str]) -> int:
+    async def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, with several batches in flight. Return how many.
 
         This reads from `texts` only while the window has room. For posts that arrive over time, use `room` and
