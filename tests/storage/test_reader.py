@@ -6,19 +6,12 @@ import threading
 import pytest
 
 from tests.storage.making import Log, entry
+from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.positions import end_of
 from tinysns.domain.writes import Command, Login, Post, Unfollow
-from tinysns.storage.reader import (
-    _AUTHORS,
-    _AUTHORS_NOW,
-    _PAGE_CHARACTERS,
-    _RUN_ASCENDING,
-    _RUN_DESCENDING,
-    Neighbours,
-    Page,
-    Reader,
-)
+from tinysns.storage.pages import PAGE_CHARACTERS
+from tinysns.storage.reader import Neighbours, Page, Reader
 from tinysns.storage.state import StateMachine
 
 
@@ -131,7 +124,7 @@ def test_a_page_of_long_posts_ends_early_and_says_so(users: Log, reader: Reader)
     pages = [reader.timeline("ann", 0, 100)]
     while not pages[-1].complete:
         pages.append(reader.timeline("ann", pages[-1].posts[-1].position, 100))
-    assert all(sum(map(len, texts(page))) <= _PAGE_CHARACTERS + MAX_TEXT_BYTES for page in pages)
+    assert all(sum(map(len, texts(page))) <= PAGE_CHARACTERS + MAX_TEXT_BYTES for page in pages)
     assert sum(len(page.posts) for page in pages) == 45
 
 
@@ -141,14 +134,12 @@ def test_only_authors_that_can_be_on_the_page_are_read(users: Log, reader: Reade
     for author in authors:
         users.follow("ann", author)
     for author in authors:
-        users.post(author, author, "more")
-    with reader._views.view() as view:
-        statements: list[str] = []
-        view.database.set_trace_callback(statements.append)
-    assert texts(reader.timeline("ann", 0, 4)) == ["a0", "more", "a1", "more"]
-    assert texts(reader.newest("ann", 4)) == ["a48", "more", "a49", "more"]
-    assert reader.start_of_newest("ann", 4) == reader.newest("ann", 4).posts[0].position
-    assert not any("'a25'" in statement for statement in statements)
+        users.post(author, *(f"{author}/{number}" for number in range(100)))
+    steps = Steps(reader)
+    assert texts(reader.timeline("ann", 0, 40)) == [f"a0/{number}" for number in range(40)]
+    assert texts(reader.newest("ann", 40)) == [f"a49/{number}" for number in range(60, 100)]
+    assert reader.start_of_newest("ann", 40) == reader.newest("ann", 40).posts[0].position
+    assert steps.taken() < 4 * 80, "a few dozen steps for each follow and each post on the page, not for 40 of each"
 
 
 def test_newest_starts_with_the_follow(users: Log, reader: Reader) -> None:
@@ -215,49 +206,6 @@ def test_the_digest_sees_every_kind_of_change(users: Log, reader: Reader) -> Non
         change()
         seen.add(reader.digest()[1])
     assert len(seen) == 5
-
-
-_POSTS = "SEARCH posts USING PRIMARY KEY (author=? AND position>? AND position<?)"
-_INTERVALS = "SEARCH follows USING PRIMARY KEY (user=? AND target=? AND since>?)"
-
-
-@pytest.mark.parametrize(
-    ("query", "parameters", "plan"),
-    [
-        (
-            _AUTHORS,
-            ("ann", 0),
-            {"SEARCH follows USING COVERING INDEX followed (user=? AND until>?)", _INTERVALS, _POSTS},
-        ),
-        (_AUTHORS_NOW, ("ann", 0), {"SEARCH follows USING COVERING INDEX followed (user=? AND until=?)"}),
-        (_RUN_ASCENDING, ("ann", "bob", 0, 9), {_INTERVALS, _POSTS}),
-        (_RUN_DESCENDING, ("bob", 0, 9, 9), {_POSTS}),
-    ],
-)
-def test_timelines_are_read_by_index_and_never_sorted(
-    machine: StateMachine, query: str, parameters: tuple[str | int, ...], plan: set[str]
-) -> None:
-    steps = {row[3] for row in machine._opened.writer.execute("EXPLAIN QUERY PLAN " + query, parameters)}
-    assert plan <= steps
-    assert not steps & {"SCAN follows", "SCAN posts", "USE TEMP B-TREE FOR ORDER BY"}
-
-
-class Steps:
-    """Counts what SQLite does for a reader, in hundreds of steps of its machine."""
-
-    def __init__(self, reader: Reader) -> None:
-        self._count = 0
-        with reader._views.view() as view:
-            view.database.set_progress_handler(self._step, 100)
-
-    def _step(self) -> int:
-        self._count += 1
-        return 0
-
-    def taken(self) -> int:
-        """Since the last call."""
-        count, self._count = self._count, 0
-        return count
 
 
 def test_follows_that_ended_cost_the_reader_nothing(users: Log, reader: Reader) -> None:

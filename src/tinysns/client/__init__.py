@@ -4,7 +4,8 @@ from tinysns.client.blocking import BlockingClient
 from tinysns.client.client import Client
 from tinysns.client.errors import CursorAhead, Definite, Indefinite, Refusal, SnsError, Unreachable
 from tinysns.client.limits import Limits
-from tinysns.client.results import Listing, TimelinePost
+from tinysns.client.pages import UpgradeNeeded
+from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.routes import Route
 from tinysns.client.session import Session
 from tinysns.client.waits import Wait
@@ -17,11 +18,14 @@ __all__ = [
     "Indefinite",
     "Limits",
     "Listing",
+    "PostPage",
     "Refusal",
     "Route",
     "Session",
     "SnsError",
     "TimelinePost",
     "Unreachable",
+    "UpgradeNeeded",
+    "UserPage",
     "Wait",
 ]

@@ -19,9 +19,10 @@ from typing import Any, Self, TypeVar
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
 from tinysns.client.post_pipeline import PostPipeline, packed
-from tinysns.client.results import Listing, TimelinePost
+from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.session import Session
 from tinysns.client.waits import Wait
+from tinysns.domain.paging import DEFAULT_LIMIT
 from tinysns.domain.writes import Answer
 
 T = TypeVar("T")
@@ -87,11 +88,11 @@ class BlockingClient:
     def unfollow(self, user: str, target: str) -> Answer:
         return self._wait(self._session.unfollow(user, target))
 
-    def post(self, author: str, texts: Sequence[str]) -> int:
-        """Post all of `texts` or none. Return the position of the first."""
+    def post(self, author: str, texts: str | Sequence[str]) -> int:
+        """Post one text, or all of `texts` or none. Return the position of the first."""
         return self._wait(self._session.post(author, texts))
 
-    def post_all(self, author: str, texts: Iterable[str]) -> int:
+    def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, and return how many.
 
         If this raises SnsError, its `posted` is the number of posts that certainly took effect: the first ones.
@@ -117,6 +118,31 @@ class BlockingClient:
             if self._entered is not None:  # otherwise, closing the client has ended the timeline
                 # Do not wait for the result: the garbage collector may run this in the event loop's own thread.
                 asyncio.run_coroutine_threadsafe(batches.aclose(), _loop_of(self._pid))
+
+    def timeline_page(
+        self, user: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+    ) -> PostPage:
+        return self._wait(self._client.timeline_page(user, cursor, limit=limit, forwards=forwards))
+
+    def author_page(
+        self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+    ) -> PostPage:
+        return self._wait(self._client.author_page(author, cursor, limit=limit, forwards=forwards))
+
+    def users_page(
+        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        return self._wait(self._client.users_page(cursor, limit=limit, prefix=prefix, count=count))
+
+    def followers_page(
+        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        return self._wait(self._client.followers_page(user, cursor, limit=limit, prefix=prefix, count=count))
+
+    def following_page(
+        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        return self._wait(self._client.following_page(user, cursor, limit=limit, prefix=prefix, count=count))
 
     def list(self, user: str) -> Listing:
         return self._wait(self._client.list(user))

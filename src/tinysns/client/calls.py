@@ -29,6 +29,8 @@ def _duplex(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], 
 write = _duplex("Sns/Write", sns_pb2.Command, sns_pb2.Answers)
 timeline = _stream("Sns/Timeline", sns_pb2.TimelineRequest, sns_pb2.Posts)
 timelines = _duplex("Sns/Timelines", sns_pb2.TimelineOrder, sns_pb2.TimelineNews)
+post_page = _unary("Sns/GetPosts", sns_pb2.PostsRequest, sns_pb2.PostPage)
+user_page = _unary("Sns/GetUsers", sns_pb2.UsersRequest, sns_pb2.UserPage)
 list_users = _unary("Sns/List", sns_pb2.ListRequest, sns_pb2.ListReply)
 route = _unary("Router/GetRoute", router_pb2.RouteRequest, router_pb2.Route)
 watch_route = _stream("Router/Watch", router_pb2.RouteRequest, router_pb2.Route)

@@ -25,6 +25,7 @@ from tinysns.client.errors import Definite, Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
+from tinysns.client.pages import A, Method, Pages, Q
 from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.retrying import read
 from tinysns.client.routes import Route, Routes
@@ -39,7 +40,7 @@ from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import sns_pb2
 
 
-class Client:
+class Client(Pages):
     """A client of the service, with a connection to each master. Use it on one event loop only.
 
     `routers`: literal "address:port" of one or more routers. One that answers is enough, because it names the others.
@@ -208,17 +209,19 @@ class Client:
     async def list(self, user: str) -> Listing:
         """Return all users, and the followers and follows of `user`. Raise Unreachable or Definite.
 
-        The call is linearizable: the lists include every write that was acknowledged before it.
+        The call is linearizable: the lists include every write that was acknowledged before it. It fails if they
+        are longer than 4 MiB: use `users_page`, `followers_page` and `following_page` for a large service.
         """
-        self._check_entered()
         _check_name(user)
-        request = sns_pb2.ListRequest(user=user)
+        return results.decode_listing(await self._read("a list", calls.list_users, sns_pb2.ListRequest(user=user)))
+
+    async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
+        self._check_entered()
         limit_seconds = self._limits.deadline_seconds
-        with self._waits.waiting("a list") as waiting:
+        with self._waits.waiting(what) as waiting:
             try:
                 async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
-                    reply = await read(self._masters, waiting, calls.list_users, request, self._limits.try_seconds)
-                    return results.decode_listing(reply)
+                    return await read(self._masters, waiting, method, request, self._limits.try_seconds)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 

@@ -25,6 +25,28 @@ class Listing:
     following: tuple[str, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class PostPage:
+    """Posts in the direction of the call. Pass `cursor` to get the next page, which has posts if `more` is set."""
+
+    posts: tuple[TimelinePost, ...]
+    cursor: int
+    more: bool
+
+
+@dataclass(frozen=True, slots=True)
+class UserPage:
+    """Sorted names. Pass `cursor` to get the next page, which has names if `more` is set.
+
+    `total`: the number of names on all pages; None unless the call asked for it.
+    """
+
+    users: tuple[str, ...]
+    cursor: str
+    more: bool
+    total: int | None = None
+
+
 def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
     """Return None for an outcome that this version does not know."""
     try:
@@ -38,6 +60,16 @@ def decode_posts(posts: sns_pb2.Posts, after_position: int) -> list[TimelinePost
     return [
         TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in posts.posts if p.position > after_position
     ]
+
+
+def decode_post_page(reply: sns_pb2.PostPage, request: sns_pb2.PostsRequest) -> PostPage:
+    posts = tuple(TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in reply.posts)
+    return PostPage(posts, posts[-1].position if posts else request.cursor, reply.more)
+
+
+def decode_user_page(reply: sns_pb2.UserPage, request: sns_pb2.UsersRequest) -> UserPage:
+    users = tuple(reply.users)
+    return UserPage(users, users[-1] if users else request.cursor, reply.more, reply.total if request.count else None)
 
 
 def decode_listing(reply: sns_pb2.ListReply) -> Listing:

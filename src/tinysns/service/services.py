@@ -18,6 +18,7 @@ from tinysns.service.call_limits import failed, held
 from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
 from tinysns.service.fanout import Hub
+from tinysns.service.pages import PageService
 from tinysns.service.queries import Queries
 from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
@@ -39,7 +40,8 @@ class Services:
         own = v1.SnsService(submitter, self.hub, self.reads, timelines, self.counters, settings.hold_seconds)
         service = LocalService(submitter, self.reads, timelines, self.counters, settings.hold_seconds)
         self.gateway = MasterGateway(submitter, service, tasks, settings)
-        server.add_generic_rpc_handlers((own.handlers(), *self.gateway.handlers()))
+        pages = PageService(self.reads, settings.hold_seconds)
+        server.add_generic_rpc_handlers((own.handlers(), pages.handlers(), *self.gateway.handlers()))
         self.names = (v1.SERVICE, *self.gateway.names)
         """full names of the gRPC services, for reflection"""
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import Protocol
 
-from tinysns.storage.schema import connect, read_applied_index
+from tinysns.storage.schema import connect, read_applied_index, read_retention
 
 
 class Source(Protocol):
@@ -26,6 +26,10 @@ class ReadView:
 
     database: sqlite3.Connection
     applied_index: int
+
+    def gone_position(self) -> int:
+        """Return the position up to which posts have expired, even if their rows are still there."""
+        return read_retention(self.database)[0]
 
 
 @dataclass(frozen=True, slots=True)

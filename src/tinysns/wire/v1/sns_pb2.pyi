@@ -178,6 +178,54 @@ class TimelineEnd(_message.Message):
     status: bytes
     def __init__(self, code: _Optional[int] = ..., sentence: _Optional[str] = ..., status: _Optional[bytes] = ...) -> None: ...
 
+class PostsRequest(_message.Message):
+    __slots__ = ("timeline_of", "author", "cursor", "limit", "forwards")
+    TIMELINE_OF_FIELD_NUMBER: _ClassVar[int]
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    FORWARDS_FIELD_NUMBER: _ClassVar[int]
+    timeline_of: str
+    author: str
+    cursor: int
+    limit: int
+    forwards: bool
+    def __init__(self, timeline_of: _Optional[str] = ..., author: _Optional[str] = ..., cursor: _Optional[int] = ..., limit: _Optional[int] = ..., forwards: _Optional[bool] = ...) -> None: ...
+
+class PostPage(_message.Message):
+    __slots__ = ("posts", "more")
+    POSTS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    posts: _containers.RepeatedCompositeFieldContainer[TimelinePost]
+    more: bool
+    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
+
+class UsersRequest(_message.Message):
+    __slots__ = ("followers_of", "followed_by", "cursor", "limit", "prefix", "count")
+    FOLLOWERS_OF_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWED_BY_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    followers_of: str
+    followed_by: str
+    cursor: str
+    limit: int
+    prefix: str
+    count: bool
+    def __init__(self, followers_of: _Optional[str] = ..., followed_by: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ..., prefix: _Optional[str] = ..., count: _Optional[bool] = ...) -> None: ...
+
+class UserPage(_message.Message):
+    __slots__ = ("users", "more", "total")
+    USERS_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    users: _containers.RepeatedScalarFieldContainer[str]
+    more: bool
+    total: int
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., more: _Optional[bool] = ..., total: _Optional[int] = ...) -> None: ...
+
 class ListRequest(_message.Message):
     __slots__ = ("user",)
     USER_FIELD_NUMBER: _ClassVar[int]

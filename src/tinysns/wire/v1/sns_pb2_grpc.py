@@ -49,6 +49,16 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineOrder.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineNews.FromString,
                 _registered_method=True)
+        self.GetPosts = channel.unary_unary(
+                '/tinysns.v1.Sns/GetPosts',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.PostsRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.PostPage.FromString,
+                _registered_method=True)
+        self.GetUsers = channel.unary_unary(
+                '/tinysns.v1.Sns/GetUsers',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UsersRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UserPage.FromString,
+                _registered_method=True)
         self.List = channel.unary_unary(
                 '/tinysns.v1.Sns/List',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
@@ -91,8 +101,24 @@ class SnsServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetPosts(self, request, context):
+        """Returns a page of a timeline, or of one author's posts. Linearizable: the reply includes all writes that were
+        answered before the call began. A cursor ahead of all posts fails as in Timeline.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetUsers(self, request, context):
+        """Returns a page of all users, of a user's followers, or of the users that a user follows. Linearizable.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def List(self, request, context):
-        """Linearizable: the reply includes all writes that were answered before the call began.
+        """Returns all three lists of GetUsers at once. Linearizable. Fails with RESOURCE_EXHAUSTED, TOO_LONG, if they are
+        longer than 4 MiB.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -123,6 +149,16 @@ def add_SnsServicer_to_server(servicer, server):
                     servicer.Timelines,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineOrder.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineNews.SerializeToString,
+            ),
+            'GetPosts': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetPosts,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.PostsRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.PostPage.SerializeToString,
+            ),
+            'GetUsers': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetUsers,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UsersRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UserPage.SerializeToString,
             ),
             'List': grpc.unary_unary_rpc_method_handler(
                     servicer.List,
@@ -216,6 +252,60 @@ class Sns:
             '/tinysns.v1.Sns/Timelines',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineOrder.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineNews.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetPosts(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/GetPosts',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.PostsRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.PostPage.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetUsers(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/GetUsers',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.UsersRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.UserPage.FromString,
             options,
             channel_credentials,
             insecure,

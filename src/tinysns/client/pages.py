@@ -1,0 +1,112 @@
+"""The client's calls that return a page of posts or of names.
+
+page = await client.timeline_page("bob")  # the newest 20 posts
+while page.more:
+    page = await client.timeline_page("bob", page.cursor)
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import TypeAlias, TypeVar
+
+import grpc
+
+from tinysns.client import calls, results
+from tinysns.client.errors import Definite
+from tinysns.client.results import PostPage, UserPage
+from tinysns.domain.names import Refused
+from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
+from tinysns.wire.v1.sns_pb2 import PostsRequest, UsersRequest
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+Method: TypeAlias = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Q, A]"]
+
+
+class UpgradeNeeded(Definite):
+    """The master runs an older release, which does not have this call."""
+
+
+class Pages(ABC):
+    """The part of Client that reads pages. A page includes every write that was acknowledged before its call.
+
+    All methods raise Unreachable, UpgradeNeeded, and Definite for an unknown user, a missing token or a wrong argument.
+    """
+
+    async def timeline_page(
+        self, user: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+    ) -> PostPage:
+        """Return up to `limit` posts of the timeline of `user`, newest first. `forwards`: oldest first.
+
+        `cursor`: that of the previous page, or the position of any post; 0 for the first page.
+        Raise CursorAhead for a position that this cluster has not reached.
+        """
+        with _definite_errors():
+            check_post_page(user, cursor, limit)
+            return await self._posts(PostsRequest(timeline_of=user, cursor=cursor, limit=limit, forwards=forwards))
+
+    async def author_page(
+        self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+    ) -> PostPage:
+        """Return posts of one author, with the arguments of `timeline_page`. This needs no token and no follow."""
+        with _definite_errors():
+            check_post_page(author, cursor, limit)
+            return await self._posts(PostsRequest(author=author, cursor=cursor, limit=limit, forwards=forwards))
+
+    async def users_page(
+        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        """Return up to `limit` users whose names start with `prefix`, and come after `cursor`.
+
+        `count`: also return the total. The master reads all names with the prefix for it, so ask on one page only.
+        """
+        with _definite_errors():
+            check_user_page(None, cursor, limit, prefix)
+            return await self._users(UsersRequest(cursor=cursor, limit=limit, prefix=prefix, count=count))
+
+    async def followers_page(
+        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        """Return other users that follow `user`, with the arguments of `users_page`."""
+        with _definite_errors():
+            check_user_page(user, cursor, limit, prefix)
+            request = UsersRequest(followers_of=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
+            return await self._users(request)
+
+    async def following_page(
+        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+    ) -> UserPage:
+        """Return other users that `user` follows, with the arguments of `users_page`."""
+        with _definite_errors():
+            check_user_page(user, cursor, limit, prefix)
+            request = UsersRequest(followed_by=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
+            return await self._users(request)
+
+    async def _posts(self, request: PostsRequest) -> PostPage:
+        return results.decode_post_page(await self._read("a page of posts", calls.post_page, request), request)
+
+    async def _users(self, request: UsersRequest) -> UserPage:
+        return results.decode_user_page(await self._read("a list", calls.user_page, request), request)
+
+    @abstractmethod
+    async def _read(self, what: str, method: Method[Q, A], request: Q) -> A:
+        """Return the first answer of any master. Raise Unreachable, or Definite with the master's error as its cause.
+
+        `what` names the call in notices about long waits.
+        """
+
+
+@contextmanager
+def _definite_errors() -> Iterator[None]:
+    """Convert wrong arguments, and the answer of a master without pages, to errors of the client."""
+    try:
+        yield
+    except Refused as e:
+        raise Definite(str(e)) from None
+    except Definite as e:
+        if isinstance(e.__cause__, grpc.aio.AioRpcError) and e.__cause__.code() is grpc.StatusCode.UNIMPLEMENTED:
+            raise UpgradeNeeded("the servers cannot read pages; upgrade all of them to release 0.3.0 or later") from e
+        raise

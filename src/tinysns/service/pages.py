@@ -1,0 +1,108 @@
+"""The calls of tinysns.v1.Sns that return a page: GetPosts and GetUsers.
+
+A call passes the read barrier, and then makes one trip to a thread. There, one transaction checks the caller's token
+and reads the page.
+"""
+
+from collections.abc import Callable
+from functools import partial
+
+import grpc
+
+from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
+from tinysns.domain.positions import end_of
+from tinysns.rpc.failures import CallFailed, denied, unknown_user
+from tinysns.rpc.raw import Context, parse
+from tinysns.service.admission import proof_of
+from tinysns.service.call_limits import errors_answered, held
+from tinysns.service.queries import Queries
+from tinysns.service.v1 import SERVICE
+from tinysns.storage import pages
+from tinysns.storage.reader import Reader
+from tinysns.storage.views import ReadView
+from tinysns.wire.v1 import sns_pb2
+
+# Returns the serialised page. It returns an error instead of raising it, which would close the database connection.
+_Query = Callable[[ReadView], bytes | CallFailed]
+
+
+class PageService:
+    """Handlers of GetPosts and GetUsers."""
+
+    def __init__(self, reads: Queries, hold_seconds: float) -> None:
+        self._reads = reads
+        self._hold_seconds = hold_seconds
+
+    def handlers(self) -> grpc.GenericRpcHandler:
+        return grpc.method_handlers_generic_handler(
+            SERVICE,
+            {
+                "GetPosts": grpc.unary_unary_rpc_method_handler(self.get_posts),
+                "GetUsers": grpc.unary_unary_rpc_method_handler(self.get_users),
+            },
+        )
+
+    async def get_posts(self, raw: bytes, context: Context) -> bytes:
+        async with errors_answered(context, definite=True):
+            request = parse(sns_pb2.PostsRequest, raw)
+            request.limit = request.limit or DEFAULT_LIMIT
+            check_post_page(request.author or request.timeline_of, request.cursor, request.limit)
+            return await self._read(partial(_post_page, request, proof_of(context)), context)
+        raise AssertionError("errors_answered ends the call")
+
+    async def get_users(self, raw: bytes, context: Context) -> bytes:
+        async with errors_answered(context, definite=True):
+            request = parse(sns_pb2.UsersRequest, raw)
+            request.limit = request.limit or DEFAULT_LIMIT
+            user = (request.followers_of or request.followed_by) if request.HasField("source") else None
+            check_user_page(user, request.cursor, request.limit, request.prefix)
+            return await self._read(partial(_user_page, request, proof_of(context)), context)
+        raise AssertionError("errors_answered ends the call")
+
+    async def _read(self, query: _Query, context: Context) -> bytes:
+        async with held(context, self._hold_seconds):
+            await self._reads.barrier()
+        return await self._reads.run(_in_one_view, query)
+
+
+def _in_one_view(reader: Reader, query: _Query) -> bytes:
+    with reader.view() as view:
+        page = query(view)
+    if isinstance(page, CallFailed):
+        raise page
+    return page
+
+
+def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> bytes | CallFailed:
+    user = request.author or request.timeline_of
+    # An author's posts need no token, because anyone can follow the author.
+    if error := _refusal(view, user, None if request.author else proof):
+        return error
+    if request.cursor > end_of(view.applied_index):
+        sentence = f"the cursor {request.cursor} is ahead of all posts of this cluster; begin again from 0"
+        return CallFailed(grpc.StatusCode.OUT_OF_RANGE, "CURSOR_AHEAD", sentence)
+    read = pages.by_author if request.author else pages.timeline
+    rows, more = read(view, user, request.cursor, request.limit, forwards=request.forwards)
+    page = sns_pb2.PostPage(more=more)
+    for position, author, time_unix_ns, text in rows:
+        page.posts.add(position=position, author=author, text=text, time_unix_ns=time_unix_ns)
+    return page.SerializeToString()
+
+
+def _user_page(request: sns_pb2.UsersRequest, proof: bytes, view: ReadView) -> bytes | CallFailed:
+    user, of = request.followers_of or request.followed_by, pages.Names.USERS
+    if user:
+        if error := _refusal(view, user, proof):
+            return error
+        of = pages.Names.FOLLOWERS if request.followers_of else pages.Names.FOLLOWING
+    users, more = pages.names(view, of, user, request.prefix, request.cursor, request.limit)
+    total = pages.count_names(view, of, user, request.prefix) if request.count else 0
+    return sns_pb2.UserPage(users=users, more=more, total=total).SerializeToString()
+
+
+def _refusal(view: ReadView, user: str, proof: bytes | None) -> CallFailed | None:
+    """Return the error if the user is unknown, or has a token with another hash than `proof`. None fits all tokens."""
+    token = pages.token_of(view, user)
+    if token is None:
+        return unknown_user(user)
+    return denied(user) if token and proof not in (None, token) else None

@@ -1,0 +1,160 @@
+"""Read pages of posts and of names, inside a read transaction (views.py).
+
+A user sees a post if they followed its author at its position (schema.py, table follows). A user's own posts are
+left out.
+
+A page of names or of one author's posts is one range of an index. A page of a timeline also needs one look-up for each
+follow that overlaps it. No page costs more because there are more posts, users or followers.
+"""
+
+from contextlib import closing
+from enum import Enum
+from sqlite3 import Cursor
+from typing import NamedTuple
+
+from tinysns.storage.schema import FOREVER
+from tinysns.storage.views import ReadView
+
+PostRow = tuple[int, str, int, str]
+"""position, author, time_unix_ns and text"""
+
+# A page stays in memory until its reader has taken it, so one with long posts ends early. It always fits a message.
+PAGE_CHARACTERS = 256 * 1024
+
+# In all queries for posts, ?1 is the user and ?4 the limit. The page lies between the positions ?2 and ?3, which are
+# not part of it. Only follows that last beyond ?5 count.
+_FOLLOWS = "follows INDEXED BY followed"
+_OVERLAPS = "user = ?1 AND until > ?5 AND since < ?3"
+_VISIBLE = "posts.author = target AND posts.position > max(since, ?2) AND posts.position < min(until, ?3)"
+# The visible post of a follow that is nearest to the cursor, or NULL.
+_NEAREST = f"(SELECT position FROM posts WHERE {_VISIBLE} ORDER BY position {{order}} LIMIT 1) AS nearest"
+
+# The positions of a timeline's page. The inner query keeps as many follows as the page has posts, and the outer one
+# merges their posts. SQLite reads each follow's posts in order, and stops at the first that is not among the nearest.
+_POSITIONS = f"""
+SELECT author, position FROM (
+  SELECT target, since, until, {_NEAREST} FROM {_FOLLOWS} WHERE {_OVERLAPS}
+  ORDER BY nearest {{order}} NULLS LAST LIMIT ?4
+) CROSS JOIN posts WHERE nearest IS NOT NULL AND {_VISIBLE} ORDER BY position {{order}} LIMIT ?4
+"""
+# Texts can be long, so they are not sorted, but read one by one. CROSS JOIN keeps the order of its left side.
+_TIMELINE = f"SELECT position, author, time_unix_ns, text FROM ({_POSITIONS}) CROSS JOIN posts USING (author, position)"
+_AUTHOR = """
+SELECT position, author, time_unix_ns, text FROM posts WHERE author = ?1 AND position > ?2 AND position < ?3
+ORDER BY position {order} LIMIT ?4
+"""
+# Follows that have ended stay for ever. These two queries take posts from the nearest ones, and return how many they
+# have found, and the farthest. If these posts fill a page, the real page ends there or before, and the other follows
+# need no look-up. A join reads posts only forwards, so the second query takes one post of each follow instead.
+_ENDED = f"{_OVERLAPS} AND until < {FOREVER}"
+_REACH_FORWARDS = f"""
+SELECT count(*), max(position)
+FROM (SELECT position FROM {_FOLLOWS} CROSS JOIN posts WHERE {_ENDED} AND {_VISIBLE} ORDER BY until LIMIT ?4)
+"""
+_REACH_BACKWARDS = f"""
+SELECT count(*), min(nearest)
+FROM (SELECT {_NEAREST} FROM {_FOLLOWS} WHERE {_ENDED} AND nearest IS NOT NULL ORDER BY until DESC LIMIT ?4)
+"""
+
+
+class _Queries(NamedTuple):
+    """The queries for one direction."""
+
+    positions: str
+    timeline: str
+    author: str
+    reach: str
+
+
+_FORWARDS, _BACKWARDS = (
+    _Queries(*(query.format(order=order) for query in (_POSITIONS, _TIMELINE, _AUTHOR, reach)))
+    for order, reach in (("ASC", _REACH_FORWARDS), ("DESC", _REACH_BACKWARDS))
+)
+_TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
+
+
+class Names(Enum):
+    """A set of names, as a query for them. No user is its own follower here."""
+
+    USERS = "SELECT name FROM users"
+    FOLLOWERS = f"SELECT user AS name FROM follows WHERE target = :user AND until = {FOREVER}"
+    FOLLOWING = f"SELECT target AS name FROM {_FOLLOWS} WHERE user = :user AND until = {FOREVER}"
+
+
+# Each character of a name sorts between these two.
+_BELOW, _ABOVE = " ", "\x7f"
+_RANGE = "name >= :first AND name < :end"
+
+
+def token_of(view: ReadView, user: str) -> bytes | None:
+    """Return the SHA-256 of the name's token. It is empty if the name is not registered, and None if no user has it."""
+    found = view.database.execute(_TOKEN, (user,)).fetchone()
+    return found[0] if found else None
+
+
+def timeline(view: ReadView, user: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
+    """Return the posts that the user sees next from a cursor, nearest first, and whether there are more.
+
+    They include posts from follows that have ended. The cursor 0 is the start in either direction.
+    """
+    queries = _FORWARDS if forwards else _BACKWARDS
+    low, high = _window(view, cursor, forwards)
+    count, farthest = view.database.execute(queries.reach, (user, low, high, limit + 1, low)).fetchone()
+    if count > limit:
+        low, high = (low, farthest + 1) if forwards else (farthest - 1, high)
+    return _page(view.database.execute(queries.timeline, (user, low, high, limit + 1, low)), limit)
+
+
+def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
+    """Return the author's next posts from a cursor, nearest first, and whether there are more."""
+    query = (_FORWARDS if forwards else _BACKWARDS).author
+    return _page(view.database.execute(query, (author, *_window(view, cursor, forwards), limit + 1)), limit)
+
+
+def newest(view: ReadView, user: str, limit: int) -> list[PostRow]:
+    """Return the newest posts of the user's follows in force, newest first, however long they are."""
+    return view.database.execute(_BACKWARDS.timeline, _in_force(view, user, limit)).fetchall()
+
+
+def start_of_newest(view: ReadView, user: str, limit: int) -> int:
+    """Return the position of the oldest post that `newest` finds; 0 if there is none."""
+    query = f"SELECT coalesce(min(position), 0) FROM ({_BACKWARDS.positions})"
+    return int(view.database.execute(query, _in_force(view, user, limit)).fetchone()[0])
+
+
+def names(view: ReadView, of: Names, user: str, prefix: str, cursor: str, limit: int) -> tuple[list[str], bool]:
+    """Return the sorted names with this prefix that come after the cursor, and whether there are more."""
+    # As one value: a row for each name would hold the GIL ten times as long.
+    query = f"SELECT group_concat(name) FROM (SELECT name FROM ({of.value}) WHERE {_RANGE} ORDER BY name LIMIT :limit)"
+    parameters = {"user": user, "first": max(prefix, cursor + _BELOW), "end": prefix + _ABOVE, "limit": limit + 1}
+    ((joined,),) = view.database.execute(query, parameters)
+    found = sorted(joined.split(",")) if joined else []
+    return found[:limit], len(found) > limit
+
+
+def count_names(view: ReadView, of: Names, user: str, prefix: str) -> int:
+    """Return how many names have this prefix. This reads all of them, without the GIL."""
+    query = f"SELECT count(*) FROM ({of.value}) WHERE {_RANGE}"
+    return int(view.database.execute(query, {"user": user, "first": prefix, "end": prefix + _ABOVE}).fetchone()[0])
+
+
+def _window(view: ReadView, cursor: int, forwards: bool) -> tuple[int, int]:
+    """Return the two positions between which a page from this cursor lies."""
+    cursor, gone_position = min(cursor, FOREVER), view.gone_position()
+    return (max(cursor, gone_position), FOREVER) if forwards else (gone_position, cursor or FOREVER)
+
+
+def _in_force(view: ReadView, user: str, limit: int) -> tuple[str, int, int, int, int]:
+    return user, view.gone_position(), FOREVER, limit, FOREVER - 1
+
+
+def _page(rows: Cursor, limit: int) -> tuple[list[PostRow], bool]:
+    """Return the rows that fit on a page, and whether there are more."""
+    page, characters = list[PostRow](), 0
+    with closing(rows):  # an unfinished query would keep the transaction open
+        for row in rows:
+            if len(page) == limit or characters > PAGE_CHARACTERS:
+                return page, True
+            page.append(row)
+            characters += len(row[3])
+    return page, False
