@@ -20,6 +20,13 @@ from chaos.cannot_run import CannotRun
 
 ANY = "any"
 _ANSIBLE_SECONDS = 60
+_OTHER_PORTS = {
+    "master_peer_port": 3013,
+    "router_inner_port": 3014,
+    "master_inner_port": 3015,
+    "router_tls_port": 3016,
+    "master_tls_port": 3017,
+}
 
 
 def _ssh_option(name: str, variable: str = "", then: str = "default('', true)") -> str:
@@ -43,6 +50,7 @@ _FACTS = {
     "master_port": "{{ master_port | default(3011) }}",
     "slave_port": "{{ slave_port | default(3012) }}",
     "router_port": "{{ router_port | default(3010) }}",
+    "other_ports": " ".join(f"{{{{ {name} | default({port}) }}}}" for name, port in _OTHER_PORTS.items()),
     "service_user": "{{ tinysns_user | default('tinysns') }}",
     "data": "{{ tinysns_data | default('/srv/data/tinysns') }}",
     "power_off": "{{ power_off | default('') }}",
@@ -74,6 +82,12 @@ class InventoryHost:
     power_on: str = ""
     allowed_cluster: str = ANY  # the id of the cluster in which faults are allowed
     playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host
+    other_ports: tuple[int, ...] = tuple(_OTHER_PORTS.values())  # of the service; the runner does not call them
+
+    @property
+    def service_ports(self) -> tuple[int, ...]:
+        """All ports of the service, except those for metrics."""
+        return (self.router_port, self.master_port, self.slave_port, *self.other_ports)
 
     @property
     def master(self) -> str:
@@ -163,7 +177,8 @@ def parse_hosts(output: str) -> Iterator[InventoryHost]:
             raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {facts}")
         groups, arguments = facts.pop("groups"), shlex.split(str(facts.pop("ssh_arguments")))
         texts = {name: str(value) for name, value in facts.items()}  # a user name such as 1000 arrives as a number
-        yield msgspec.convert(texts | {"groups": groups, "ssh_arguments": arguments}, InventoryHost, strict=False)
+        lists = {"groups": groups, "ssh_arguments": arguments, "other_ports": texts["other_ports"].split()}
+        yield msgspec.convert(texts | lists, InventoryHost, strict=False)
 
 
 def beside_python(command: str) -> str:

@@ -85,7 +85,7 @@ class RunRecord:
     inventory: str = ""
     hosts: int = 0
     masters: tuple[str, ...] = ()
-    doors: Mapping[str, str] = field(default_factory=dict)  # host name of each router, by "address:port"
+    doors: Mapping[str, str] = field(default_factory=dict)  # hosts by "address:port": the router, then the backups
     clients: tuple[str, ...] = ()  # clients that must have a history
     policy: str = ""  # of the routers
     revision: str = ""

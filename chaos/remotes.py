@@ -90,8 +90,9 @@ class Remote(ABC):
         return self.run(self.root_command(script), seconds=seconds)
 
     def root_command(self, script: str) -> str:
-        """Return the command that runs a script as root. The playground needs no root."""
-        return f"{'' if self.host.playground else 'sudo -n '}sh -euc {shlex.quote(script)}"
+        """Return the command that runs a script as root, with SSH_CONNECTION. The playground needs no root."""
+        sudo = "" if self.host.playground else 'sudo -n env SSH_CONNECTION="${SSH_CONNECTION:-}" '
+        return f"{sudo}sh -euc {shlex.quote(script)}"
 
     @abstractmethod
     def close(self) -> None:

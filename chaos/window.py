@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from chaos.bare import KILL_SECONDS, Baseline
 from chaos.cluster import ClusterView, look
-from chaos.faults import FAULTS, BaseFault, CannotInject, Victim
+from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
 from chaos.remotes import RemoteError, Remotes
@@ -70,7 +70,17 @@ class FaultWindow:
         victim = retry(
             lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
         )
-        record = self._inject_and_undo(fault, victim)
+        asked_ns = time.monotonic_ns()
+        try:
+            record = self._inject_and_undo(fault, victim)
+        except Unfinished as e:
+            done_ns = time.monotonic_ns()
+            try:
+                retry(lambda: self._look().healthy(), self.recover_seconds, clock=self.bare.clock)
+            except NotYet as unhealthy:  # the service has failed, not the runner
+                record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
+                return replace(record, problem=f"{e}; {unhealthy}")
+            raise
         time.sleep(_QUIET_SECONDS)
         goal, waited_for = 0, ""  # goal: what the leader had applied when the target was back
 
@@ -101,19 +111,7 @@ class FaultWindow:
         """Inject the fault, let it last, and undo it even if something fails in between."""
         seconds = self.plan.window_seconds * self.step.lasts if fault.lasts else 0.0
         try:
-            injection = fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS)
-            record = FaultRecord(
-                window=self.number,
-                kind=fault.kind,
-                target=fault.target,
-                host=victim.host,
-                others=" ".join(victim.together_with),
-                asked_ns=injection.asked_ns,
-                done_ns=injection.done_ns,
-                host_clock=injection.host_clock,
-                before=victim.before,
-                evidence=injection.evidence,
-            )
+            record = self._record(fault, victim, fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS))
             self.recorder.fault(record)
             time.sleep(seconds)
         finally:
@@ -121,6 +119,20 @@ class FaultWindow:
         if not fault.lasts:
             return record
         return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
+
+    def _record(self, fault: BaseFault, victim: Victim, injection: Injection) -> FaultRecord:
+        return FaultRecord(
+            window=self.number,
+            kind=fault.kind,
+            target=fault.target,
+            host=victim.host,
+            others=" ".join(victim.together_with),
+            asked_ns=injection.asked_ns,
+            done_ns=injection.done_ns,
+            host_clock=injection.host_clock,
+            before=victim.before,
+            evidence=injection.evidence,
+        )
 
     def _revert(self, fault: BaseFault, victim: Victim) -> str:
         """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""

@@ -2,12 +2,14 @@
 
 Every post that a client types into an open timeline must be stored. There is one exception: if a fault ends the
 timeline together with its router, the last posts may be lost. All posts before the last stored one must be there.
+A fault of another process on the router's host is no such exception.
 """
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from chaos.checks.delivery import Finding
+from chaos.faults import FAULTS, Target
 from chaos.history import CourseHistory, CourseTimeline, Histories, StoppedReaderHistory, Write, WriterHistory
 from chaos.record import FaultRecord, RunRecord
 
@@ -62,21 +64,24 @@ def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
 
 
 def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:
-    return any(
-        record.doors.get(reader.router) in (fault.host, *fault.others.split())
-        and not (fault.kind in ("kill", "kill-again", "pause") and fault.target in ("available", "standby"))
-        for fault in record.faults
-        if reader.opened_ns <= fault.asked_ns <= reader.cut_off_ns
-    )
+    faults = _faults_of_router(record, reader.router)
+    return any(reader.opened_ns <= fault.asked_ns <= reader.cut_off_ns for fault in faults)
 
 
 def _router_had_fault(record: RunRecord, timeline: CourseTimeline) -> bool:
-    """Check whether a fault on the host of its router explains the end of this timeline."""
-    return any(
-        fault.asked_ns <= timeline.ended_ns <= _noticed_by_ns(fault, timeline)
-        for fault in record.faults
-        if fault.asked_ns and record.doors.get(timeline.router) in (fault.host, *fault.others.split())
-    )
+    """Check whether a fault of its router explains the end of this timeline."""
+    faults = _faults_of_router(record, timeline.router)
+    return any(fault.asked_ns <= timeline.ended_ns <= _noticed_by_ns(fault, timeline) for fault in faults)
+
+
+def _faults_of_router(record: RunRecord, address: str) -> Iterator[FaultRecord]:
+    """Yield the faults that may disconnect the clients of this router or backup router."""
+    owner = Target.ROUTER if address == next(iter(record.doors), "") else Target.SLAVE
+    for fault in record.faults:
+        if fault.asked_ns and record.doors.get(address) in (fault.host, *fault.others.split()):
+            known = FAULTS.get((fault.kind, fault.target))  # None: the run had a fault that this checkout lacks
+            if known is None or known.disconnects(owner):
+                yield fault
 
 
 def _noticed_by_ns(fault: FaultRecord, timeline: CourseTimeline) -> int:

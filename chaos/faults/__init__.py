@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentity, Target, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentity, Target, Unfinished, Victim
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
 from chaos.faults.memory import Memory
@@ -10,7 +10,7 @@ from chaos.faults.network import Clients, Deaf, Delay, LinkDown, Loss, Mute, Nar
 from chaos.faults.power import Blackout, Power
 from chaos.faults.signals import KillAgain, KillOnce, Pause, Restart, Rolling
 
-__all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Victim"]
+__all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Target", "Unfinished", "Victim"]
 
 _OF_HOSTS: tuple[Callable[[Target], BaseFault], ...] = (
     *(LinkDown, Partition, Split, Deaf, Mute, Partial, Clients, Loss, Delay, Narrow),

@@ -18,6 +18,10 @@ class CannotInject(Exception):
     """The fault cannot be injected now; str() says why."""
 
 
+class Unfinished(CannotInject):
+    """The injection failed, possibly after it had ended processes. The service must recover all the same."""
+
+
 @dataclass(frozen=True, slots=True)
 class ProcessIdentity:
     """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
@@ -160,6 +164,10 @@ class BaseFault(ABC):
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""
         return self.target.process_on(cluster, victim.host)
+
+    def disconnects(self, owner: Target) -> bool:
+        """Return whether course clients may lose their connections to the SLAVE or ROUTER on a host with this fault."""
+        return owner is self.target
 
     def harm(self, cluster: ClusterView, victim: Victim) -> str:
         """Return "", or what the fault has done to other processes than its target."""

@@ -1,4 +1,6 @@
-"""Faults of the disk with the data of one host's master."""
+"""Faults of the disk with the data of one host's master. They need a file system that holds nothing else."""
+
+import shlex
 
 from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
@@ -8,17 +10,32 @@ _SLOWER = "sns-chaos-slower"  # a systemd unit on the host
 _MOST_INODES = 300_000  # a host can create this many in a few seconds
 _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
+_OWN_DISK = """\
+refuse() { echo "$data $1; this fault needs a separate disk" >&2; exit 1; }
+test "$mount" != / || refuse "is on the root file system"
+set -- $(findmnt --noheadings --raw --output FSTYPE,FSROOT,MAJ:MIN --mountpoint "$mount" | tail -n 1)
+case $1 in ext[234] | xfs | btrfs | f2fs) ;; *) refuse "is on $1, whose space others may share" ;; esac
+test "$2" = / || refuse "is on a part of a larger file system"
+test "$(findmnt --noheadings --raw --output MAJ:MIN | grep -cxF "$3")" = 1 ||
+  refuse "is on a file system that is also mounted elsewhere"
+inner=$data
+while test "$inner" != "$mount"; do
+  outer=$(dirname "$inner")
+  other=$(find "$outer" -mindepth 1 -maxdepth 1 ! -path "$inner" ! -name lost+found ! -name '.sns-chaos-*' -print -quit)
+  test -z "$other" || refuse "shares its file system with $other"
+  inner=$outer
+done"""
 
 
 class _OfDisk(Lasting):
     """What all faults of the disk share."""
 
     def prelude(self, host: InventoryHost) -> str:
-        return f"mount=$(findmnt --noheadings --output TARGET --target {host.data})"
+        return f"""data=$(realpath {shlex.quote(host.data)})
+mount=$(findmnt --noheadings --output TARGET --target "$data" | tail -n 1)"""
 
     def possible(self, host: InventoryHost) -> str:
-        return f"""\
-test "$mount" != / || {{ echo "{host.data} is on the root file system; this fault needs a separate disk" >&2; exit 1; }}
+        return f"""{_OWN_DISK}
 command -v fsfreeze fallocate >/dev/null || {{ echo "fsfreeze is missing (package util-linux)" >&2; exit 1; }}"""
 
 

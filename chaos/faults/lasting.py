@@ -7,6 +7,7 @@ even if the runner, its machine or the network fails. The runner uses the same s
 import shlex
 import time
 from abc import abstractmethod
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -117,17 +118,24 @@ class Lasting(BaseFault):
         if why := super().available(remotes):
             return why
         inventory = remotes.inventory
-        for host in inventory.routers if self.target is Target.ROUTER else inventory.masters:
+        return self._refusal(remotes, inventory.routers if self.target is Target.ROUTER else inventory.masters)
+
+    def _refusal(self, remotes: Remotes, hosts: Iterable[InventoryHost]) -> str:
+        """Return "", or why one of these hosts does not support the fault."""
+        for host in hosts:
             try:
-                remotes[host.name].as_root(f"{self.prelude(host)}\n{self.possible(host)}")
+                if script := self.possible(host):
+                    remotes[host.name].as_root(f"{self.prelude(host)}\n{script}", seconds=DO_SECONDS)
             except RemoteError as e:
                 return f"on {host.name}, {e.stderr.strip() or e}"
         return ""
 
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 60) -> Injection:
         """Inject the fault on all its hosts, on that of the target last."""
-        seconds = f"{undo_seconds + self.do_seconds:.1f}"
-        for name in (*victim.together_with, victim.host):
+        seconds, names = f"{undo_seconds + self.do_seconds:.1f}", (*victim.together_with, victim.host)
+        if why := self._refusal(remotes, map(remotes.inventory.host, names)):  # a host can change during a long run
+            raise CannotInject(why)
+        for name in names:
             place = _place(remotes, replace(victim, host=name))
             scripts = self._scripts(place, fault=self.do(place), undo=self.undo(place))
             asked_ns = time.monotonic_ns()

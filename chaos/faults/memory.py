@@ -1,5 +1,6 @@
 """Limits the memory of the slave and the master on one host."""
 
+from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, FOLDER, Lasting, Place
 from chaos.inventory import InventoryHost
 
@@ -11,6 +12,9 @@ class Memory(Lasting):
 
     kind = "memory"
     do_seconds = DO_SECONDS
+
+    def disconnects(self, owner: Target) -> bool:
+        return owner is Target.SLAVE
 
     def prelude(self, host: InventoryHost) -> str:
         """Set the paths of the unit's control group, for cgroup v2 or v1."""

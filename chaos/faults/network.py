@@ -1,4 +1,7 @@
-"""Faults of the service network on one host. SSH keeps working, even if it uses the same network."""
+"""Faults of the service network on one host.
+
+They affect only the service: filters match its ports, and faults of a network card need a card of its own.
+"""
 
 import ipaddress
 from abc import abstractmethod
@@ -7,23 +10,27 @@ from dataclasses import replace
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults.base import Victim, pick
+from chaos.faults.base import Target, Victim, pick
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import InventoryHost
 
 _LOST_PERCENT = 10  # of the packets in each direction
+
+_HANDLE = "5c5:"  # marks the runner's own queueing discipline
 
 _FILTER = """\
 nft -f - <<'RULES'
 table inet sns_chaos {{
   chain incoming {{
     type filter hook input priority -200;
-    tcp dport 22 accept
+    tcp dport != {ports} tcp sport != {ports} accept
+    meta l4proto != tcp accept
     {incoming}
   }}
   chain outgoing {{
     type filter hook output priority -200;
-    tcp sport 22 accept
+    tcp dport != {ports} tcp sport != {ports} accept
+    meta l4proto != tcp accept
     {outgoing}
   }}
 }}
@@ -32,10 +39,23 @@ RULES
 _DROPPED = """\
 nft list table inet sns_chaos | sed -nE 's/.* packets ([1-9][0-9]*) .* drop$/\\1 packets dropped/p' | grep .
 """
+# sshd reports the addresses that it really uses. The inventory may have a DNS name, or the outer address of a NAT.
+_OWN_CARD = """\
+refuse() { echo "$1; use the fault partition or loss instead" >&2; exit 1; }
+test -n "$card" || refuse "no network card has the address $address"
+set -- ${SSH_CONNECTION:-}
+test $# = 4 || refuse "sshd does not set SSH_CONNECTION, so the network card of SSH is unknown"
+ssh_card=$(ip -o route get "$1" from "$3" | sed -n 's/.* dev \\([^ ]*\\).*/\\1/p')
+test "$3" != "$address" && test "$ssh_card" != "$card" || refuse "SSH uses the same network card, $card"
+ip -o link show dev "$ssh_card" | grep -q link/ether || refuse "SSH comes through a tunnel, which may use $card"
+! { ip -4 route show default; ip -6 route show default; } | grep -qwF "dev $card" ||
+  refuse "$card has the default route of the host"
+test "$(ip -o address show dev "$card" scope global | wc -l)" -le 1 || refuse "$card has other addresses"
+! ls "/sys/class/net/$card" | grep -q '^upper_' || refuse "other network interfaces depend on $card\""""
 
 
 class Filtered(Lasting):
-    """Some packets of the host are dropped, as `rules` defines."""
+    """Some packets of the service are dropped, as `rules` defines."""
 
     @abstractmethod
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
@@ -59,7 +79,8 @@ ALONE"""
 
     def _filter(self, host: InventoryHost, others: Sequence[InventoryHost]) -> str:
         incoming, outgoing = self.rules(host, others)
-        return _FILTER.format(incoming=incoming, outgoing=outgoing)
+        ports = ", ".join(map(str, sorted({port for one in (host, *others) for port in one.service_ports})))
+        return _FILTER.format(ports=f"{{ {ports} }}", incoming=incoming, outgoing=outgoing)
 
 
 class Partition(Filtered):
@@ -118,6 +139,9 @@ class Clients(Filtered):
 
     kind = "clients"
 
+    def disconnects(self, owner: Target) -> bool:
+        return True
+
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         family, hosts = _family(host), _addresses((host, *others))
         return (
@@ -127,9 +151,12 @@ class Clients(Filtered):
 
 
 class Loss(Filtered):
-    """10 % of all packets from and to the host are lost."""
+    """10 % of the service's packets from and to the host are lost."""
 
     kind = "loss"
+
+    def disconnects(self, owner: Target) -> bool:
+        return True
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         lost = f"numgen random mod 100 < {_LOST_PERCENT} counter drop"
@@ -141,8 +168,17 @@ class Loss(Filtered):
 
 
 class _OfCard(Lasting):
+    """A fault of the whole network card that has the service's address."""
+
+    def disconnects(self, owner: Target) -> bool:
+        return True
+
     def prelude(self, host: InventoryHost) -> str:
-        return f"card=$(ip -o address show to {host.service_ip} | awk '{{print $2; exit}}')"
+        return f"""address={host.service_ip}
+card=$(ip -o address show to "$address" | awk '{{print $2; exit}}')"""
+
+    def possible(self, host: InventoryHost) -> str:
+        return _OWN_CARD
 
 
 class Delay(_OfCard):
@@ -152,19 +188,23 @@ class Delay(_OfCard):
     discipline: ClassVar[str] = "netem delay 100ms 20ms"
 
     def possible(self, host: InventoryHost) -> str:
-        return f"""command -v tc >/dev/null || {{ echo "tc is missing (package iproute2)" >&2; exit 1; }}
+        # The kernel's default disciplines have the handle 0:, and return by themselves.
+        return f"""{super().possible(host)}
+command -v tc >/dev/null || {{ echo "tc is missing (package iproute2)" >&2; exit 1; }}
+other=$(tc qdisc show dev "$card" | awk '$3 !~ /^(0:|ffff:|{_HANDLE})$/ {{print $2; exit}}')
+test -z "$other" || refuse "$card has a queueing discipline of its own, $other"
 unshare --net tc qdisc add dev lo root {self.discipline} 2>/dev/null && exit
 echo "the kernel has no {self.discipline.split()[0]}" >&2
 exit 1"""
 
     def do(self, place: Place) -> str:
-        return f'tc qdisc replace dev "$card" root {self.discipline}'
+        return f'tc qdisc add dev "$card" root handle {_HANDLE} {self.discipline}'
 
     def proof(self, place: Place) -> str:
         return 'tc qdisc show dev "$card" | grep netem'
 
     def undo(self, place: Place) -> str:
-        return 'tc qdisc delete dev "$card" root 2>/dev/null || true'
+        return f'tc qdisc delete dev "$card" root handle {_HANDLE} 2>/dev/null || true'
 
 
 class Narrow(Delay):
@@ -182,12 +222,6 @@ class LinkDown(_OfCard):
     """The network card is off. Only SSH reaches the host, through another card."""
 
     kind = "link"
-
-    def possible(self, host: InventoryHost) -> str:
-        return f"""test -n "$card" || {{ echo "no network card has the address {host.service_ip}" >&2; exit 1; }}
-ip -o address show dev "$card" | grep -qwF {host.address} || exit 0
-echo "SSH uses the same network card; use the fault partition instead" >&2
-exit 1"""
 
     def do(self, place: Place) -> str:
         return """ip route show dev "$card" | grep -v 'proto kernel' > /run/sns-chaos/routes || true

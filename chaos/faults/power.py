@@ -21,6 +21,9 @@ class Power(BaseFault):
     kind = "power"
     lasts = True
 
+    def disconnects(self, owner: Target) -> bool:
+        return True
+
     def available(self, remotes: Remotes) -> str:
         if why := super().available(remotes):
             return why

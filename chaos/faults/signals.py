@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Unfinished, Victim
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import beside_python
 from chaos.remotes import Remote, Remotes
@@ -82,6 +82,9 @@ class Restart(BaseFault):
     kind = "restart"
     needs_real_host = False
 
+    def disconnects(self, owner: Target) -> bool:
+        return owner.unit == self.target.unit
+
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         remote = remotes[victim.host]
         script = f"date +%s.%N; systemctl restart --no-block {self.target.unit}"
@@ -100,6 +103,9 @@ class Rolling(BaseFault):
     kind = "rolling"
     also_affects = (Target.STANDBY, Target.ROUTER)
 
+    def disconnects(self, owner: Target) -> bool:
+        return True
+
     def available(self, remotes: Remotes) -> str:
         return "" if _PLAYBOOK.exists() else f"there is no {_PLAYBOOK} here; run it from a clone of Tiny SNS"
 
@@ -107,14 +113,14 @@ class Rolling(BaseFault):
         command = (beside_python("ansible-playbook"), "-i", str(remotes.inventory.path), str(_PLAYBOOK))
         asked_ns, clock = time.monotonic_ns(), time.time()
         try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=_ROLL_SECONDS)
-        except subprocess.TimeoutExpired as e:
-            raise CannotInject(str(e)) from e
-        if done.returncode:
-            lines = done.stdout.splitlines()
-            raise CannotInject(
-                f"{_PLAYBOOK} failed: {next((line for line in lines if 'fatal: ' in line), done.stderr)}"
+            done = subprocess.run(
+                command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_ROLL_SECONDS
             )
+        except subprocess.TimeoutExpired as e:
+            raise Unfinished(f"{_PLAYBOOK} did not end within {_ROLL_SECONDS:g} s") from e
+        if done.returncode:
+            errors = [line for line in f"{done.stdout}\n{done.stderr}".splitlines() if "[ERROR]" in line]
+            raise Unfinished(f"{_PLAYBOOK} failed: {errors[-1] if errors else done.stderr.strip()}")
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"ran {_PLAYBOOK}")
 
 

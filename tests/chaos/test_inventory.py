@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+import yaml
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import read_inventory
@@ -47,6 +48,15 @@ def test_the_service_network_defaults_to_the_one_of_ansible(tmp_path: Path) -> N
         "10.0.0.2:3010",
         "10.0.0.1:3010",
     )  # the router's first, then its backup router
+
+
+def test_the_runner_knows_every_port_of_the_service_except_those_for_metrics(tmp_path: Path) -> None:
+    defaults = yaml.safe_load((ROOT / "roles/cluster/defaults/main.yml").read_text())
+    ports = {name: port for name, port in defaults.items() if name.endswith("_port") and "metrics" not in name}
+    moved = " ".join(f"{name}={port + 1000}" for name, port in ports.items())
+    (tmp_path / "hosts.ini").write_text(f"[masters]\na\nb {moved}\n[router]\na\n")
+    a, b = read_inventory(tmp_path / "hosts.ini").hosts
+    assert sorted(a.service_ports) == sorted(port - 1000 for port in b.service_ports) == sorted(ports.values())
 
 
 @pytest.mark.parametrize(("content", "sentence"), [("[masters]\na\n", "both groups"), ("all: [", "cannot")])

@@ -34,9 +34,8 @@ from tinysns.local.local_cluster import LocalCluster
 )
 def test_the_verdict(received: Sequence[int], host: str, cut_off_ns: int, word: Word) -> None:
     reader = StoppedReaderHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
-    assert (
-        check_run(PLAN, replace(RECORD, doors={"a:3010": host}), replace(SEEN, stopped_readers=(reader,))).word is word
-    )
+    record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
+    assert check_run(PLAN, record, replace(SEEN, stopped_readers=(reader,))).word is word
 
 
 def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:

@@ -162,13 +162,17 @@ def test_clients_that_waited_for_too_long_exceed_the_budget_of_that_kind() -> No
     assert check_run(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS
 
 
-def check_typing(stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0) -> Verdict:
-    """Of a client that typed five posts, of which these are stored; its router is on h1, which is hit at 300 ms."""
-    faults = (dataclasses.replace(RECORD.faults[0], healed_ns=healed_ns), RECORD.faults[1])
+def check_typing(
+    stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0, fault: str = "kill:router", host: str = "h1"
+) -> Verdict:
+    """Check a client that typed five posts at `host`, which gets the fault at 300 ms. h1 has the router."""
+    kind, target = fault.split(":")
+    first = dataclasses.replace(RECORD.faults[0], kind=kind, target=target, host=host, healed_ns=healed_ns)
     got = [Delivery(1, (1 << 30) + n, "c", TYPED[n - 1]) for n in stored]
     readers = tuple(with_deliveries(reader, [*reader.deliveries, *got]) for reader in READERS)
-    client = CourseHistory("course-1", "c", (CourseTimeline(DOOR, TYPED, thrown_out_ns),), ended=True)
-    return check_run(PLAN, changed(doors={DOOR: "h1"}, faults=faults), Histories(WRITERS, readers, courses=(client,)))
+    client = CourseHistory("course-1", "c", (CourseTimeline(f"{host}:3010", TYPED, thrown_out_ns),), ended=True)
+    record = changed(doors={"h1:3010": "h1", "h2:3010": "h2"}, faults=(first, RECORD.faults[1]))
+    return check_run(PLAN, record, Histories(WRITERS, readers, courses=(client,)))
 
 
 def test_what_is_typed_into_an_open_timeline_is_stored() -> None:
@@ -183,6 +187,31 @@ def test_only_the_end_of_a_timeline_may_go_down_with_its_router() -> None:
     assert (verdict.word, verdict.course.lost_with_router) == (Word.PASS, 2)
     assert check_typing(stored=(1, 3), thrown_out_ns=310 * MS).word is Word.FAIL
     assert check_typing(stored=(1, 2, 3), thrown_out_ns=S).word is Word.FAIL  # nothing had hit its router
+
+
+@pytest.mark.parametrize(
+    ("fault", "at_router", "at_backup_router"),
+    [
+        ("kill:available", Word.FAIL, Word.FAIL),
+        ("kill-again:standby", Word.FAIL, Word.FAIL),
+        ("pause:available", Word.FAIL, Word.FAIL),
+        ("partition:available", Word.FAIL, Word.FAIL),
+        ("disk-full:available", Word.FAIL, Word.FAIL),
+        ("clock:available", Word.FAIL, Word.FAIL),
+        ("kill:slave", Word.FAIL, Word.PASS),
+        ("restart:available", Word.FAIL, Word.PASS),
+        ("memory:available", Word.FAIL, Word.PASS),
+        ("clients:available", Word.PASS, Word.PASS),
+        ("link:available", Word.PASS, Word.PASS),
+        ("power:available", Word.PASS, Word.PASS),
+        ("rolling:available", Word.PASS, Word.PASS),
+    ],
+)
+def test_lost_posts_are_excused_only_if_the_fault_disconnects_their_router(
+    fault: str, at_router: Word, at_backup_router: Word
+) -> None:
+    words = [check_typing((1, 2, 3), 310 * MS, fault=fault, host=host).word for host in ("h1", "h2")]
+    assert words == [at_router, at_backup_router]
 
 
 def test_that_a_host_was_silent_for_a_while_is_heard_late() -> None:
