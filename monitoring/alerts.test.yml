@@ -26,6 +26,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'tinysns_master_serving{instance="h3"}', values: '0x20'}
+      - {series: 'tinysns_master_refusing_posts{instance="h1"}', values: '1x20'}
       - {series: 'tinysns_master_commit_index{instance="h1"}', values: '30000x20'}
       - {series: 'tinysns_master_applied_index{instance="h1"}', values: '29999x20'}
       - {series: 'tinysns_master_applied_index{instance="h3"}', values: '10000x20'}
@@ -39,6 +40,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
             exp_annotations: {summary: The master of h3 does not serve; one more failure may stop writes}
+      - eval_time: 15m
+        alertname: TinySNSPostsRefused
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: 'The cluster refuses posts, because its disks are nearly full'}
       - eval_time: 15m
         alertname: TinySNSMasterBehind
         exp_alerts:

@@ -17,6 +17,13 @@ groups:
         annotations:
           summary: The master of {{ $labels.instance }} does not serve; one more failure may stop writes
 
+      - alert: TinySNSPostsRefused
+        expr: max(tinysns_master_refusing_posts) == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster refuses posts, because its disks are nearly full
+
       - alert: TinySNSProcessDown
         expr: up{job="tinysns"} == 0
         for: 1m

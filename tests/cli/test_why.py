@@ -1,5 +1,6 @@
 """`sns why` needs only its own host, even if all processes there are dead."""
 
+import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -87,7 +88,10 @@ def test_a_master_that_cannot_start_says_why_once() -> None:
     assert dict(found)["master"].startswith(f"does not serve: {why}; the next one starts in 12 s")
 
 
-def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path) -> None:
+def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((4096, 4096, 100_000, 0, 6656, 0, 0, 0, 0, 255)))
+    assert disk(tmp_path).startswith("26 MiB of 0.4 GiB free")
+    monkeypatch.undo()
     assert disk(tmp_path).endswith(f" GiB free for {tmp_path}")
     assert disk(tmp_path / "gone") == f"cannot access {tmp_path}/gone: No such file or directory"
 
@@ -121,3 +125,11 @@ def test_after_a_reboot_the_last_crashes_come_from_the_journal(tmp_path: Path, m
     found = said(known(log=(), crashes=crashes))
     assert found["master"].endswith(": killed by SIGKILL")
     assert found["slave"].endswith(": killed by SIGABRT")
+
+
+def test_it_shows_that_posts_are_refused_and_does_not_deny_the_warning() -> None:
+    host, why = known(), "the disks are nearly full"
+    slave, master = replace(host.slave, master_problem=why), replace(host.master, problem=why)
+    found = said(known(slave=slave, master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))
+    assert found["master"].endswith(f"refuses posts: {why}")
+    assert found["matters"].startswith("no other warnings")

@@ -22,7 +22,7 @@ from tinysns.runtime import settings
 from tinysns.runtime.settings import Consensus, MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.storage.state import StateMachine
-from tinysns.wire.v1 import master_pb2_grpc
+from tinysns.wire.v1 import master_pb2, master_pb2_grpc
 
 CLUSTER_ID = "test-cluster"
 
@@ -42,6 +42,12 @@ class _Service(master_pb2_grpc.MasterServicer):
     async def FetchState(self, request, context):
         copies = SnapshotSender(self._member.state.copy_to, self._member.folder / "state")
         await copies.send(request.at_least_index, context.write)
+
+    async def GetStatus(self, request, context):
+        member = self._member
+        return master_pb2.MasterStatus(
+            node=member.node, short_of_space=member.replica.is_short, retention_posts=member.settings.retention_posts
+        )
 
 
 class Member:
@@ -78,7 +84,8 @@ class Member:
             file_mb=1,
             keep_mb=4,
         )
-        self.replica = Replica(cluster.settings(self.node), CLUSTER_ID, self.native, self.state, self._crash)
+        self.settings = cluster.settings(self.node)
+        self.replica = Replica(self.settings, CLUSTER_ID, self.native, self.state, self._crash)
         self.server = Server()
         master_pb2_grpc.add_MasterServicer_to_server(_Service(self), self.server.handlers)
         await self.server.start([cluster.masters[self.node]], [])

@@ -18,7 +18,7 @@ from tests.replication.cluster import Cluster, Member, running, until
 from tests.replication.faults import FAULTS, Fault
 from tinysns.domain.positions import end_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
-from tinysns.replication import replica as face
+from tinysns.replication import applier
 from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
 from tinysns.service.call_limits import CallFailed
@@ -263,7 +263,7 @@ async def _judge(world: World, sessions: list[Session], followers: list[Follower
 
 def main(first: int, count: int) -> None:
     logging.basicConfig(level="INFO", format="%(asctime)s %(name)s: %(message)s")
-    face.CHECKPOINT_SECONDS = 0.05
+    applier.CHECKPOINT_SECONDS = 0.05
     for seed in range(first, first + count):
         with tempfile.TemporaryDirectory() as folder:
             asyncio.run(soak(Path(folder), seed, 3 + seed % 2, 5.0))

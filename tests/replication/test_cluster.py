@@ -218,7 +218,7 @@ async def test_a_member_that_is_too_far_behind_gets_the_state(tmp_path: Path) ->
 async def test_a_log_of_large_entries_is_cut_long_before_it_has_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(replica, "CHECKPOINT_SECONDS", 0.05)
+    monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
     monkeypatch.setattr(applier, "MAX_LOG_BYTES", 1 << 20)
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()

@@ -9,7 +9,7 @@ from tests.replication.cluster import running
 from tests.replication.faults import dies_at
 from tests.replication.soak import soak
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
-from tinysns.replication import replica
+from tinysns.replication import applier
 from tinysns.replication.interface import NotServing
 
 
@@ -17,7 +17,7 @@ from tinysns.replication.interface import NotServing
 async def test_nothing_is_lost_doubled_or_stale_whatever_breaks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int, size: int
 ) -> None:
-    monkeypatch.setattr(replica, "CHECKPOINT_SECONDS", 0.05)
+    monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
     await soak(tmp_path, seed, size, seconds=3.0)
 
 

@@ -92,6 +92,7 @@ async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: P
 async def test_the_settings_say_how_many_posts_are_kept(tmp_path: Path) -> None:
     async with running(tmp_path, retention_posts=2) as cluster:
         member = await cluster.settled()
+        await until(lambda: not member.state.needs_expiry(2), "the limit is in force")
         writes = (Login("ann"), Login("bob"), Follow("bob", "ann"), *(Post("ann", (text,)) for text in "abcde"))
         for number, write in enumerate(writes, 1):
             await member.write(5, number, write)

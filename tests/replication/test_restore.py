@@ -11,7 +11,7 @@ import pytest
 
 from tests.replication.cluster import Cluster, Member, running, until
 from tinysns.domain.writes import Answer, Login, Outcome, Post
-from tinysns.replication import replica, snapshot_fetcher
+from tinysns.replication import applier, snapshot_fetcher
 from tinysns.replication.interface import NotServing
 
 
@@ -55,7 +55,7 @@ class Fetching:
 
 @asynccontextmanager
 async def fetching(folder: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Fetching]:
-    monkeypatch.setattr(replica, "CHECKPOINT_SECONDS", 0.05)
+    monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
     go_on, begun, fetch = asyncio.Event(), asyncio.Event(), snapshot_fetcher.fetch
 
     async def held(*arguments):

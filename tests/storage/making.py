@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
-from tinysns.storage.entries import encode_command
+from tinysns.storage.entries import encode_command, encode_expiry
 from tinysns.storage.reader import Reader
+from tinysns.storage.retention import Expiry
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
@@ -21,6 +22,10 @@ def entry(index: int, *commands: Command, time_unix_ns: int = 7) -> Entry:
     """As the native member makes it."""
     items = [log_pb2.Item(origin=1, ticket=n, command=encode_command(c)) for n, c in enumerate(commands, 1)]
     return index, log_pb2.Entry(time_unix_ns=time_unix_ns, items=items).SerializeToString()
+
+
+def expiry_entry(index: int, expiry: Expiry) -> Entry:
+    return index, log_pb2.Entry(items=[log_pb2.Item(command=encode_expiry(expiry))]).SerializeToString()
 
 
 def post(session: int, number: int, author: str, *texts: str) -> Command:

@@ -16,18 +16,18 @@ from tinysns.wire.v1 import log_pb2, sns_pb2
 
 @given(st.lists(COMMANDS, max_size=5), st.integers(0, (1 << 64) - 1))
 def test_an_entry_has_all_commands_in_order(commands: list[Command], time: int) -> None:
-    assert decode_entry(entry(1, *commands, time_unix_ns=time)[1]) == (time, commands, 0)
+    assert decode_entry(entry(1, *commands, time_unix_ns=time)[1]) == (time, commands, 0, ())
 
 
 @given(st.lists(COMMANDS, max_size=5), st.integers(0, (1 << 64) - 1))
 def test_an_entry_of_the_first_release_is_read_as_it_was_written(commands: list[Command], time: int) -> None:
     pieces = [log_pb2.Entry(commands=[command_to_wire(command)]).SerializeToString() for command in commands]
     stamp = log_pb2.Entry(time_unix_ns=time).SerializeToString()
-    assert decode_entry(b"".join((*pieces, stamp))) == (time, commands, 0)
+    assert decode_entry(b"".join((*pieces, stamp))) == (time, commands, 0, ())
 
 
 def test_an_empty_entry_holds_nothing() -> None:
-    assert decode_entry(b"") == (0, [], 0)
+    assert decode_entry(b"") == (0, [], 0, ())
 
 
 @pytest.mark.parametrize(
@@ -37,7 +37,7 @@ def test_an_unreadable_command_does_not_affect_the_others(unreadable: bytes) -> 
     ann, bob = Command(5, 1, Login("ann")), Command(6, 1, Login("bob"))
     items = [log_pb2.Item(command=data) for data in (encode_command(ann), unreadable, encode_command(bob))]
     data = log_pb2.Entry(items=items, time_unix_ns=7).SerializeToString()
-    assert decode_entry(data) == (7, [ann, bob], 1)
+    assert decode_entry(data) == (7, [ann, bob], 1, ())
 
 
 @given(st.binary(max_size=200))

@@ -53,7 +53,7 @@ def test_the_holder_of_a_lock_is_named_and_nothing_changes(machine: StateMachine
 def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     machine: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(state, "connect", partial(connect, busy_seconds=0.05))
+    monkeypatch.setattr("tinysns.storage.database.connect", partial(connect, busy_seconds=0.05))
     with sqlite3.connect(machine.database()) as database:
         database.execute("DROP TABLE accounts")
     machine.close()

@@ -86,6 +86,8 @@ def disk(folder: Path) -> str:
     except OSError as e:
         return f"cannot access {folder}: {e.strerror}"
     free, size = (blocks * found.f_frsize / 2**30 for blocks in (found.f_bavail, found.f_blocks))
+    if free < 1:
+        return f"{free * 1024:.0f} MiB of {size:.1f} GiB free for {folder}"
     return f"{free:.1f} of {size:.1f} GiB free for {folder}"
 
 
@@ -107,7 +109,7 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
     bad = [entry for entry in recent if entry.text != known.slave.master_problem]  # shown in the master's line
     if not bad:
-        yield "matters", "no warnings in the last 24 hours"
+        yield "matters", f"no {'other ' if recent else ''}warnings in the last 24 hours"
     for entry in bad[-_SHOWN_WARNINGS:]:
         yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"
 
@@ -146,6 +148,8 @@ def _master(known: Known) -> str:
             now += f"; the next one starts in {known.slave.next_start_in_seconds:.0f} s"
     else:
         how = "serves" if master.serving else f"refuses clients: {master.problem}"
+        if master.serving and master.problem:
+            how = f"refuses posts: {master.problem}"
         now = f"pid {master.pid}, {_up(known, master)}, incarnation {master.incarnation}, {how}"
     return now + _last_end(known, "master")
 

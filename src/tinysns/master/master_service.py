@@ -96,7 +96,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             incarnation=self._incarnation,
             pid=os.getpid(),
             serving=not replica.problem,
-            problem=replica.problem,
+            problem=replica.problem or replica.no_space,
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),
@@ -127,6 +127,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             voters=sorted(group.voters),
             learners=sorted(group.learners),
             router_problems=self._router_links.problems,
+            short_of_space=replica.is_short,
+            retention_posts=settings.retention_posts,
         )
 
     async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:
@@ -163,6 +165,8 @@ def _resident_bytes() -> int:
 def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     """Yield the metrics of masters that docs/metrics.md lists."""
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
+    refuses = status.serving and bool(status.problem)
+    yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the Available master")
     yield Figure("tinysns_master_term", status.term, "Term of the consensus group: grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")

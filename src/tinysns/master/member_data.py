@@ -10,14 +10,19 @@ incarnation, and the peers would accept a high one.
 
 import contextlib
 import os
+import shutil
+import sqlite3
 from pathlib import Path
 
 import raftnode
 
 from tinysns.replication.interface import RolledBack
+from tinysns.replication.room import reserve_bytes
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, certificate_name
+from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.disk import replace_durably
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.schema import ForeignState, StateError, StateLocked, UnknownSchema
 from tinysns.storage.state import StateMachine
 
@@ -57,6 +62,14 @@ def shortage(data: Path) -> str:
     return f"the disk of {data} is full ({free}); make room on it"
 
 
+def make_room(data: Path) -> None:
+    """If the disk is full, remove the write-ahead log that the last master has left, which blocks."""
+    if shortage(data):
+        with contextlib.suppress(sqlite3.Error, OSError, StateError):  # `open_member` reports what is wrong
+            if (database := database_in_force(data / "state")) is not None:
+                remove_write_ahead_log(database, shutil.disk_usage(data).free)
+
+
 def mark_damage(settings: MasterSettings, error: BaseException) -> None:
     """Leave a mark if this error proves that the data must not be used as it is."""
     if isinstance(error, RolledBack):
@@ -89,7 +102,7 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
             incarnation,
             state.applied_index,
             state.installed_index,
-            reserve_bytes=settings.reserve_mb << 20,
+            reserve_bytes=reserve_bytes(settings) // 2,  # replication/room.py guards the other half
             stuck_seconds=settings.stuck_seconds,
             durations_ms=settings.consensus.durations_ms,
             file_mb=_LOG_FILE_MB,

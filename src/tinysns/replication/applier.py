@@ -14,10 +14,12 @@ import contextlib
 import functools
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
 
 from raftnode import Committed, Node
 
 from tinysns.domain.writes import Effect
+from tinysns.replication.room import measure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
@@ -30,6 +32,12 @@ TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01
 NAMELESS_TRIES = 200  # then an unknown process is reported; our own checkpoint holds the lock for less time
 MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
+_TIGHT_LOG_BYTES = 64 * 1024 * 1024  # the limit on a tight disk; the native member removes no file of a shorter log
+CHECKPOINT_SECONDS = 1.0
+_TIGHT_PAUSE_SECONDS = 0.25
+_SWEEPING_PAUSE_SECONDS = 0.03
+
+T = TypeVar("T")
 
 
 class Applier:
@@ -75,11 +83,11 @@ class Applier:
         self._idle.clear()
         self._hand_over(batch)
 
-    async def checkpoint(self) -> int:
-        """Sync the state to disk, while entries are still applied. Return the log index up to which it is durable."""
+    async def beside(self, function: Callable[[], T]) -> T:
+        """Run `function` in another thread, while entries are still applied. It may hold the locks of the state."""
         self._checkpointing = True
         try:
-            return await asyncio.to_thread(self._state.checkpoint)
+            return await asyncio.to_thread(function)
         finally:
             self._checkpointing = False
 
@@ -147,30 +155,50 @@ class Applier:
 
 
 class Compactor:
-    """Compacts the log of one member, up to the last checkpoint of its state.
+    """Compacts the log of one member, up to the last checkpoint of its state, and frees disk space.
 
     Later entries must stay. A power cut takes the state back to its last fsync, and the log is replayed from there.
     Each member has a different threshold. If all compacted at once, the leader could lose its quorum.
     """
 
     def __init__(self, settings: MasterSettings, node: Node, state: StateMachine, applier: Applier) -> None:
-        self._node, self._state, self._applier = node, state, applier
+        self._settings, self._node, self._state, self._applier = settings, node, state, applier
         phase = settings.members.index(settings.me) / len(settings.members)
         self._threshold_entries = round(settings.consensus.compact_every_entries * (1 + phase))
         self._keep_entries = settings.consensus.keep_entries
         self._durable = -1
+        self._sweeps = False
+        self.room = measure(settings, state)
+        """the measurement at the end of the last turn"""
+
+    @property
+    def pause_seconds(self) -> float:
+        """The time until the next turn."""
+        if self._sweeps:
+            return _SWEEPING_PAUSE_SECONDS
+        return _TIGHT_PAUSE_SECONDS if self.room.is_tight else CHECKPOINT_SECONDS
 
     async def turn(self) -> None:
-        """Write a checkpoint, and compact the log if it is long enough.
+        """Write a checkpoint, and compact the log if it is long enough. Tidy the state if it is idle or needs room.
 
         Do not call this while the state is being replaced.
         """
-        if self._state.applied_index == self._durable:
-            return
-        self._durable = await self._applier.checkpoint()
+        state, is_tight = self._state, self.room.is_tight
+        is_idle = state.applied_index == self._durable
+        if not is_idle:
+            self._durable = await self._applier.beside(state.checkpoint)
+        if not is_idle or is_tight:
+            self._compact(_TIGHT_LOG_BYTES if is_tight else MAX_LOG_BYTES)
+        self._sweeps = state.has_dropped_rows and (is_idle or is_tight)
+        if self._sweeps or is_tight:
+            await self._applier.beside(state.tidy)
+        self.room = await asyncio.to_thread(measure, self._settings, state)
+
+    def _compact(self, limit_bytes: int) -> None:
         status = self._node.status()
         held = self._durable - status.first
-        if held > 1 and status.log_bytes > MAX_LOG_BYTES:
+        if held > 1 and status.log_bytes > limit_bytes:
+            # A tight disk keeps as many entries: a member that misses them needs a snapshot, which needs far more room.
             in_a_quarter = held * (MAX_LOG_BYTES // 4) // status.log_bytes
             self._node.compact(self._durable, min(self._keep_entries, in_a_quarter))
         elif held >= self._threshold_entries:

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from raftnode import Disk, Health, Status
 
 from tinysns.domain.events import DiskStalled
+from tinysns.replication.room import Room, reserve_bytes
 from tinysns.runtime.settings import MasterSettings
 
 log = logging.getLogger(__name__)
@@ -31,16 +32,33 @@ class Problems:
         self._leader, self._changed = leader, changed
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._fetching = self._stalled = False
+        self._fetching = self._lacks_room = False
+        self._disk: int = Disk.GOOD
         self._contact = f"{self._name} has just started and has not found a leader yet"
         self.stopping = ""
         self.disk = ""
+        self.short_peers: set[str] = set()  # the names of the other masters that are short of space
         self.locked = ""  # set while another process keeps the state locked
 
     @property
     def refusal(self) -> str:
         """Why this master refuses clients; empty if it accepts them."""
-        return self.stopping or (self.disk if self._stalled else "") or self.locked or self._contact
+        return self.stopping or (self.disk if self._disk == Disk.STALLED else "") or self.locked or self._contact
+
+    @property
+    def is_short(self) -> bool:
+        """Whether this master is short of disk space (room.py)."""
+        return self._lacks_room or self._disk in (Disk.SCARCE, Disk.FULL)
+
+    @property
+    def no_space(self) -> str:
+        """Why all masters refuse posts; empty while the masters with room are a quorum."""
+        if not self.short_peers:
+            return ""
+        short = sorted(self.short_peers | {self._name} if self.is_short else self.short_peers)
+        if 2 * len(short) < len(self._settings.members):
+            return ""
+        return f"the disks of {', '.join(short)} are nearly full; see 'Full disks' in docs/operations.md"
 
     def contact(self, leader: int, fetching: bool) -> None:
         """Update the known leader, and whether this member is fetching a snapshot of the state.
@@ -57,23 +75,33 @@ class Problems:
 
     def disk_changed(self, health: Health, status: Status) -> None:
         """Update `disk` after the native member has reported a change."""
-        folder = self._settings.data
-        files = "" if status.free_inodes == _ANY_NUMBER else f" and {status.free_inodes} files"
-        free = f"{status.free_bytes >> 20} MiB{files} free"
-        stalled = DiskStalled(folder=str(folder), seconds=round(health.stalled_seconds, 1))
-        if stalled.seconds:
-            log.warning(stalled)
-        self._stalled = health.disk == Disk.STALLED
-        if health.disk == Disk.GOOD:
-            self.disk = ""
-            log.info("the disk of %s is healthy again (%s)", folder, free)
-        elif self._stalled:
+        self._disk = health.disk
+        if health.disk == Disk.STALLED:
+            stalled = DiskStalled(folder=str(self._settings.data), seconds=round(health.stalled_seconds, 1))
+            if stalled.seconds:
+                log.warning(stalled)
             self.disk = f"{self._name}: {stalled.sentence}"
         else:
-            full = "full" if health.disk == Disk.FULL else "nearly full"
-            keep = f"keep {self._settings.reserve_mb} MiB free, or this master cannot lead"
-            self.disk = f"{self._name}: the disk of {folder} is {full} ({free}); {keep}"
+            self._describe_space(status.free_bytes, status.free_inodes, is_news=True)
+
+    def measured(self, room: Room, status: Status) -> None:
+        """Update `disk` after a measurement of the room."""
+        was_short, self._lacks_room = self.is_short, room.is_short
+        if self._disk != Disk.STALLED:
+            free_bytes = room.free_bytes if self._disk == Disk.GOOD else status.free_bytes
+            self._describe_space(free_bytes, status.free_inodes, is_news=self.is_short != was_short)
+
+    def _describe_space(self, free_bytes: int, free_inodes: int, *, is_news: bool) -> None:
+        folder = self._settings.data
+        files = "" if free_inodes == _ANY_NUMBER else f" and {free_inodes} files"
+        free = f"{free_bytes >> 20} MiB{files} free"
+        full = "full" if self._disk == Disk.FULL else "nearly full"
+        keep = f"keep {reserve_bytes(self._settings) >> 20} MiB free, or this master cannot lead"
+        self.disk = f"{self._name}: the disk of {folder} is {full} ({free}); {keep}" if self.is_short else ""
+        if is_news and self.disk:
             log.warning("%s", self.disk)
+        elif is_news:
+            log.info("the disk of %s is healthy again (%s)", folder, free)
 
     def close(self) -> None:
         """Cancel the timer."""

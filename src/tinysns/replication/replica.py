@@ -16,19 +16,20 @@ from collections.abc import Callable, Mapping, Sequence
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.writes import Answer, Command, Effect
+from tinysns.domain.writes import Answer, Command, Effect, Post
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
 from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
+from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
+from tinysns.runtime.tasks import Tasks
 from tinysns.storage.entries import encode_command
 from tinysns.storage.state import StateMachine
 
 log = logging.getLogger(__name__)
 
-CHECKPOINT_SECONDS = 1.0
 LAZY_MS = 20.0  # committed entries are batched for so long while no client here waits for them
 TRANSFER_AGAIN_SECONDS = 0.1
 PROPOSE_AGAIN_SECONDS = 0.05
@@ -60,6 +61,7 @@ class Replica:
         self._applier = Applier(node, state, self._applied, crash, self._locked)
         self._compactor = Compactor(settings, node, state, self._applier)
         self._problems = Problems(settings, lambda: node.status().leader, self._reconsider)
+        self._survey = Survey(settings, node, state, self._problems, self._note_space)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -76,6 +78,10 @@ class Replica:
         self._refusal = self._problems.refusal
         self.view = View()
         self.snapshots_installed = 0
+        self.no_space = ""
+        """Why this master refuses posts, although it serves; empty if it accepts them."""
+        self._space = (False, "", "")  # the last state that `_note_space` has reported
+        self._note_room()
         node.lazy(LAZY_MS)
         self._loop.add_reader(node.fileno(), self._poll)
 
@@ -84,6 +90,8 @@ class Replica:
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
+        if self.no_space and isinstance(command.write, Post):
+            raise NotServing(self.no_space)
         name = command.session, command.number
         if name not in self._pending:
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
@@ -104,7 +112,7 @@ class Replica:
         await self._reads.wait()
 
     async def serving(self, *, writes: bool = False) -> None:
-        while self._refusal or (writes and self._problems.disk):
+        while self._refusal or (writes and (self._problems.disk or self.no_space)):
             if self._problems.stopping:
                 raise NotServing(self._refusal)
             await self.next_change()
@@ -121,7 +129,12 @@ class Replica:
     @property
     def problem(self) -> str:
         """Why this member refuses clients, or should not be their first choice; empty if it is healthy."""
-        return self._refusal or self._problems.disk
+        return self._refusal or ("" if self.no_space else self._problems.disk)
+
+    @property
+    def is_short(self) -> bool:
+        """Whether this master is short of disk space."""
+        return self._problems.is_short
 
     @property
     def connected(self) -> frozenset[int]:
@@ -169,15 +182,21 @@ class Replica:
 
     async def run(self) -> None:
         """Run for ever: write checkpoints and compact the log, or fetch a snapshot if this member is too far behind."""
-        while True:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(CHECKPOINT_SECONDS):
-                    while not self._wanted_index:
-                        await self.next_change()
-            if self._wanted_index:
-                await self._restore(self._wanted_index)
-            else:
-                await self._compactor.turn()
+        tasks = Tasks(self._crash)
+        tasks.start("survey", self._survey.run())
+        try:
+            while True:
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(self._compactor.pause_seconds):
+                        while not self._wanted_index:
+                            await self.next_change()
+                if self._wanted_index:
+                    await self._restore(self._wanted_index)
+                else:
+                    await self._compactor.turn()
+                    self._note_room()
+        finally:
+            await tasks.stop()
 
     def stop(self, sentence: str) -> None:
         """Refuse all clients from here on. `sentence` gives the reason."""
@@ -242,9 +261,10 @@ class Replica:
                 self._notify_change()
             case raftnode.Health():
                 self._problems.disk_changed(event, self._node.status())
-                self._applier.disk_is_good = not self._problems.disk
+                self._applier.disk_is_good = event.disk == raftnode.Disk.GOOD
                 if event.disk == raftnode.Disk.FULL:
-                    raise OSError(self._problems.disk)  # the next start waits for free space before it opens any file
+                    raise OSError(self._problems.disk)  # the next start waits for free space before it opens the log
+                self._note_space()
                 self._reconsider()
             case raftnode.RolledBack():
                 raise RolledBack(event.peer, event.incarnation)
@@ -316,6 +336,24 @@ class Replica:
             listener.installed(self._visible)
         self._reads.reached(self._visible)
         self._reconsider()
+
+    def _note_room(self) -> None:
+        self._problems.measured(self._compactor.room, self._node.status())
+        self._note_space()
+
+    def _note_space(self) -> None:
+        """Report a change of the space on this disk, or on those of the peers."""
+        problems = self._problems
+        before, self._space = self._space, (problems.is_short, problems.disk, problems.no_space)
+        if problems.is_short != before[0]:
+            self._survey.hurry()
+        if problems.no_space and not self.no_space:
+            log.warning("refusing posts: %s", problems.no_space)
+        elif self.no_space and not problems.no_space:
+            log.info("accepting posts again")
+        self.no_space = problems.no_space
+        if self._space != before:
+            self._notify_change()
 
     def _reconsider(self) -> None:
         """Update the refusal. When one begins, fail all waiters and notify the listeners."""

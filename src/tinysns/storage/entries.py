@@ -7,15 +7,19 @@ Every member skips the same commands and entries that it cannot decode, so bad d
 extend what a command can express, raise FORMAT (native/node/src/link/greeting.rs) and SCHEMA_VERSION (schema.py) to the
 same number. Members with different values do not connect, and do not open each other's state. A deployment uses the
 number to decide whether it can replace masters one by one (scripts/preflight/hosts.py).
+
+An expiry needs no new number, because it enters the log only while all members know it (replication/survey.py).
 """
 
+from dataclasses import asdict
 from typing import NamedTuple
 
 from google.protobuf.message import DecodeError
 
 from tinysns.codec import command_to_wire, write_from_wire
 from tinysns.domain.writes import Command
-from tinysns.wire.v1 import log_pb2, sns_pb2
+from tinysns.storage.retention import Expiry
+from tinysns.wire.v1 import log_pb2, retention_pb2, sns_pb2
 
 
 class Decoded(NamedTuple):
@@ -24,10 +28,15 @@ class Decoded(NamedTuple):
     time_unix_ns: int  # the leader's clock
     commands: list[Command]  # not validated
     unreadable: int = 0  # the number of skipped commands; 1 if the whole entry was skipped
+    expiries: tuple[Expiry, ...] = ()  # they take effect after the commands
 
 
 def encode_command(command: Command) -> bytes:
     return command_to_wire(command).SerializeToString()
+
+
+def encode_expiry(expiry: Expiry) -> bytes:
+    return retention_pb2.Expiry(**asdict(expiry)).SerializeToString()
 
 
 def decode_entry(data: bytes) -> Decoded:
@@ -37,15 +46,22 @@ def decode_entry(data: bytes) -> Decoded:
     except DecodeError:
         return Decoded(0, [], unreadable=1)
     read = [*map(_read, entry.commands), *(_parse(item.command) for item in entry.items)]
-    commands = [command for command in read if command is not None]
-    return Decoded(entry.time_unix_ns, commands, len(read) - len(commands))
+    commands = [item for item in read if isinstance(item, Command)]
+    expiries = tuple(item for item in read if isinstance(item, Expiry)) if len(commands) < len(read) else ()
+    return Decoded(entry.time_unix_ns, commands, len(read) - len(commands) - len(expiries), expiries)
 
 
-def _parse(data: bytes) -> Command | None:
+def _parse(data: bytes) -> Command | Expiry | None:
     try:
-        return _read(sns_pb2.Command.FromString(data))
+        return _read(sns_pb2.Command.FromString(data)) or _read_expiry(retention_pb2.Expiry.FromString(data))
     except DecodeError:
         return None
+
+
+def _read_expiry(message: retention_pb2.Expiry) -> Expiry | None:
+    if not message.keep_posts:
+        return None
+    return Expiry(message.keep_posts, message.gone_position, message.mark_position)
 
 
 def _read(message: sns_pb2.Command) -> Command | None:

@@ -96,7 +96,7 @@ class Ledger:
                     outcome = Outcome.DENIED
                     if not self.tokens or self._may(command.write, proof):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
-                    if command.keep_posts and outcome is Outcome.DONE and isinstance(command.write, Post):
+                    if outcome is Outcome.DONE and isinstance(command.write, Post):
                         self.retention.count(size, position + size - 1, command.keep_posts)
                     answer = Answer(outcome, position)
                     self.sessions.remember(command.session, command.number, entry_index, answer, proof)

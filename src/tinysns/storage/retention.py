@@ -1,26 +1,44 @@
 """Keep only the newest posts: at least as many as the settings say, and at most twice as many.
 
 Each post carries the number of posts that its master wants to keep (`Command.keep_posts`). After that many posts, a
-mark is set, and all posts up to the previous mark are dropped. This takes only three numbers, and no list of all posts.
+mark is set, and all posts up to the previous mark are dropped. This takes only a few numbers, and no list of all posts.
+
+Marks count only new posts. So if the limit is new or lower, the leader finds the newest posts that exist, and puts the
+result into the log as an `Expiry`. Release 0.2.0 skips that item, so all masters must know it (replication/survey.py).
 
 All members drop posts at the same log entry, and no reader sees them from there on. Their rows are deleted later, a few
 with each transaction, and SQLite uses the space again.
 """
 
+from dataclasses import dataclass
 from sqlite3 import Connection
 
 from msgspec import Struct
 
-# Each transaction deletes up to _ROWS_PER_STEP rows, and as many again for every _POSTS_PER_STEP posts that it writes.
-# This keeps up with new posts, and adds little to any transaction.
-_POSTS_PER_STEP = 4
-_ROWS_PER_STEP = 16
+from tinysns.domain.positions import position_at
+from tinysns.storage.schema import FOREVER, read_retention
+from tinysns.storage.views import ReadView
 
-_NEXT_AUTHOR = "SELECT author FROM posts WHERE author > ? ORDER BY author LIMIT 1"
-_REMOVE = f"""
-DELETE FROM posts WHERE author = ?1 AND position IN
-  (SELECT position FROM posts WHERE author = ?1 AND position <= ?2 ORDER BY position LIMIT {_ROWS_PER_STEP})
+_PARTS = 16  # each scan of the posts divides a range of positions into so many parts
+_COUNT_AFTER = f"""
+SELECT {", ".join(["count(*) FILTER (WHERE position > ?)"] * _PARTS)} FROM posts WHERE position > ? AND position <= ?
 """
+
+_Key = tuple[str, int]
+"""(author, position) of a post"""
+_FIRST_KEY = ("", -1)
+_KEY_AHEAD = "SELECT author, position FROM posts WHERE (author, position) > (?, ?) ORDER BY 1, 2 LIMIT 1 OFFSET ?"
+_DELETE_REST = "DELETE FROM posts WHERE position <= ? AND (author, position) > (?, ?)"
+_DELETE_RANGE = f"{_DELETE_REST} AND (author, position) <= (?, ?)"
+
+
+@dataclass(frozen=True, slots=True)
+class Expiry:
+    """A new limit for the posts that exist. retention.proto describes the fields."""
+
+    keep_posts: int
+    gone_position: int
+    mark_position: int
 
 
 class Retention(Struct):
@@ -29,34 +47,81 @@ class Retention(Struct):
     gone_position: int = 0
     mark_position: int = 0
     marked_posts: int = 0
+    limit_posts: int = 0
 
     def count(self, posts: int, last_position: int, keep_posts: int) -> None:
         """Count new posts, of which the last one has `last_position`. Drop old ones if a mark is due."""
-        self.marked_posts += posts
-        if self.marked_posts >= keep_posts:
-            self.gone_position, self.mark_position, self.marked_posts = self.mark_position, last_position, 0
+        if self.limit_posts and not 0 < keep_posts <= self.limit_posts:
+            self.limit_posts = min(keep_posts, FOREVER)  # SQLite cannot store every number that the log can hold
+        if keep_posts:
+            self.marked_posts += posts
+            if self.marked_posts >= keep_posts:
+                self.gone_position, self.mark_position, self.marked_posts = self.mark_position, last_position, 0
+
+    def expire(self, expiry: Expiry, entry_index: int) -> None:
+        """Apply a new limit. A repeated or late expiry brings no post back.
+
+        `marked_posts` stays. So a member that has skipped the expiry sets the same marks, and is equal after two.
+        """
+        newest = position_at(entry_index, 0) - 1
+        self.gone_position = max(self.gone_position, min(expiry.gone_position, newest))
+        self.mark_position = max(self.mark_position, self.gone_position, min(expiry.mark_position, newest))
+        self.limit_posts = min(expiry.keep_posts, FOREVER)
+
+    def needs_expiry(self, keep_posts: int) -> bool:
+        """Return whether this limit is lower than the one under which the existing posts were kept."""
+        return keep_posts > 0 and not 0 < self.limit_posts <= keep_posts
+
+
+def plan_expiry(view: ReadView, keep_posts: int) -> Expiry:
+    """Return the expiry that keeps the newest `keep_posts` posts, or 1 % more. This scans all posts several times."""
+    retention = Retention(*read_retention(view.database))
+    slack_posts = keep_posts // 100
+    gone = _before_newest(view, retention.gone_position, keep_posts, slack_posts)
+    # The next mark comes when `marked_posts` has reached the limit. It must keep all posts that were counted.
+    mark = _before_newest(view, gone, min(retention.marked_posts, keep_posts), slack_posts)
+    return Expiry(keep_posts, gone, mark)
+
+
+def _before_newest(view: ReadView, low: int, posts: int, slack_posts: int) -> int:
+    """Return a position from `low` on that has `posts` posts after it, or up to `slack_posts` more; else `low`.
+
+    This narrows a range by counting. ORDER BY would write a temporary file, to a disk that may be full.
+    """
+    high, after_high = position_at(view.applied_index + 1, 0) - 1, 0
+    if not posts:
+        return high
+    while high - low > 1:
+        cuts = [low + (high - low) * part // _PARTS for part in range(_PARTS)]
+        counts = [after_high + count for count in view.database.execute(_COUNT_AFTER, (*cuts, low, high)).fetchone()]
+        best = max((part for part in range(_PARTS) if counts[part] >= posts), default=0)
+        low = cuts[best]
+        if counts[best] <= posts + slack_posts:
+            break
+        if best + 1 < _PARTS:
+            high, after_high = cuts[best + 1], counts[best + 1]
+    return low
 
 
 class Sweeper:
-    """Deletes the rows of dropped posts, one author after the other, in rounds."""
+    """Deletes the rows of dropped posts. Each round goes once through all posts, in the order of their keys."""
 
-    def __init__(self) -> None:
-        self._swept_position = 0  # all rows up to here are deleted
+    def __init__(self, swept_position: int) -> None:
+        self.swept_position = swept_position
+        """all rows up to this position are deleted"""
         self._sweeping_position = 0
-        self._author = ""  # the last author who is finished in this round
+        self._key: _Key = _FIRST_KEY  # the last row that this round has seen
 
-    def sweep(self, database: Connection, gone_position: int, written_posts: int) -> None:
-        """Delete some rows, inside the caller's transaction."""
-        for _ in range(1 + written_posts // _POSTS_PER_STEP):
-            if self._swept_position == gone_position:
-                return
-            self._step(database, gone_position)
-
-    def _step(self, database: Connection, gone_position: int) -> None:
-        if not self._author:
+    def sweep(self, database: Connection, gone_position: int, rows: int) -> None:
+        """Look at the next `rows` rows and delete the dropped ones, inside the caller's transaction."""
+        if self.swept_position >= gone_position:
+            return
+        if self._key == _FIRST_KEY:
             self._sweeping_position = gone_position
-        found = database.execute(_NEXT_AUTHOR, (self._author,)).fetchone()
-        if found is None:
-            self._author, self._swept_position = "", self._sweeping_position
-        elif database.execute(_REMOVE, (*found, gone_position)).rowcount < _ROWS_PER_STEP:
-            (self._author,) = found
+        last = database.execute(_KEY_AHEAD, (*self._key, rows - 1)).fetchone()
+        if last is None:
+            database.execute(_DELETE_REST, (gone_position, *self._key))
+            self._key, self.swept_position = _FIRST_KEY, self._sweeping_position
+        else:
+            database.execute(_DELETE_RANGE, (gone_position, *self._key, *last))
+            self._key = last

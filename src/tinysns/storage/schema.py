@@ -12,6 +12,8 @@ _APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns
 
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
+# Release 0.2.0 ignores these columns, and no answer to a client depends on them. So they need no new schema version.
+_NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("limit_posts", "swept_position"))
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -28,13 +30,15 @@ _TABLES = f"""
 -- forgotten_index: sessions that were last used up to this entry may have been dropped, because there were too many.
 -- gone_position: posts up to it have expired, and their rows are deleted gradually; 0: all posts are kept.
 -- mark_position: the next gone_position, once enough posts follow it. marked_posts counts these posts.
+-- limit_posts: the retention limit that the existing posts obey; 0: none. swept_position: rows up to it are deleted.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
   applied_index INTEGER NOT NULL,
   installed_index INTEGER NOT NULL,
   {_FORGOTTEN_INDEX},
-  {", ".join(_RETENTION)}
+  {", ".join(_RETENTION)},
+  {", ".join(_NOTES)}
 );
 
 -- since: position (log entry << 16 | number in the entry) of the first login.
@@ -114,7 +118,9 @@ def write_empty(path: Path, cluster_id: str) -> None:
     database = sqlite3.connect(path, isolation_level=None)
     try:
         database.executescript(f"BEGIN; {_TABLES}")
-        database.execute("INSERT INTO meta VALUES (1, ?, 0, 0, 0, 0, 0, 0)", (cluster_id,))
+        database.execute(
+            "INSERT INTO meta(id, cluster_id, applied_index, installed_index) VALUES (1, ?, 0, 0)", (cluster_id,)
+        )
         database.execute("COMMIT")
     finally:
         database.close()
@@ -161,7 +167,8 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 
 def complete_schema(database: sqlite3.Connection) -> None:
     """Add the columns, the table and the index that states of earlier versions lack."""
-    for table, column in (*(("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION)), ("sessions", _OWNER)):
+    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *_NOTES))
+    for table, column in (*of_meta, ("sessions", _OWNER)):
         if column.split()[0] not in {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}:
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
@@ -175,18 +182,14 @@ def read_applied_index(database: sqlite3.Connection) -> int:
     return _number(database, "SELECT applied_index FROM meta")
 
 
-def read_installed_index(database: sqlite3.Connection) -> int:
-    return _number(database, "SELECT installed_index FROM meta")
+def read_meta(database: sqlite3.Connection, column: str) -> int:
+    return _number(database, f"SELECT {column} FROM meta")
 
 
-def read_forgotten_index(database: sqlite3.Connection) -> int:
-    return _number(database, "SELECT forgotten_index FROM meta")
-
-
-def read_retention(database: sqlite3.Connection) -> tuple[int, int, int]:
-    """Return (gone_position, mark_position, marked_posts) of the table meta."""
-    found = database.execute("SELECT gone_position, mark_position, marked_posts FROM meta").fetchone()
-    return found[0], found[1], found[2]
+def read_retention(database: sqlite3.Connection) -> tuple[int, int, int, int]:
+    """Return (gone_position, mark_position, marked_posts, limit_posts) of the table meta."""
+    found = database.execute("SELECT gone_position, mark_position, marked_posts, limit_posts FROM meta").fetchone()
+    return found[0], found[1], found[2], found[3]
 
 
 def signed(session: int) -> int:

@@ -1,0 +1,128 @@
+"""Ask the other masters for their status, for the two decisions that depend on all of them.
+
+Posts are refused while the masters with room are no quorum. Every master stores every post, so more posts would end
+masters that the cluster needs, even for reads. While the others are a quorum, a short master only leaves the work to
+them.
+
+A new retention limit applies to the existing posts once every member reports that limit. Release 0.2.0 reports none. So
+it never gets an expiry (storage/retention.py), which it would skip.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable
+
+import grpc
+import raftnode
+
+from tinysns.replication.problems import Problems
+from tinysns.replication.room import reserve_bytes
+from tinysns.rpc.channels import Opener
+from tinysns.rpc.tls import MASTER, opener
+from tinysns.runtime.settings import MasterSettings, Member
+from tinysns.storage.entries import encode_expiry
+from tinysns.storage.state import StateMachine
+from tinysns.wire.v1 import master_pb2 as pb
+from tinysns.wire.v1 import master_pb2_grpc as services
+
+log = logging.getLogger(__name__)
+
+# The pause between surveys is short while an expiry is due, or posts could use up the room of a disk within a long one.
+SHORT_PAUSE_SECONDS = 1.0
+_LONG_PAUSE_SECONDS = 10.0
+_NEAR_BYTES = 512 * 1024 * 1024
+_ANSWER_SECONDS = 2.0
+
+
+class Survey:
+    """The surveys of one master. It keeps `problems.short_peers` current, and calls `changed` after each survey."""
+
+    def __init__(
+        self,
+        settings: MasterSettings,
+        node: raftnode.Node,
+        state: StateMachine,
+        problems: Problems,
+        changed: Callable[[], None],
+    ) -> None:
+        self._settings, self._node, self._state = settings, node, state
+        self._problems, self._changed = problems, changed
+        self._peers = [member for member in settings.members if member != settings.me]
+        self._open_channel: Opener = opener(settings.tls, MASTER)
+        self._wanted = asyncio.Event()
+        self._waits_for = ""
+
+    def hurry(self) -> None:
+        """Start the next survey at once."""
+        self._wanted.set()
+
+    async def run(self) -> None:
+        """Run for ever."""
+        near_bytes = reserve_bytes(self._settings) + _NEAR_BYTES
+        is_urgent = True
+        while True:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(SHORT_PAUSE_SECONDS if is_urgent else _LONG_PAUSE_SECONDS):
+                    await self._wanted.wait()
+            self._wanted.clear()
+            found = await self._ask()
+            self._note_room(found)
+            await self._expire(found)
+            is_near = any(status.free_bytes < near_bytes for status in found.values())
+            is_urgent = is_near or self._problems.is_short or self._needs_expiry
+
+    @property
+    def _needs_expiry(self) -> bool:
+        return self._state.needs_expiry(self._settings.retention_posts)
+
+    @property
+    def _leads(self) -> bool:
+        return self._node.status().role == raftnode.LEADER
+
+    async def _ask(self) -> dict[Member, pb.MasterStatus]:
+        """Return the status of each peer that answers."""
+        replies = await asyncio.gather(*(_status(self._open_channel, peer) for peer in self._peers))
+        return {peer: reply for peer, reply in zip(self._peers, replies, strict=True) if reply is not None}
+
+    def _note_room(self, found: dict[Member, pb.MasterStatus]) -> None:
+        problems = self._problems
+        # A peer that does not answer keeps its state: a master ends if its disk is full.
+        silent = problems.short_peers - {peer.name for peer in found}
+        problems.short_peers = silent | {peer.name for peer, status in found.items() if status.short_of_space}
+        self._changed()
+        if problems.is_short and not problems.no_space and self._leads:
+            self._node.transfer()
+
+    async def _expire(self, found: dict[Member, pb.MasterStatus]) -> None:
+        """Propose an expiry if one is due. If it is not applied until the next survey, a second one does no harm."""
+        keep_posts = self._settings.retention_posts
+        if self._needs_expiry and self._leads and self._all_agree(found):
+            expiry = await asyncio.to_thread(self._state.plan_expiry, keep_posts)
+            # That can take minutes, in which a master may have returned to release 0.2.0.
+            if self._all_agree(await self._ask()):
+                with contextlib.suppress(raftnode.Overloaded):  # the next survey tries again
+                    self._node.propose([encode_expiry(expiry)])
+                    log.info("applying master_retention_posts (%d) to the existing posts", keep_posts)
+
+    def _all_agree(self, found: dict[Member, pb.MasterStatus]) -> bool:
+        keep_posts = self._settings.retention_posts
+        agree = {status.node for status in found.values() if status.retention_posts == keep_posts}
+        missing = {node for nodes in self._node.members() for node in nodes} - agree - {self._settings.node}
+        names = {member.node: member.name for member in self._peers}
+        waits_for = ", ".join(names.get(node, f"member {node}") for node in sorted(missing))
+        if waits_for and waits_for != self._waits_for:
+            log.info("master_retention_posts (%d) applies to existing posts once it runs on %s", keep_posts, waits_for)
+        self._waits_for = waits_for
+        return not missing
+
+
+async def _status(open_channel: Opener, peer: Member) -> pb.MasterStatus | None:
+    async with open_channel(peer.inner or peer.address) as channel:
+        try:
+            reply: pb.MasterStatus = await services.MasterStub(channel).GetStatus(
+                pb.StatusRequest(), timeout=_ANSWER_SECONDS
+            )
+        except grpc.aio.AioRpcError:
+            return None
+        return reply

@@ -1,0 +1,200 @@
+"""One open database file of the state: its connections, and the SQL that loads the ledger and writes its changes."""
+
+import contextlib
+import sqlite3
+import time
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from pathlib import Path
+
+from msgspec import structs
+
+from tinysns.storage.disk import other_lockers, sync_folder
+from tinysns.storage.ledger import Changes, Ledger
+from tinysns.storage.retention import Retention, Sweeper
+from tinysns.storage.schema import (
+    FOREVER,
+    StateError,
+    StateLocked,
+    check_belongs,
+    complete_schema,
+    connect,
+    read_applied_index,
+    read_meta,
+    read_retention,
+    signed,
+    unsigned,
+)
+from tinysns.storage.sessions import SessionRecord
+
+# How long the reset of the write-ahead log may wait for readers. Writers wait as well, so this is short; the next
+# checkpoint tries again.
+_TRUNCATE_WAIT_SECONDS = 0.02
+# How long a write waits for the lock of another process before it raises StateLocked.
+_LOCKED_WAIT_MS = 20
+
+# Each transaction lets the sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_POST more for each post that it
+# writes. The table holds up to twice the limit, so a round ends long before the next mark.
+_SWEPT_ROWS = 16
+_SWEPT_ROWS_PER_POST = 8
+# A transaction that only sweeps takes steps of so many rows, for so long. Writes wait for it.
+_SWEEP_STEP_ROWS = 128
+_SWEEP_SECONDS = 0.02
+
+_POSTS_PER_STATEMENT = 128
+_INSERT_MANY = "INSERT INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
+
+
+class Database:
+    """The connections to one database file. Each serves one thread at a time."""
+
+    def __init__(self, path: Path, cluster_id: str) -> None:
+        self.path = path
+        self.write_ahead_log = path.with_name(path.name + "-wal")
+        self.writer = connect(path, read_only=False)
+        try:
+            with _translate_locks(path):
+                check_belongs(self.writer, cluster_id)
+                complete_schema(self.writer)
+                self.writer.execute("PRAGMA journal_mode = WAL")
+            self.writer.execute("PRAGMA synchronous = NORMAL")
+            self.writer.execute("PRAGMA wal_autocheckpoint = 0")
+            self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
+            self.writer.execute("PRAGMA cache_size = -32768")  # KiB
+            self.sweeper = Sweeper(read_meta(self.writer, "swept_position"))
+            self.checkpointer = connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)
+            self.copied_index = read_applied_index(self.checkpointer)  # creates the write-ahead log
+            sync_folder(path.parent)
+            # From here on, the event loop can wait for this connection.
+            self.writer.execute(f"PRAGMA busy_timeout = {_LOCKED_WAIT_MS}")
+        except BaseException:  # after any error, close the file
+            self.writer.close()
+            raise
+
+    def close(self) -> None:
+        self.checkpointer.close()
+        self.writer.close()
+
+    def load_ledger(self) -> Ledger:
+        """Load the part of the state that the rules need."""
+        ledger = Ledger()
+        ledger.users = {name for (name,) in self.writer.execute("SELECT name FROM users")}
+        ledger.follows = {
+            (user, target): since
+            for user, target, since in self.writer.execute(
+                # with a parameter, SQLite would not use the index
+                f"SELECT user, target, since FROM follows WHERE until = {FOREVER}"
+            )
+        }
+        ledger.tokens = dict(self.writer.execute("SELECT name, token_sha256 FROM accounts"))
+        for session, *record in self.writer.execute(
+            "SELECT session, last, used_index, answers, owner FROM sessions ORDER BY used_index"
+        ):
+            ledger.sessions.load(unsigned(session), SessionRecord(*record))
+        ledger.sessions.forgotten_index = read_meta(self.writer, "forgotten_index")
+        ledger.retention = Retention(*read_retention(self.writer))
+        return ledger
+
+    def begin(self) -> None:
+        """Begin a transaction, and take its lock at once. Raise StateLocked."""
+        with _translate_locks(self.path):
+            self.writer.execute("BEGIN IMMEDIATE")
+
+    def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
+        """Write the changes of the ledger, and commit the transaction."""
+        database = self.writer
+        database.executemany("INSERT INTO users VALUES (?, ?)", changes.users)
+        database.executemany(f"INSERT INTO follows VALUES (?, ?, ?, {FOREVER})", changes.begun)
+        database.executemany("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended)
+        _insert_posts(database, changes.posts)
+        retention = ledger.retention
+        self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
+        if changes.tokens:
+            database.executemany("INSERT OR REPLACE INTO accounts VALUES (?, ?)", changes.tokens.items())
+            database.execute("DELETE FROM accounts WHERE token_sha256 = x''")
+        sessions = ledger.sessions
+        database.executemany(
+            "INSERT OR REPLACE INTO sessions VALUES (?, ?, ?, ?, ?)",
+            [
+                (signed(session), record.last, record.used_index, record.answers, record.owner)
+                for session in changes.sessions
+                for record in (sessions[session],)
+            ],
+        )
+        database.executemany(
+            "DELETE FROM sessions WHERE session = ?", [(signed(session),) for session in changes.forgotten]
+        )
+        database.execute(
+            "UPDATE meta SET applied_index = ?, forgotten_index = ?, swept_position = ?,"
+            " gone_position = ?, mark_position = ?, marked_posts = ?, limit_posts = ?",
+            (applied_index, sessions.forgotten_index, self.sweeper.swept_position, *structs.astuple(retention)),
+        )
+        database.execute("COMMIT")
+
+    def sweep(self, gone_position: int) -> None:
+        """Delete rows of dropped posts for a short time, inside the open transaction."""
+        end = time.monotonic() + _SWEEP_SECONDS
+        while self.sweeper.swept_position < gone_position:
+            self.sweeper.sweep(self.writer, gone_position, _SWEEP_STEP_ROWS)
+            if time.monotonic() > end:
+                return
+
+    def copy_to_database(self, mode: str) -> None:
+        """Copy the write-ahead log to the database. Call this after a commit beyond `copied_index`, or prevent commits.
+
+        Otherwise, SQLite before 3.51.3 can lose commits (https://www.sqlite.org/wal.html#walresetbug). If the whole log
+        is copied already, the next commit resets it. A checkpoint that starts at that moment takes the new frames for
+        copied ones. While some frames are not copied, no commit resets the log.
+        """
+        self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
+        # Commits go on, so this can be a little more than was copied. The next commit causes a copy of the rest.
+        self.copied_index = read_applied_index(self.checkpointer)
+
+    def wal_bytes(self) -> int:
+        return self.write_ahead_log.stat().st_size
+
+    def reusable_bytes(self) -> int:
+        """Return the size of the free pages. SQLite fills them before the file grows."""
+        query = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size"
+        return int(self.checkpointer.execute(query).fetchall()[0][0])
+
+
+def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
+    """Move the write-ahead log of a closed database into it, if `free_bytes` suffice. Raise sqlite3.Error."""
+    # The last connection moves the log when it closes, unless it is read-only.
+    with contextlib.closing(connect(path, read_only=True)) as database:
+        ((size_bytes,),) = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    if size_bytes - path.stat().st_size < free_bytes:
+        with contextlib.closing(connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)) as database:
+            database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+
+
+@contextlib.contextmanager
+def translate_damage(path: Path) -> Iterator[None]:
+    """Raise StateError instead of SQLite's errors for a damaged file."""
+    try:
+        yield
+    except sqlite3.DatabaseError as e:
+        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
+            raise
+        raise StateError(f"{path} is damaged ({e}); rebuild this member from the others") from e
+
+
+@contextlib.contextmanager
+def _translate_locks(path: Path) -> Iterator[None]:
+    """Raise StateLocked instead of SQLite's error for a locked file."""
+    try:
+        yield
+    except sqlite3.OperationalError as e:
+        if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:  # the other bits are details
+            raise
+        raise StateLocked(path, other_lockers(path)) from e
+
+
+def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, int, str]]) -> None:
+    """Insert posts, many with each statement, which costs a quarter less. json_each would damage texts with a NUL."""
+    whole = len(posts) - len(posts) % _POSTS_PER_STATEMENT
+    for first in range(0, whole, _POSTS_PER_STATEMENT):
+        rows = posts[first : first + _POSTS_PER_STATEMENT]
+        database.execute(_INSERT_MANY, tuple(chain.from_iterable(rows)))
+    database.executemany("INSERT INTO posts VALUES (?, ?, ?, ?)", posts[whole:])

@@ -1,0 +1,15 @@
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Optional as _Optional
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class Expiry(_message.Message):
+    __slots__ = ("keep_posts", "gone_position", "mark_position")
+    KEEP_POSTS_FIELD_NUMBER: _ClassVar[int]
+    GONE_POSITION_FIELD_NUMBER: _ClassVar[int]
+    MARK_POSITION_FIELD_NUMBER: _ClassVar[int]
+    keep_posts: int
+    gone_position: int
+    mark_position: int
+    def __init__(self, keep_posts: _Optional[int] = ..., gone_position: _Optional[int] = ..., mark_position: _Optional[int] = ...) -> None: ...

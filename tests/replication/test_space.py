@@ -1,0 +1,149 @@
+"""Members whose disks run out of space. Only the free space is made up; tests/lab/test_full_disks.py has real disks."""
+
+import asyncio
+import logging
+import os
+import shutil
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.replication.cluster import Cluster, running, until
+from tests.storage.making import Log
+from tinysns.domain.writes import Follow, Login, Outcome, Post
+from tinysns.master.member_data import make_room
+from tinysns.replication import applier, room, survey
+from tinysns.replication.interface import NotServing
+from tinysns.replication.room import Room
+from tinysns.storage.reader import Reader
+from tinysns.storage.state import StateMachine
+
+MIB = 1 << 20
+
+
+@pytest.fixture(autouse=True)
+def free(monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:
+    """The free bytes on each host. The reserve is 64 MiB."""
+    free = dict.fromkeys(("h1", "h2", "h3", "h4"), 1000 * MIB)
+    monkeypatch.setattr(applier, "measure", lambda s, state: replace(room.measure(s, state), free_bytes=free[s.name]))
+    monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
+    monkeypatch.setattr(survey, "SHORT_PAUSE_SECONDS", 0.1)
+    return free
+
+
+def everywhere(cluster: Cluster, condition: Callable) -> Callable[[], bool]:
+    return lambda: all(condition(member) for member in cluster.alive)
+
+
+def texts(state: StateMachine) -> list[str]:
+    reader = Reader(state)
+    try:
+        return [post.text[:2].strip() for post in reader.newest("bob", 100).posts]
+    finally:
+        reader.close()
+
+
+async def with_posts(cluster: Cluster, count: int) -> None:
+    """Bob follows Ann, who has posts of 60 KB."""
+    leader = await cluster.settled()
+    posts = (Post("ann", (str(number).ljust(60_000),)) for number in range(count))
+    for number, write in enumerate((Login("ann"), Login("bob"), Follow("bob", "ann"), *posts), 1):
+        await leader.write(5, number, write)
+
+
+async def restart(cluster: Cluster, node: int) -> None:
+    await cluster.members[node].kill()
+    await cluster.members[node].start()
+    await cluster.settled()
+
+
+@pytest.mark.parametrize(
+    ("free_mb", "reusable_mb", "is_short"), [(64, 0, False), (63, 0, True), (32, 32, False), (31, 1000, True)]
+)
+def test_free_pages_count_for_up_to_half_of_the_reserve(free_mb: int, reusable_mb: int, is_short: bool) -> None:
+    assert Room(free_mb * MIB, reusable_mb * MIB, 64 * MIB).is_short is is_short
+
+
+async def test_an_idle_member_on_a_tight_disk_empties_its_logs(tmp_path: Path, free, monkeypatch) -> None:
+    monkeypatch.setattr(applier, "_TIGHT_LOG_BYTES", 1)
+    async with running(tmp_path, keep_entries=2) as cluster:
+        await with_posts(cluster, 10)
+        await cluster.equal()
+        member = cluster.members[1]
+        assert member.state._opened.wal_bytes() > 0
+        assert member.replica.status().first < 10
+        free["h1"] = 100 * MIB
+        await until(lambda: not member.state._opened.wal_bytes(), "the write-ahead log is empty")
+        await until(lambda: member.replica.status().first > 10, "the log is shorter")
+        assert not member.replica.problem
+
+
+async def test_one_short_member_leaves_the_work_to_the_others_and_reports_its_space(tmp_path: Path, free) -> None:
+    async with running(tmp_path) as cluster:
+        await with_posts(cluster, 0)
+        short = await cluster.lead(1)
+        for free_mb in (62, 40):
+            free["h1"] = free_mb * MIB
+            await until(lambda mb=free_mb: f"nearly full ({mb} MiB" in short.replica.problem, "the figure is current")
+        await until(lambda: cluster.leader not in (short, None), "another member leads")
+        with pytest.raises(NotServing, match="nearly full"):
+            await short.write(6, 1, Post("ann", ("x",)))
+        assert (await cluster.members[2].write(6, 1, Post("ann", ("x",)))).outcome is Outcome.DONE
+
+
+@pytest.mark.parametrize("size", [3, 4])
+async def test_without_a_quorum_with_room_all_serve_but_refuse_posts(tmp_path: Path, free, size: int) -> None:
+    async with running(tmp_path, size) as cluster:
+        await with_posts(cluster, 1)
+        free["h1"] = free["h2"] = 60 * MIB
+        await until(everywhere(cluster, lambda m: "h1, h2" in m.replica.no_space), "all know it")
+        for node, member in cluster.members.items():
+            assert not member.replica.problem
+            assert (await member.write(10 + node, 1, Login("bob"))).outcome is Outcome.WELCOME_BACK
+            with pytest.raises(NotServing, match="Full disks"):
+                await member.write(10 + node, 2, Post("ann", ("x",)))
+            await asyncio.wait_for(member.replica.read_barrier(), 60)
+            assert texts(member.state) == ["0"]
+        free["h1"] = 1000 * MIB
+        await until(everywhere(cluster, lambda m: not m.replica.no_space), "all accept posts")
+
+
+async def test_a_limit_frees_full_disks_once_all_members_have_it(
+    tmp_path: Path, free, caplog: pytest.LogCaptureFixture
+) -> None:
+    """A member without a limit stands for release 0.2.0, which reports none."""
+    caplog.set_level(logging.INFO)
+    async with running(tmp_path) as cluster:
+        await with_posts(cluster, 40)
+        await cluster.equal()
+        cluster.retention_posts = 3
+        for node in (1, 2):
+            await restart(cluster, node)
+        await cluster.lead(1)
+        await until(lambda: "once it runs on h3" in caplog.text, "the leader waits for h3")
+        free.update(dict.fromkeys(free, 63 * MIB))
+        await until(everywhere(cluster, lambda m: m.replica.no_space), "all refuse posts")
+        assert len(texts(cluster.members[1].state)) == 40
+        await restart(cluster, 3)
+        await until(everywhere(cluster, lambda m: texts(m.state) == ["37", "38", "39"]), "the old posts are gone")
+        await until(everywhere(cluster, lambda m: not m.replica.is_short and not m.replica.no_space), "there is room")
+        assert (await cluster.members[1].write(6, 1, Post("ann", ("x",)))).outcome is Outcome.DONE
+        await cluster.equal()
+
+
+def test_a_start_on_a_full_disk_removes_the_write_ahead_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    log = Log(StateMachine.create(tmp_path / "running/state", "cluster"))
+    log.login("ann")
+    log.post("ann", *["x" * 60_000] * 40)
+    killed = shutil.copytree(tmp_path / "running", tmp_path / "killed")
+    log.machine.close()
+    for free_mb, is_left in ((1, True), (10, False)):  # with 1 MiB, the database could not take the posts
+        disk = os.statvfs_result((MIB, MIB, 400, free_mb, free_mb, 0, 0, 0, 0, 255))
+        monkeypatch.setattr(os, "statvfs", lambda _, disk=disk: disk)
+        make_room(killed)
+        assert (killed / "state/0/sns.db-wal").exists() is is_left
+    state = StateMachine.open(killed / "state", "cluster")
+    assert state.applied_index == 2
+    state.close()
