@@ -72,6 +72,13 @@ def cli() -> None:
 @click.option("--writers", type=click.IntRange(1), default=3, show_default=True, help="Start this many writers.")
 @click.option("--followers", type=click.IntRange(1), default=3, show_default=True, help="Start this many followers.")
 @click.option(
+    "--readers",
+    type=click.IntRange(0),
+    default=0,
+    show_default=True,
+    help="Add a crowd of this many readers, who receive one post a second.",
+)
+@click.option(
     "--every-ms",
     type=click.FloatRange(1, 50),  # a single writer must reach the posts per second that a verdict needs
     default=5.0,
@@ -105,6 +112,7 @@ def run_command(
     dry_run: bool,
     writers: int,
     followers: int,
+    readers: int,
     every_ms: float,
     budgets: tuple[str, ...],
     recover_seconds: float,
@@ -145,7 +153,7 @@ def run_command(
         _show_plan(console, plan)
         return
     load = _fit_to_machine(console, Load(writers, followers, Pace(every_ms)))
-    load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families)
+    load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families, readers=readers)
     options = Options(plan, load, recover_seconds, left_out)
     sys.exit(_run(console, remotes, options, new_folder(output)))
 

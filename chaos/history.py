@@ -2,9 +2,13 @@
 
 Times are CLOCK_MONOTONIC in ns, which all processes of a machine share. Each line is written at once, so a crash loses
 at most the last one. Readers ignore an incomplete last line.
+
+A process of the crowd has many readers. Its history has each post once, and a second file has a RECEIPT for each
+delivery.
 """
 
 import json
+import struct
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -17,6 +21,8 @@ from typing import TypeAlias, TypeVar
 import msgspec
 
 _TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
+# The number of a reader in its process, the index of a post in the history, and the ms since the crowd began.
+RECEIPT = struct.Struct("<HII")
 
 Field: TypeAlias = str | int | float | bool | None
 _Decoded = TypeVar("_Decoded")
@@ -203,6 +209,24 @@ class StoppedReaderHistory:
 
 
 @dataclass(frozen=True, slots=True)
+class CrowdHistory:
+    """Everything that the readers in one process of the crowd received."""
+
+    name: str
+    readers: int
+    began_ns: int
+    last_ns: int  # of its last event
+    posts: tuple[Delivery, ...]  # the first delivery of each post to any reader
+    receipts: bytes  # a RECEIPT for each delivery, in order
+    ended: bool
+
+    @property
+    def received(self) -> int:
+        """The number of deliveries."""
+        return len(self.receipts) // RECEIPT.size
+
+
+@dataclass(frozen=True, slots=True)
 class Histories:
     """The histories of all clients of a run."""
 
@@ -212,6 +236,12 @@ class Histories:
     courses: tuple[CourseHistory, ...] = ()
     visitors: tuple[VisitorHistory, ...] = ()
     stopped_readers: tuple[StoppedReaderHistory, ...] = ()
+    crowd: tuple[CrowdHistory, ...] = ()
+    crowd_authors: tuple[WriterHistory, ...] = ()  # one, if the run has a crowd
+
+    @property
+    def crowd_size(self) -> int:
+        return sum(part.readers for part in self.crowd)
 
     @property
     def acknowledged(self) -> list[Write]:
@@ -350,6 +380,22 @@ def read_stopped_reader(path: Path) -> StoppedReaderHistory:
     )
 
 
+def receipts_file(history: Path) -> Path:
+    return history.with_suffix(".receipts")
+
+
+def read_crowd(path: Path) -> CrowdHistory:
+    """Read the history of one process of the crowd, without an incomplete last receipt. Raises ValueError."""
+    receipts = receipts_file(path).read_bytes() if receipts_file(path).exists() else b""  # first: the files may grow
+    receipts = receipts[: len(receipts) - len(receipts) % RECEIPT.size]
+    file = _HistoryFile(path)
+    posts = tuple(Delivery(line.at_ns, line.position, line.posted_by, line.text) for line in file.all("got"))
+    start, last_ns = file.last("crowd"), max(file.last(event).at_ns for event in ("got", "end"))
+    if any(reader >= start.number or post >= len(posts) for reader, post, _ in RECEIPT.iter_unpack(receipts)):
+        raise ValueError(f"{receipts_file(path).name} names a reader or a post that {path.name} lacks")
+    return CrowdHistory(path.stem, start.number, start.due_ns, last_ns, posts, receipts, file.ended)
+
+
 def history_files(folder: Path, *kinds: str) -> list[Path]:
     """Return the histories of these kinds of clients in a run directory."""
     return sorted(path for kind in kinds for path in folder.glob(f"history/{kind}-*.jsonl"))
@@ -364,4 +410,6 @@ def read_histories(folder: Path) -> Histories:
         courses=tuple(map(read_course, history_files(folder, "course"))),
         visitors=tuple(map(read_visitor, history_files(folder, "visitor"))),
         stopped_readers=tuple(map(read_stopped_reader, history_files(folder, "stopped"))),
+        crowd=tuple(map(read_crowd, history_files(folder, "readers"))),
+        crowd_authors=tuple(map(read_writer, history_files(folder, "author"))),
     )

@@ -79,7 +79,9 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         bare.begin()
         steps = enumerate(plan.steps, 1)
         windows = (
-            FaultWindow(n, step, plan, options.recover_seconds, remotes, recorder, bare, on_progress)
+            FaultWindow(
+                n, step, plan, options.recover_seconds, remotes, recorder, bare, on_progress, traffic.post_to_crowd
+            )
             for n, step in steps
         )
         suspension, meter = Suspension(traffic, inventory.router_addresses, on_progress), IdleMeter()

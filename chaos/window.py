@@ -32,6 +32,7 @@ class FaultWindow:
     recorder: RunRecorder
     bare: Baseline
     on_progress: Callable[[str], None]
+    on_injected: Callable[[], None]
 
     @property
     def seconds_left(self) -> float:
@@ -113,6 +114,7 @@ class FaultWindow:
         try:
             record = self._record(fault, victim, fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS))
             self.recorder.fault(record)
+            self.on_injected()
             time.sleep(seconds)
         finally:
             evidence = self._revert(fault, victim) if fault.lasts else ""

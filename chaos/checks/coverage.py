@@ -64,11 +64,8 @@ def _any_in(window: WindowRecord, times_ns: Sequence[int]) -> bool:
 
 def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     yield from record.problems
-    endings: Sequence[tuple[str, bool]] = [
-        (client.name, client.ended)
-        for clients in (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors, seen.stopped_readers)
-        for client in clients
-    ]
+    kinds = (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors, seen.stopped_readers, seen.crowd)
+    endings = [(client.name, client.ended) for clients in (*kinds, seen.crowd_authors) for client in clients]
     cut = [name for name, ended in endings if not ended]
     if cut:
         yield f"the record of {', '.join(cut)} ends early"
@@ -77,6 +74,8 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
         yield f"there is no record of {', '.join(sorted(lost))}"
     if not any(reader.live for reader in seen.readers):
         yield "the run had no follower"
+    if seen.crowd and not any(author.acknowledged for author in seen.crowd_authors):
+        yield "no post for the crowd was acknowledged"
     for course in seen.courses:
         if not course.typed:
             yield f"{course.name} typed nothing"

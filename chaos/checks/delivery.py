@@ -16,6 +16,7 @@ If the history of a reader ends early, only the part before its end is checked.
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from chaos.history import ReaderHistory, Result, Write, WriterHistory
 
@@ -38,6 +39,16 @@ class Delivered:
     disordered: tuple[Finding, ...]
     invented: tuple[Finding, ...]  # received, although refused or never written
 
+    def __add__(self, other: "Delivered") -> "Delivered":
+        """Combine the results for different authors."""
+        return Delivered(
+            self.acknowledged + other.acknowledged,
+            self.lost + other.lost,
+            self.duplicated + other.duplicated,
+            self.disordered + other.disordered,
+            self.invented + other.invented,
+        )
+
     @property
     def wrong(self) -> dict[str, tuple[Finding, ...]]:
         """The findings, by a description of their kind. Kinds without findings are left out."""
@@ -58,13 +69,13 @@ def check_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHis
     return Delivered(
         acknowledged=len(acknowledged),
         lost=_once_per_post(f for reader in readers for f in _lost(reader, acknowledged)),
-        duplicated=_once_per_post((*_twice(readers), *_two_positions(acknowledged, readers))),
+        duplicated=_once_per_post(chain(_twice(readers), _two_positions(acknowledged, readers))),
         disordered=_once_per_post(
-            (
-                *(f for reader in readers for f in _not_growing(reader)),
-                *_not_as_written(written, sources, readers),
-                *_against_time(acknowledged),
-                *_shared_positions(acknowledged, readers),
+            chain(
+                (f for reader in readers for f in _not_growing(reader)),
+                _not_as_written(written, sources, readers),
+                _against_time(acknowledged),
+                _shared_positions(acknowledged, readers),
             )
         ),
         invented=_once_per_post(f for reader in readers for f in _invented(reader, written, writers)),
@@ -170,7 +181,7 @@ def _invented(reader: ReaderHistory, written: dict[str, Write], writers: Sequenc
             yield Finding(delivery.text, f"{reader.name} received it: {why}")
 
 
-def _once_per_post(findings: Iterator[Finding] | Sequence[Finding]) -> tuple[Finding, ...]:
+def _once_per_post(findings: Iterator[Finding]) -> tuple[Finding, ...]:
     """Keep the first finding about each post: a post that four readers miss is one lost post."""
     first: dict[str, Finding] = {}
     for finding in findings:

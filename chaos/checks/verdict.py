@@ -16,6 +16,7 @@ from enum import StrEnum
 from chaos.checks.agreement import different_states, two_leaders
 from chaos.checks.course_posts import CoursePosts, as_writers, check_course, check_stopped_readers
 from chaos.checks.coverage import coverage_gaps
+from chaos.checks.crowd import CrowdWait, CrowdWaits, check_crowd
 from chaos.checks.delivery import Delivered, Finding, check_delivery
 from chaos.checks.downtime import (
     acknowledged,
@@ -52,11 +53,14 @@ class CheckedFault:
     calm_ms: float  # the longest wait of a writer in this window before the fault
     posts_per_second: float
     phases: Phases | None  # of the writers' wait, if a leader was elected in it
+    crowd_ms: CrowdWait | None  # None: no post was on its way to a crowd
+    calm_crowd_ms: CrowdWait | None  # in this window before the fault
 
     @property
     def longest_ms(self) -> float:
         """The longest wait of any client."""
-        return max(self.writes_ms, self.timeline_ms, self.reads_ms, self.arrivals_ms)
+        crowd_ms = self.crowd_ms.last if self.crowd_ms else 0
+        return max(self.writes_ms, self.timeline_ms, self.reads_ms, self.arrivals_ms, crowd_ms)
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,11 +80,12 @@ class Verdict:
 
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     """Check the records of a run, and return the verdict."""
-    delivered = check_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers)
+    delivered = check_delivery((*seen.writers, *as_writers(seen.courses)), seen.readers) + check_crowd(seen)
     course = check_course(record, seen)
     follows = check_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
-    faults = tuple(_check_fault(fault, record, seen) for fault in record.faults if fault.asked_ns)
+    crowd = CrowdWaits(seen)
+    faults = tuple(_check_fault(fault, record, seen, crowd) for fault in record.faults if fault.asked_ns)
     stopped = tuple(check_stopped_readers(record, seen))
     failures = (
         *_wrong_posts(delivered, course),
@@ -97,7 +102,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, stopped)
 
 
-def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> CheckedFault:
+def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories, crowd: CrowdWaits) -> CheckedFault:
     window = next((w for w in record.windows if w.number == fault.window), None)
     if window is None:  # the runner ended during this window
         last = max((w.answered_ns for w in seen.acknowledged), default=fault.done_ns)
@@ -113,6 +118,8 @@ def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories) -> Chec
         calm_ms=calm_ms(seen.writers, window.begin_ns, fault.asked_ns),
         posts_per_second=acknowledged(seen.writers, window.begin_ns, window.end_ns) / max(window.seconds, 1e-9),
         phases=phases(record.journal, seen.writers, fault.asked_ns, end_ns),
+        crowd_ms=crowd.during(fault.asked_ns, end_ns),
+        calm_crowd_ms=crowd.before(window.begin_ns, fault.asked_ns),
     )
 
 

@@ -45,7 +45,8 @@ def _figures(report: Report) -> dict[str, list[float]]:
     """Return the measured values by name: first those of each kind of fault, then those of all windows."""
     found: dict[str, list[float]] = {}
     for fault in report["faults"]:
-        for what, ms in fault["downtime_ms"].items():
+        crowd = {f"{reader} reader": ms for reader, ms in (fault.get("crowd_ms") or {}).items()}
+        for what, ms in (fault["downtime_ms"] | crowd).items():
             found.setdefault(f"{fault['kind']} {fault['target']}, {what} ms", []).append(ms)
     for name, key in ((_RATE, "posts_per_second"), ("without a fault, writes ms", "calm_ms"), (_BASELINE, "bare_ms")):
         found[name] = [fault[key] for fault in report["faults"]]

@@ -4,7 +4,7 @@ from rich.console import Console
 from rich.table import Table
 
 from chaos.checks.verdict import Word
-from chaos.report.contents import Run, checks
+from chaos.report.contents import Downtime, Run, checks
 
 _COLOURS = {Word.PASS: "green", Word.FAIL: "red"}
 
@@ -19,13 +19,13 @@ def show(console: Console, run: Run) -> None:
         table.add_column(heading, justify="right")
     for downtime in found:
         figures = (downtime.writes.p50, downtime.writes.max, downtime.timeline.p50, downtime.timeline.max)
-        target = "leader" if downtime.target == "available" else downtime.target
-        name = target if only_kills else f"{downtime.kind} {target}"
-        table.add_row(name, str(downtime.writes.runs), *(f"{figure:.1f}" for figure in figures))
+        table.add_row(_name(downtime, only_kills), str(downtime.writes.runs), *(f"{figure:.1f}" for figure in figures))
     for name, waits in (("no fault", run.calm), ("baseline server", run.baseline)):
         if waits:
             table.add_row(name, str(waits.runs), f"{waits.p50:.1f}", f"{waits.max:.1f}", "", "")
     console.print(table)
+    if run.seen.crowd:
+        console.print(_crowd_table(run, only_kills))
     console.print(run.load_note, soft_wrap=True)
     for check in checks(run):
         if check.problem:
@@ -36,3 +36,21 @@ def show(console: Console, run: Run) -> None:
     for reason in verdict.reasons:
         console.print(f"  - {reason}", markup=False)
     console.print(f"report: {run.folder / 'report.html'}", markup=False, soft_wrap=True)
+
+
+def _crowd_table(run: Run, only_kills: bool) -> Table:
+    table = Table(title=f"Waits of the crowd of {run.seen.crowd_size:,} readers, in ms", title_justify="left")
+    table.add_column("killed" if only_kills else "fault")
+    for heading in ("times", "median reader p50", "max", "last reader p50", "max"):
+        table.add_column(heading, justify="right")
+    rows = [(_name(downtime, only_kills), downtime.crowd) for downtime in run.downtimes.values()]
+    for name, crowd in (*rows, ("no fault", run.calm_crowd)):
+        if crowd:
+            figures = (crowd.median.p50, crowd.median.max, crowd.last.p50, crowd.last.max)
+            table.add_row(name, str(crowd.last.runs), *(f"{figure:.0f}" for figure in figures))
+    return table
+
+
+def _name(downtime: Downtime, only_kills: bool) -> str:
+    target = "leader" if downtime.target == "available" else downtime.target
+    return target if only_kills else f"{downtime.kind} {target}"

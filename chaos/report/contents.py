@@ -1,12 +1,13 @@
 """What all reports share: the records of a run, the waits for each kind of fault, and the checked guarantees."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
 from chaos.capacity import RESERVE
 from chaos.checks.bootstrap import interval
+from chaos.checks.crowd import CrowdWait
 from chaos.checks.downtime import visible_ms
 from chaos.checks.percentiles import Summary, summarise
 from chaos.checks.verdict import CheckedFault, Verdict, check_run
@@ -26,6 +27,21 @@ class Downtime:
         self.reads_ms = max(checked.reads_ms for checked in faults)
         self.arrivals_ms = max(checked.arrivals_ms for checked in faults)
         self.bare_ms = max(checked.fault.bare_ms for checked in faults)  # of the baseline's client; 0: not measured
+        self.crowd = _crowd_downtime(checked.crowd_ms for checked in faults)
+
+
+@dataclass(frozen=True, slots=True)
+class CrowdDowntime:
+    """The waits of the crowd's median reader and of its last reader for several faults, in ms."""
+
+    median: Summary
+    last: Summary
+
+
+def _crowd_downtime(waits: Iterable[CrowdWait | None]) -> CrowdDowntime | None:
+    if not (found := [wait for wait in waits if wait]):
+        return None
+    return CrowdDowntime(summarise([wait.median for wait in found]), summarise([wait.last for wait in found]))
 
 
 @dataclass(frozen=True)
@@ -53,6 +69,11 @@ class Run:
     def calm(self) -> Summary | None:
         """The longest waits of writers before the faults, in ms; None: there was no fault."""
         return summarise([checked.calm_ms for checked in self.verdict.faults]) if self.verdict.faults else None
+
+    @property
+    def calm_crowd(self) -> CrowdDowntime | None:
+        """The waits of the crowd before the faults; None: not measured."""
+        return _crowd_downtime(checked.calm_crowd_ms for checked in self.verdict.faults)
 
     @property
     def baseline(self) -> Summary | None:
@@ -98,11 +119,12 @@ def checks(run: Run) -> list[Check]:
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
     with_router = f", {course.lost_with_router} lost with their router" if course.lost_with_router else ""
+    readers = len(seen.readers) + seen.crowd_size
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
-            f"{delivered.acknowledged:,} posts, {len(seen.readers)} readers" if delivered.acknowledged else "",
+            f"{delivered.acknowledged:,} posts, {readers:,} readers" if delivered.acknowledged else "",
             ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
         ),
         Check(

@@ -32,6 +32,7 @@ def write_json(run: Run) -> None:
         "calm_ms": asdict(run.calm) if run.calm else None,
         "floor_ms": asdict(run.baseline) if run.baseline else None,
         "visible_ms": asdict(run.visible) if run.visible else None,
+        "crowd": _crowd(run) if run.seen.crowd else None,
         "checks": [asdict(check) for check in checks(run)],
         "left_out": record.left_out,
         "writers": [
@@ -67,6 +68,16 @@ def write_json(run: Run) -> None:
     (run.folder / "report.json").write_text(json.dumps(report, indent=1) + "\n")
 
 
+def _crowd(run: Run) -> dict[str, object]:
+    return {
+        "readers": run.seen.crowd_size,
+        "acknowledged": sum(len(author.acknowledged) for author in run.seen.crowd_authors),
+        "received": sum(part.received for part in run.seen.crowd),
+        "downtime_ms": {name: asdict(downtime.crowd) for name, downtime in run.downtimes.items() if downtime.crowd},
+        "calm_ms": asdict(run.calm_crowd) if run.calm_crowd else None,
+    }
+
+
 def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
     fault = checked.fault
     return {
@@ -80,6 +91,7 @@ def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
             "reads": round(checked.reads_ms, 3),
             "arrivals": round(checked.arrivals_ms, 3),
         },
+        "crowd_ms": asdict(checked.crowd_ms) if checked.crowd_ms else None,
         "calm_ms": round(checked.calm_ms, 3),
         "phases_ms": asdict(checked.phases) if checked.phases else None,
         "bare_ms": fault.bare_ms,

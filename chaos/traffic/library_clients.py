@@ -21,7 +21,7 @@ from tinysns.wire.v1 import sns_pb2
 _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _LOOK_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
-_SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
+SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 _MIXER_SESSIONS = 2
 _LIST_SECONDS = 2.0
 _READ_EVERY_SECONDS = 0.05
@@ -36,7 +36,9 @@ class Pace:
     steady: bool = False  # posts that are late are sent later, not left out
 
 
-class _LibraryUser(RecordedClient):
+class LibraryUser(RecordedClient):
+    """A user with a client and a session."""
+
     limits = Limits(connect_seconds=10.0)  # all clients connect at the same time, which is slow on a busy machine
 
     async def prepare(self) -> None:
@@ -49,7 +51,7 @@ class _LibraryUser(RecordedClient):
 
 
 @dataclass
-class PacedWriter(_LibraryUser):
+class PacedWriter(LibraryUser):
     """Posts every few milliseconds. At a steady pace, it also sends all posts that were due before `stop`."""
 
     pace: Pace
@@ -86,7 +88,7 @@ class PacedWriter(_LibraryUser):
 
 
 @dataclass
-class LiveFollower(_LibraryUser):
+class LiveFollower(LibraryUser):
     """Follows all authors before they post, and records each delivery."""
 
     authors: Sequence[str]
@@ -112,7 +114,7 @@ class LiveFollower(_LibraryUser):
     async def work(self) -> None:
         await self.stopped
         while (before := self._position) < self._last_position:
-            await asyncio.wait((self._reading,), timeout=_SILENT_SECONDS)
+            await asyncio.wait((self._reading,), timeout=SILENT_SECONDS)
             if self._position == before:
                 self.record("late", last=self._last_position, seen=before)  # the checks find out what is missing
                 break
@@ -131,7 +133,7 @@ class LiveFollower(_LibraryUser):
 
 
 @dataclass
-class Mixer(_LibraryUser):
+class Mixer(LibraryUser):
     """Follows and unfollows authors all the time in two sessions, while every master lists the follows.
 
     The masters are asked in turn and directly, because each must return the newest list, even if it does not lead.
@@ -175,7 +177,7 @@ class Mixer(_LibraryUser):
             await asyncio.sleep(self.every_seconds)  # keeps the pace
 
 
-class Visitor(_LibraryUser):
+class Visitor(LibraryUser):
     """Reads all the time, and logs in every second as a new client. It repeats failed calls, and records the others."""
 
     async def work(self) -> None:

@@ -1,6 +1,7 @@
 """Starts and controls the client processes of a run."""
 
 import itertools
+import math
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
@@ -12,6 +13,7 @@ from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.history import history_files, read_writer
 from chaos.traffic.course_clients import CourseClient, StoppedReader
+from chaos.traffic.crowd import AUTHOR_PACE, READERS_PER_PROCESS, CrowdAuthor, CrowdReaders
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
 from chaos.traffic.recorded_client import RecordedClient
 from chaos.waiting import complete
@@ -29,9 +31,11 @@ class Load:
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
     course_families: tuple[str, ...] = ()  # one course client for each
+    readers: int = 0  # the crowd
 
     def __str__(self) -> str:
-        return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}"
+        crowd = f" --readers {self.readers}" if self.readers else ""
+        return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}{crowd}"
 
 
 @dataclass
@@ -56,7 +60,7 @@ class Traffic:
             client.kill()
 
     def prepare(self) -> None:
-        """Start all processes: authors log in, and followers follow them. Raises CannotRun."""
+        """Start all processes: authors log in, followers follow them, and the crowd reads. Raises CannotRun."""
         load = self.load
         self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
         self._course = [self._add("course", CourseClient, family) for family in load.course_families]
@@ -69,9 +73,21 @@ class Traffic:
             self._add("follower", LiveFollower, authors, next(masters, "")) for _ in range(load.followers)
         ]
         _call_all((*self._others, *self._followers), RecordedClient.prepare)
+        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.readers else []
+        _call_all(self._crowd_authors, RecordedClient.prepare)
+        processes = math.ceil(load.readers / READERS_PER_PROCESS)
+        counts = (len(range(n, load.readers, processes)) for n in range(processes))
+        self._crowd = [self._add("readers", CrowdReaders, self._users["author"][0], count) for count in counts]
+        _call_all(self._crowd, RecordedClient.prepare)
+        _call_all((*self._crowd_authors, *self._crowd), RecordedClient.start)  # here, because it can take long
 
     def start(self) -> None:
         _call_all((*self._followers, *self._writers, *self._course, *self._others), RecordedClient.start)
+
+    def post_to_crowd(self) -> None:
+        """Send the crowd a post now. With the regular ones alone, a wait under a second could go unnoticed."""
+        for author in self._crowd_authors:
+            author.call(CrowdAuthor.hurry)
 
     def pids(self) -> dict[str, int]:
         """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
@@ -96,10 +112,12 @@ class Traffic:
         """
         problems = _problems([client.submit(RecordedClient.stop) for client in self._course])
         problems += _problems([client.submit(RecordedClient.finish) for client in self._others])
-        problems += _problems([client.submit(RecordedClient.finish) for client in self._writers])
-        writers = map(read_writer, history_files(self.folder, "writer"))
-        last = max((write.position for writer in writers for write in writer.acknowledged), default=0)
-        problems += _problems([client.submit(LiveFollower.finish, last) for client in self._followers])
+        problems += _problems(
+            [client.submit(RecordedClient.finish) for client in (*self._writers, *self._crowd_authors)]
+        )
+        last, last_of_crowd = self._last_position("writer"), self._last_position("author")
+        reading = [client.submit(LiveFollower.finish, last) for client in self._followers]
+        problems += _problems(reading + [client.submit(CrowdReaders.finish, last_of_crowd) for client in self._crowd])
         return problems + _problems([client.submit(RecordedClient.finish) for client in self._course])
 
     def reread(self, host: str, master: str) -> str:
@@ -113,6 +131,11 @@ class Traffic:
 
     def history(self, name: str) -> Path:
         return self.folder / "history" / f"{name}.jsonl"
+
+    def _last_position(self, kind: str) -> int:
+        """Return the position of the last acknowledged post of these writers."""
+        writers = map(read_writer, history_files(self.folder, kind))
+        return max((write.position for writer in writers for write in writer.acknowledged), default=0)
 
     def _reread(self, name: str, user: str, master: str) -> str:
         problem = complete(reread(self.history(name), self.routers, user, master))

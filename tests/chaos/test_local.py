@@ -26,13 +26,15 @@ def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch)
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
         output = playground.folder / "reports"
         faults = "kill:available,pause:standby,restart:router"
-        load = "--writers 1 --followers 1"
+        load = "--writers 1 --followers 1 --readers 5"
         run = f"sns-chaos run --local --faults {faults} --windows 3 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
         assert (output / "latest/report.html").exists()
     assert report["verdict"] in ("pass", "no verdict"), printed  # a busy machine may do too little for a result
     assert {fault["kind"]: fault["problem"] for fault in report["faults"]} == {"kill": "", "pause": "", "restart": ""}
+    assert report["crowd"]["received"] >= 5 * report["crowd"]["acknowledged"] > 0
+    assert any(fault["crowd_ms"] for fault in report["faults"])
 
 
 def test_faults_of_hosts_are_rejected() -> None:

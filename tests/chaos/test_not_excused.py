@@ -79,7 +79,7 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     with pytest.MonkeyPatch.context() as patch, closing(RunRecorder(folder)) as recorder:
         patch.setattr("chaos.faults.signals.beside_python", lambda _: str(playbook))
         remotes = Remotes(inventory_of(service))
-        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, IdleBaseline(), print).run()
+        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, IdleBaseline(), print, print).run()
     return check_run(plan, read_record(folder), read_histories(folder))
 
 

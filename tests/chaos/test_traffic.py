@@ -9,6 +9,7 @@ import pytest
 
 from chaos import history
 from chaos.cannot_run import CannotRun
+from chaos.checks.crowd import check_crowd
 from chaos.checks.delivery import check_delivery
 from chaos.checks.follows import check_follows
 from chaos.traffic.library_clients import Pace, PacedWriter
@@ -66,6 +67,21 @@ async def test_a_steady_writer_leaves_no_post_out_however_late_it_is(tmp_path: P
     dues_ns = [write.due_ns for write in writer.writes]
     assert {round((later - due) / 1e6, 3) for due, later in itertools.pairwise(dues_ns)} == {5}
     assert dues_ns[-1] > stopped_ns - 7_000_000, "it is behind, and sends all that was due"
+
+
+async def test_a_crowd_in_several_processes_records_each_delivery(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("chaos.traffic.processes.READERS_PER_PROCESS", 3)
+    async with Cluster() as cluster:
+        with Traffic(tmp_path, "r", cluster.router_addresses, Load(writers=0, followers=0, readers=5)) as traffic:
+            await asyncio.to_thread(traffic.prepare)
+            traffic.post_to_crowd()
+            await until(lambda: _posts_by(cluster, "r-a1") >= 2)
+            assert await asyncio.to_thread(traffic.finish) == []
+    seen, posts = history.read_histories(tmp_path), _posts_by(cluster, "r-a1")
+    assert [(part.readers, part.received, part.ended) for part in seen.crowd] == [(n, n * posts, True) for n in (3, 2)]
+    assert not check_crowd(seen).wrong
 
 
 def test_a_post_that_its_writer_could_not_send_in_time_waits_from_when_it_was_due() -> None:

@@ -1,0 +1,104 @@
+"""The crowd: many readers who follow one slow author. Each reader is a client of its own, with default limits."""
+
+import asyncio
+import contextlib
+import resource
+import time
+from dataclasses import dataclass
+
+from chaos.history import RECEIPT, receipts_file
+from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, Pace, PacedWriter
+from chaos.traffic.recorded_client import cancel
+from tinysns.client import Client, Unreachable
+
+READERS_PER_PROCESS = 250
+AUTHOR_PACE = Pace(every_ms=1000)
+_CONNECT_ATTEMPTS = 20  # of each reader; on a busy machine, the default limit can be too short
+_LOOK_SECONDS = 0.1
+_FLUSH_SECONDS = 1.0
+
+
+class CrowdAuthor(PacedWriter):
+    """Posts at its pace, and at once after `hurry`."""
+
+    async def prepare(self) -> None:
+        self._hurried = asyncio.Event()
+        await super().prepare()
+
+    async def hurry(self) -> None:
+        self._hurried.set()
+
+    async def pause(self, seconds: float) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(min(seconds, self.pace.every_ms / 1000)):  # after a hurry, `seconds` is longer
+                await self._hurried.wait()
+        self._hurried.clear()
+
+
+@dataclass
+class CrowdReaders(LibraryUser):
+    """The readers of one process. `user` logs them in, and lets them follow the author."""
+
+    author: str
+    count: int
+    _last_position: int = 0  # the one that all must reach after `stop`
+
+    async def prepare(self) -> None:
+        _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+        self._began_ns = time.monotonic_ns()
+        self.record("crowd", n=self.count, due=self._began_ns)
+        self._receipts = self.connections.enter_context(receipts_file(self.history).open("wb"))
+        self._indexes: dict[tuple[int, str, str], int] = {}  # of the posts in the history
+        self._positions = [0] * self.count  # the highest one that each reader has received
+        await super().prepare()
+        self._reading = []
+        for reader in range(self.count):
+            user = f"{self.user}-{reader + 1}"
+            await self.session.login(user)
+            await self.session.follow(user, self.author)
+            self._reading.append(asyncio.create_task(self._read(reader, await self._connect(), user), name=user))
+
+    async def start(self) -> None:
+        """Return once all readers have a post, so that the first fault finds their timelines open."""
+        await self._reach(1)
+        await super().start()
+
+    async def finish(self, last_position: int = 0) -> None:
+        self._last_position = last_position
+        await super().finish()
+
+    async def work(self) -> None:
+        while not self.stopped.done():
+            await self.pause(_FLUSH_SECONDS)
+            self._receipts.flush()
+        await self._reach(self._last_position)
+        await asyncio.gather(*map(cancel, self._reading))
+
+    async def _connect(self) -> Client:
+        for _ in range(_CONNECT_ATTEMPTS - 1):
+            with contextlib.suppress(Unreachable):
+                return await self.connections.enter_async_context(Client(self.routers))
+        return await self.connections.enter_async_context(Client(self.routers))
+
+    async def _read(self, reader: int, client: Client, user: str) -> None:
+        async with contextlib.aclosing(client.timeline(user)) as posts:
+            async for post in posts:
+                at_ms = round((time.monotonic_ns() - self._began_ns) / 1e6)
+                key = (post.position, post.author, post.text)
+                if key not in self._indexes:
+                    self._indexes[key] = len(self._indexes)
+                    self.record("got", p=post.position, a=post.author, x=post.text)
+                self._receipts.write(RECEIPT.pack(reader, self._indexes[key], at_ms))
+                self._positions[reader] = max(self._positions[reader], post.position)
+
+    async def _reach(self, position: int) -> None:
+        """Wait until all readers have this position, or until those without it make no progress."""
+        missing, since = 0, time.monotonic()
+        while time.monotonic() < since + SILENT_SECONDS:  # after that, the checks find out what is missing
+            now_missing = sum(max(0, position - reached) for reached in self._positions)
+            if not now_missing:
+                return
+            if now_missing != missing:
+                missing, since = now_missing, time.monotonic()
+            await asyncio.sleep(_LOOK_SECONDS)  # an event for each delivery would slow the readers down
