@@ -1,4 +1,4 @@
-"""One open database file of the state: its connections, and the SQL that loads the ledger and writes its changes."""
+"""One open database file of the state: its connections, and the SQL with which the ledger reads and writes."""
 
 import contextlib
 import sqlite3
@@ -41,12 +41,15 @@ _SWEPT_ROWS_PER_POST = 8
 _SWEEP_STEP_ROWS = 128
 _SWEEP_SECONDS = 0.02
 
+_TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
+_LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
+
 _POSTS_PER_STATEMENT = 128
 _INSERT_MANY = "INSERT INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
 
 
 class Database:
-    """The connections to one database file. Each serves one thread at a time."""
+    """The connections to one database file. Each serves one thread at a time. Implements facts.Stored."""
 
     def __init__(self, path: Path, cluster_id: str) -> None:
         self.path = path
@@ -76,17 +79,8 @@ class Database:
         self.writer.close()
 
     def load_ledger(self) -> Ledger:
-        """Load the part of the state that the rules need."""
-        ledger = Ledger()
-        ledger.users = {name for (name,) in self.writer.execute("SELECT name FROM users")}
-        ledger.follows = {
-            (user, target): since
-            for user, target, since in self.writer.execute(
-                # with a parameter, SQLite would not use the index
-                f"SELECT user, target, since FROM follows WHERE until = {FOREVER}"
-            )
-        }
-        ledger.tokens = dict(self.writer.execute("SELECT name, token_sha256 FROM accounts"))
+        """Load the sessions, whose number is limited. The ledger looks everything else up when it needs it."""
+        ledger = Ledger(self, read_meta(self.writer, "user_count"))
         for session, *record in self.writer.execute(
             "SELECT session, last, used_index, answers, owner FROM sessions ORDER BY used_index"
         ):
@@ -94,6 +88,14 @@ class Database:
         ledger.sessions.forgotten_index = read_meta(self.writer, "forgotten_index")
         ledger.retention = Retention(*read_retention(self.writer))
         return ledger
+
+    def token_of(self, user: str) -> bytes | None:
+        found = self.writer.execute(_TOKEN, (user,)).fetchone()
+        return bytes(found[0]) if found else None
+
+    def follow_since(self, follow: tuple[str, str]) -> int | None:
+        found = self.writer.execute(_LAST_FOLLOW, follow).fetchone()
+        return int(found[0]) if found and found[1] == FOREVER else None
 
     def begin(self) -> None:
         """Begin a transaction, and take its lock at once. Raise StateLocked."""
@@ -130,6 +132,7 @@ class Database:
             (applied_index, sessions.forgotten_index, self.sweeper.swept_position, *structs.astuple(retention)),
         )
         database.execute("COMMIT")
+        ledger.committed()
 
     def sweep(self, gone_position: int) -> None:
         """Delete rows of dropped posts for a short time, inside the open transaction."""

@@ -1,7 +1,8 @@
 """The rules of the service: execute the commands of the log in memory, and return the rows to write.
 
-The result depends on the log alone, not on IO, clocks or randomness. So all members make the same decisions. No decoded
-command may raise an exception, because that would stop every member.
+The result depends on the log alone, not on clocks or randomness. So all members make the same decisions. The rules do
+no IO themselves: they ask for stored facts (facts.py). No decoded command may raise an exception, because that would
+stop every member.
 
 Each executed command takes a number within its entry (domain/positions.py), whatever its outcome. A post takes one for
 each of its texts. Retries, gaps and expired sessions take none.
@@ -28,6 +29,7 @@ from tinysns.domain.writes import (
     Write,
     user_of,
 )
+from tinysns.storage.facts import Facts, NothingStored, Stored
 from tinysns.storage.retention import Retention
 from tinysns.storage.sessions import Sessions
 
@@ -63,14 +65,15 @@ class Changes:
 
 
 class Ledger:
-    """The part of the state that the rules need, in memory: everything but the posts."""
+    """The part of the state that the rules need: everything but the posts. Only the sessions are all in memory."""
 
-    def __init__(self) -> None:
-        self.users: set[str] = set()
-        self.follows: dict[tuple[str, str], int] = {}
+    def __init__(self, stored: Stored | None = None, user_count: int = 0) -> None:
+        stored = stored or NothingStored()
+        self.users = Facts(stored.token_of)
+        """the SHA-256 of each user's token; empty if the name is not registered"""
+        self.follows = Facts(stored.follow_since)
         """the (user, target) of each follow in force, and the position at which it began"""
-        self.tokens: dict[str, bytes] = {}
-        """the SHA-256 of the token of each registered name"""
+        self.user_count = user_count
         self.sessions = Sessions()
         self.retention = Retention()
 
@@ -94,7 +97,7 @@ class Ledger:
                     position = position_at(entry_index, taken)
                     taken += size
                     outcome = Outcome.DENIED
-                    if not self.tokens or self._may(command.write, proof):
+                    if self._may(command.write, proof):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
                     if outcome is Outcome.DONE and isinstance(command.write, Post):
                         self.retention.count(size, position + size - 1, command.keep_posts)
@@ -111,12 +114,17 @@ class Ledger:
         """Drop up to _FORGET_AT_MOST sessions that are expired at this index."""
         changes.forget(self.sessions.forget_expired(entry_index, _FORGET_AT_MOST))
 
+    def committed(self) -> None:
+        """Call this when all changes are stored."""
+        self.users.committed()
+        self.follows.committed()
+
     def _may(self, write: Write, proof: bytes) -> bool:
         """Return whether this write may take effect with the token hash `proof`.
 
         Everyone may register a name again with its current token. So a client can repeat a call that got no answer.
         """
-        token = self.tokens.get(user_of(write), proof)
+        token = self.users[user_of(write)] or proof
         return token == proof or (isinstance(write, Register) and token == write.token_sha256)
 
     def _execute(self, write: Write, position: int, time_unix_ns: int, changes: Changes) -> Outcome:
@@ -129,8 +137,7 @@ class Ledger:
             case Login(user):
                 if user in self.users:
                     return Outcome.WELCOME_BACK
-                self.users.add(user)
-                changes.users.append((user, position))
+                self._add_user(user, position, changes)
                 return Outcome.DONE
             case Follow(user, target):
                 return self._follow(user, target, position, changes)
@@ -153,20 +160,23 @@ class Ledger:
             return Outcome.UNKNOWN_USER
         if user == target:
             return Outcome.INVALID_TARGET
-        since = self.follows.pop((user, target), None)
+        since = self.follows[user, target]
         if since is None:
             return Outcome.NOT_FOLLOWING
+        self.follows[user, target] = None
         changes.ended.append((position, user, target, since))
         return Outcome.DONE
 
     def _register(self, user: str, token_sha256: bytes, position: int, changes: Changes) -> Outcome:
         if user not in self.users:
-            self.users.add(user)
-            changes.users.append((user, position))
-        self.tokens[user] = changes.tokens[user] = token_sha256
-        if not token_sha256:
-            del self.tokens[user]
+            self._add_user(user, position, changes)
+        self.users[user] = changes.tokens[user] = token_sha256
         return Outcome.DONE
+
+    def _add_user(self, user: str, position: int, changes: Changes) -> None:
+        self.users[user] = b""
+        self.user_count += 1
+        changes.users.append((user, position))
 
 
 def _numbers_taken(write: Write) -> int:

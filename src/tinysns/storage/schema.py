@@ -13,7 +13,7 @@ _APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
 # Release 0.2.0 ignores these columns, and no answer to a client depends on them. So they need no new schema version.
-_NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("limit_posts", "swept_position"))
+_NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("limit_posts", "swept_position", "user_count"))
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -24,6 +24,8 @@ CREATE TABLE IF NOT EXISTS accounts(
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
+# A trigger, so that the count stays right while release 0.2.0 uses the file.
+_COUNT_USERS = "CREATE TRIGGER count_users AFTER INSERT ON users BEGIN UPDATE meta SET user_count = user_count + 1; END"
 _TABLES = f"""
 -- One row. applied_index: the last applied log entry; it changes in the same transaction as the data.
 -- installed_index: the log index of the snapshot from which this file began; 0 if it began empty.
@@ -46,6 +48,7 @@ CREATE TABLE users(
   name TEXT PRIMARY KEY,
   since INTEGER NOT NULL
 ) WITHOUT ROWID;
+{_COUNT_USERS};
 
 -- Intervals, kept for ever: the user sees those posts of the target with since < position < until.
 -- until of a follow in force: {FOREVER}. Users have no row for following themselves.
@@ -166,13 +169,16 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 
 
 def complete_schema(database: sqlite3.Connection) -> None:
-    """Add the columns, the table and the index that states of earlier versions lack."""
+    """Add the columns, the table, the index and the trigger that states of earlier versions lack."""
     of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *_NOTES))
     for table, column in (*of_meta, ("sessions", _OWNER)):
         if column.split()[0] not in {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}:
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
     database.execute(_FOLLOWED)
+    if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):
+        count = "UPDATE meta SET user_count = (SELECT count(*) FROM users)"
+        database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
     if _number(database, "PRAGMA user_version") != SCHEMA_VERSION:
         database.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
 

@@ -142,7 +142,7 @@ class StateMachine:
     @property
     def users(self) -> int:
         """The number of users."""
-        return len(self._ledger.users)
+        return self._ledger.user_count
 
     @property
     def installed_index(self) -> int:
@@ -285,17 +285,22 @@ class StateMachine:
     def _execute(self, entries: Sequence[tuple[int, bytes]], changes: Changes) -> list[Effect]:
         effects: list[Effect] = []
         try:
-            for index, data in entries:
-                if index > self._applied_index:
-                    entry = decode_entry(data)
-                    effects += self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
-                    for expiry in entry.expiries:
-                        self._ledger.retention.expire(expiry, index)
-                    if entry.unreadable:
-                        self._log_unreadable(index)
+            with translate_damage(self._opened.path):
+                for index, data in entries:
+                    if index > self._applied_index:
+                        effects += self._execute_entry(index, data, changes)
         except BaseException as e:  # no reader may commit a part of an entry
             self._failure = e
             raise
+        return effects
+
+    def _execute_entry(self, index: int, data: bytes, changes: Changes) -> list[Effect]:
+        entry = decode_entry(data)
+        effects = self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
+        for expiry in entry.expiries:
+            self._ledger.retention.expire(expiry, index)
+        if entry.unreadable:
+            self._log_unreadable(index)
         return effects
 
     def _commit(self, applied_index: int, *, sweep: bool = False) -> None:
