@@ -1,7 +1,8 @@
 """A master as its slave sees it: the lock, heartbeats, an incarnation that grows; how it behaves stands in a file.
 
 Usage: fake_master.py FOLDER. The file "behaviour" is read at each start: "serve", "ignore-term", "silent",
-"busy" (its event loop soon stands still), "cannot-start" or a number to exit with.
+"busy" (its event loop soon stands still), "computes" (and holds Python's lock), "cannot-start"
+or a number to exit with.
 """
 
 import os
@@ -52,6 +53,9 @@ async def main() -> None:
         if behaviour == "busy":
             await asyncio.sleep(0.5)
             time.sleep(60)  # noqa: ASYNC251  # the event loop does not run: that is the test
+        if behaviour == "computes":
+            await asyncio.sleep(0.5)
+            sum(range(1 << 60))
         await asyncio.Event().wait()
 
 

@@ -87,6 +87,16 @@ async def test_a_busy_master_is_not_silent_and_is_killed_only_when_it_is_stuck(h
     assert "sent no heartbeat" not in said
 
 
+async def test_a_master_that_computes_without_heartbeats_is_killed_only_when_it_is_stuck(host: Host) -> None:
+    stuck_seconds = 2 * SILENCE_SECONDS
+    host.behave("computes")
+    first = await host.start(silence_seconds=SILENCE_SECONDS, stuck_seconds=stuck_seconds)
+    host.behave("serve")
+    await host.serving(besides=first.master_pid)
+    busy, next_one = host.starts()[:2]
+    assert next_one.at - busy.at > stuck_seconds
+
+
 async def test_a_master_without_heartbeats_is_replaced_after_its_start_timeout(host: Host) -> None:
     start_seconds = max(SILENCE_SECONDS, round(4 * await host.come_up_seconds(), 1))
     host.write_config(silence_seconds=SILENCE_SECONDS, start_seconds=start_seconds)

@@ -8,6 +8,8 @@
   served, the time since its start counts. If it ends sooner, it may be in a crash loop, and the slave backs off.
 - A master without heartbeats is killed, except if the slave itself was suspended. A busy master still sends heartbeats,
   from a separate thread. They report how long its event loop has not run.
+- That thread needs Python's lock. So a silent master that computes, or waits for a processor, counts as busy as well.
+  It gets as much time as an event loop that does not run.
 - After `StopRequested`, no master is started. `Finish` follows when the master has ended, or survives SIGKILL.
 
              Start              Spawned, Adopted         Heartbeat(serving)
@@ -59,6 +61,7 @@ class Tick:
     """The time `Watch.wake_at` has come."""
 
     at: float
+    master_runs: bool = False  # one of its threads computes, or waits for a processor
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,6 +184,7 @@ class Watch:
     served_since: float | None = None
     stuck: bool = False  # its heartbeats report that its event loop does not run
     heartbeat_seen: bool = False
+    heartbeat_at: float = 0.0  # when the last one arrived
     heartbeat_by: float = 0.0  # it is killed if no heartbeat arrives until then
     killed_at: float = 0.0
     next_start_at: float = 0.0
@@ -248,12 +252,16 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
         # The slave was suspended and may have missed heartbeats. Restart the timeouts instead of killing the master.
         by = max(watch.heartbeat_by, event.at + rules.silence_seconds)
         return replace(watch, heartbeat_by=by, killed_at=event.at if watch.killed_at else 0.0), ()
+    if event.master_runs and watch.heartbeat_seen:
+        by = min(event.at + rules.silence_seconds, watch.heartbeat_at + rules.stuck_seconds)
+        watch = replace(watch, heartbeat_by=max(watch.heartbeat_by, by))
     due = watch._due_at()
     if due is None or event.at < due:
         return watch, ()
     if watch.phase is Phase.KILLED:
         return _stuck(watch)
-    reason = f"sent no heartbeat for {rules.silence_seconds:g} s" if watch.stop_by is None else "did not stop in time"
+    silent_seconds = round(due - watch.heartbeat_at, 1)
+    reason = f"sent no heartbeat for {silent_seconds:g} s" if watch.stop_by is None else "did not stop in time"
     if watch.stop_by is None and not watch.heartbeat_seen:
         reason = f"did not come up within {rules.start_seconds:g} s"
     killed = replace(watch, phase=Phase.KILLED, killed_at=event.at)
@@ -288,6 +296,7 @@ def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcom
         served_since=None,
         stuck=False,
         heartbeat_seen=adopted,  # an earlier slave may have received heartbeats
+        heartbeat_at=event.at,
         heartbeat_by=event.at + max(rules.silence_seconds, rules.start_seconds - age_seconds),
         killed_at=0.0,
         starts=watch.starts + 1,
@@ -318,6 +327,7 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
         served_since=served_since,
         stuck=event.stuck_seconds >= rules.silence_seconds,
         heartbeat_seen=True,
+        heartbeat_at=event.at,
         heartbeat_by=event.at + rules.silence_seconds,
     )
     loop = f"the event loop of the master (pid {watch.pid})"

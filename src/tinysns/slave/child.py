@@ -1,11 +1,13 @@
 """Start or adopt a master process, send it signals, and notice its end within milliseconds."""
 
 import asyncio
+import contextlib
 import os
 import signal
 import subprocess
 import time
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 from tinysns.domain.events import Ended
 from tinysns.runtime import pidlock
@@ -72,14 +74,26 @@ def spawn(command: Sequence[str], lock: pidlock.Claim) -> "subprocess.Popen[byte
 
 
 def age_seconds(pid: int) -> float:
-    """Return how long this process has run, or 0.0 if it has just ended. See proc_pid_stat(5), field 22."""
-    try:
-        with open(f"/proc/{pid}/stat") as file:
-            fields = file.read().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    """Return how long this process has run, or 0.0 if it has just ended."""
+    if not (fields := _status(Path(f"/proc/{pid}"))):
         return 0.0
     started = int(fields[19]) / os.sysconf("SC_CLK_TCK")
     return max(0.0, time.clock_gettime(time.CLOCK_BOOTTIME) - started)
+
+
+def runs(pid: int) -> bool:
+    """Return whether a thread of this process computes or waits for a processor. False if there is no such process."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return any(_status(thread)[:1] == ["R"] for thread in Path(f"/proc/{pid}/task").iterdir())
+    return False
+
+
+def _status(folder: Path) -> list[str]:
+    """Return the fields of proc_pid_stat(5) from the third on, or none if the process or thread has ended."""
+    try:
+        return (folder / "stat").read_text().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return []
 
 
 def _signal_name(number: int) -> str:

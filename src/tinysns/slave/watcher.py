@@ -41,7 +41,7 @@ class Watcher:
 
     def tick(self) -> None:
         """Do what is due. The first tick adopts the running master, or starts one."""
-        self._feed(rules.Tick(time.monotonic()))
+        self._feed(rules.Tick(time.monotonic(), child.runs(self.watch.pid)))
 
     def stop(self) -> None:
         """Start to stop the master. `finished` is set when the watch is over."""
