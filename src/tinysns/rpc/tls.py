@@ -8,7 +8,7 @@ host and role from its common name, such as `h1.master`.
 import contextlib
 import ssl
 from collections.abc import Sequence
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -72,8 +72,14 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
 
 def client_credentials(ca: str | Path) -> grpc.ChannelCredentials:
     """Return a client's credentials, for channels with the option `named`. Raise OSError if `ca` cannot be used."""
-    ssl.create_default_context(cafile=ca)  # gRPC would only report that it cannot connect
-    return grpc.ssl_channel_credentials(Path(ca).read_bytes())
+    return _credentials_trusting(Path(ca).read_bytes(), str(ca))
+
+
+@lru_cache(maxsize=8)  # the check costs as much as a connection
+def _credentials_trusting(certificates: bytes, path: str) -> grpc.ChannelCredentials:
+    # gRPC would only report that it cannot connect.
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
+    return grpc.ssl_channel_credentials(certificates)
 
 
 def named(role: str) -> tuple[str, str]:
