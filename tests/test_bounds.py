@@ -55,4 +55,4 @@ def test_units_have_the_descriptors_for_all_connections() -> None:
     units = [path.read_text() for path in ROOT.glob("roles/*/templates/*.service.j2")]
     limits = [int(limit) for unit in units for limit in re.findall(r"^LimitNOFILE=(\d+)$", unit, re.MULTILINE)]
     assert len(limits) == len(units) > 0
-    assert min(limits) // 8 >= MOST_CONNECTIONS
+    assert 3 * min(limits) // 4 >= 2 * MOST_CONNECTIONS, "two ports for clients share three quarters"

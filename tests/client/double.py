@@ -18,6 +18,7 @@ import grpc
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
+from tinysns.client.masters import LINKS
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
@@ -53,6 +54,7 @@ class Process:
     def __init__(self, address: str) -> None:
         self.address = address
         self.incarnation = 0
+        self.health_checks = 0
         self.running = asyncio.Event()  # cleared: hung
         self.running.set()
         self._server: Server | None = None
@@ -72,10 +74,17 @@ class Process:
         self.incarnation += 1
         self.running.set()
         server = Server()
+        health = {"Check": grpc.unary_unary_rpc_method_handler(self._check_health)}
+        server.handlers.add_registered_method_handlers("grpc.health.v1.Health", health)
         self.add_services(server.handlers)
         await server.start([self.address], [])
         await server.set_serving(True)
         self._server = server
+
+    async def _check_health(self, _: bytes, context: Context) -> bytes:
+        self.health_checks += 1
+        await self.running.wait()
+        return b""
 
     async def kill(self) -> None:
         server, self._server = self._server, None
@@ -88,6 +97,20 @@ class Process:
 
     def resume(self) -> None:
         self.running.set()
+
+
+class _WhileRunning:
+    """The context of a call, which sends nothing while its process hangs."""
+
+    def __init__(self, context: Context, running: asyncio.Event) -> None:
+        self._context, self._running = context, running
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._context, name)
+
+    async def write(self, message: bytes) -> None:
+        await self._running.wait()
+        await self._context.write(message)
 
 
 class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
@@ -104,6 +127,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.full = False  # of timelines
         self.turned_away = 0  # because of that
         self.reading = set[str]()  # users whose timelines count for a single login
+        self.beating = set[SharedStream]()
         self.course_reads = 0
         self.answers_reads = asyncio.Event()  # cleared: it computes
         self.answers_reads.set()
@@ -173,6 +197,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             cursor = self.model.cursor
             yield sns_pb2.Posts(posts=posts, cursor=cursor)
             self.sent += len(posts)
+        is_quiet, has_caught_up = request.quiet and not self.cluster.is_older, False
         while True:
             grown = self.model.grown
             # Now and then a batch begins before the cursor, as a real one that straddles it does.
@@ -184,6 +209,11 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 self.sent += len(posts)
             elif request.until_now:
                 return
+            elif is_quiet:
+                if not has_caught_up:
+                    has_caught_up = True
+                    yield sns_pb2.Posts()
+                await grown.wait()
             else:
                 try:
                     async with asyncio.timeout((request.heartbeat_ms or 60_000) / 1000):
@@ -203,7 +233,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             async for posts in self._timeline(sns_pb2.TimelineRequest.FromString(raw), call):
                 await call.write(posts.SerializeToString())
 
-        await SharedStream(context, serve).carry()
+        await SharedStream(_WhileRunning(context, self.running), serve, self.beating).carry()
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         await self._may_serve(context)
@@ -340,6 +370,7 @@ class Cluster:
         self.routers = [Router(f"127.0.0.{100 + n}:{port}", self) for n in range(routers)]
         self.leader = self.masters[0]
         self.dead: list[str] = []  # addresses, by the word of the routers
+        self.clients = 0  # that the routers report
         self.primary: Master | None = None  # under the policy `balanced`; None: `available`
 
     async def __aenter__(self) -> Self:
@@ -358,8 +389,8 @@ class Cluster:
         return [router.address for router in self.routers]
 
     async def met_by(self, client: Client) -> None:
-        """Returns once it is connected to all masters: then it goes where it wants to, and not to who was faster."""
-        await until(lambda: len(client.connected) == len(self.masters))
+        """Returns once it has both links: then it goes where it wants to, and not to the master that was faster."""
+        await until(lambda: len(client.connected) >= LINKS)
 
     @property
     def posted(self) -> list[str]:
@@ -401,7 +432,7 @@ class Cluster:
         return router_pb2.Route(
             primary=primary.address, backups=backups, leader=self.leader.address, term=self.term,
             routers=self.router_addresses, policy="balanced" if self.primary else "available", dead=self.dead,
-            log_index=self.model.index,
+            log_index=self.model.index, clients=self.clients,
         )  # fmt: skip
 
     def fault(self) -> str:

@@ -8,9 +8,8 @@ import pytest
 from tests.client.conftest import PATIENT
 from tests.client.double import NOWHERE, Cluster
 from tests.waiting import until
-from tinysns.client import Client, Limits, Unreachable
-from tinysns.client import links as links_module
-from tinysns.client import routes as routes_module
+from tinysns.client import Client, Limits, Unreachable, timing
+from tinysns.domain import pace
 from tinysns.domain.addresses import BadAddress
 
 IMPATIENT = Limits(connect_seconds=5.0)
@@ -18,7 +17,7 @@ IMPATIENT = Limits(connect_seconds=5.0)
 
 @pytest.mark.parametrize("how", ["kill", "hang"])
 async def test_a_new_client_does_not_wait_for_a_router_that_is_down(how: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
+    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
     async with Cluster(routers=3) as cluster:
         if how == "kill":
             await cluster.routers[0].kill()
@@ -29,8 +28,8 @@ async def test_a_new_client_does_not_wait_for_a_router_that_is_down(how: str, mo
 
 
 async def test_one_router_is_asked_while_it_answers(monkeypatch: pytest.MonkeyPatch) -> None:
-    for limit in ("_HEDGE_SECONDS", "_ANSWER_SECONDS"):  # it is never too slow
-        monkeypatch.setattr(routes_module, limit, 60.0)
+    for limit in ("NEXT_ROUTER_SECONDS", "ROUTER_ANSWER_SECONDS"):  # it is never too slow
+        monkeypatch.setattr(timing, limit, 60.0)
     async with Cluster(routers=3) as cluster:
         for _ in range(20):
             async with Client(cluster.router_addresses):
@@ -39,7 +38,7 @@ async def test_one_router_is_asked_while_it_answers(monkeypatch: pytest.MonkeyPa
 
 
 async def test_a_router_that_is_far_away_or_busy_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_ANSWER_SECONDS", 0.05)
+    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 0.05)
     async with Cluster() as cluster:
         cluster.routers[0].answer_seconds = 0.5
         async with Client(cluster.router_addresses, limits=PATIENT) as client:
@@ -53,26 +52,7 @@ async def test_a_router_that_knows_no_master_is_passed_over() -> None:
             assert client.route.leader == cluster.leader.address
 
 
-async def test_a_lost_master_is_dropped_until_a_router_names_it_again(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(links_module, "_LONGEST_PAUSE_SECONDS", 0.1)
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        await cluster.met_by(client)
-        gone, other = cluster.masters.pop(), cluster.masters[1]
-        cluster.tell_routers()
-        await gone.kill()
-        await other.kill()
-        await until(lambda: gone.address not in client.masters)
-        assert other.address in client.masters, "the route names it"
-        await gone.start()
-        cluster.masters.append(gone)
-        cluster.tell_routers()
-        await until(lambda: gone.address in client.connected)
-
-
-async def test_without_any_master_all_are_tried(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(links_module, "_LONGEST_PAUSE_SECONDS", 0.01)
+async def test_a_master_that_no_route_names_is_tried_when_all_others_are_lost() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         unnamed = cluster.masters.pop()
@@ -80,9 +60,18 @@ async def test_without_any_master_all_are_tried(monkeypatch: pytest.MonkeyPatch)
         await until(lambda: unnamed.address not in client.route.order)
         await asyncio.gather(*(master.kill() for master in (*cluster.masters, unnamed)))
         await until(lambda: not client.connected)
+        writing = asyncio.ensure_future(client.session().login("ada"))
         await unnamed.start()
-        await until(lambda: client.connected == (unnamed.address,))
+        await writing
+        assert client.connected == (unnamed.address,)
         await unnamed.kill()
+
+
+async def test_a_router_that_hangs_is_left_for_another(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 0.05)
+    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]):
+        cluster.routers[0].hang()
+        await until(lambda: cluster.routers[1].stays)
 
 
 async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None:
@@ -97,7 +86,7 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
 
 
 async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 3600.0)
+    monkeypatch.setattr(timing, "LOWER_TERM_SECONDS", 3600.0)
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
         async with Client(cluster.router_addresses) as client:
@@ -107,7 +96,7 @@ async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monke
             told = sum(len(router.stays) for router in cluster.routers)
             await until(lambda: sum(len(router.stays) for router in cluster.routers) >= told + 4)
             assert client.route.term == 70, "it looked for a router that tells something else"
-            monkeypatch.setattr(routes_module, "_ACCEPT_LOWER_SECONDS", 0.5)
+            monkeypatch.setattr(timing, "LOWER_TERM_SECONDS", 0.5)
             await _route_has(client, 2)
             assert client.route.leader == cluster.leader.address
 
@@ -136,7 +125,7 @@ async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_whi
 
 
 async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
+    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
 
     async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"SSH-2.0-OpenSSH_9.2\r\n")

@@ -5,16 +5,15 @@ import gc
 import time
 from collections.abc import Iterator
 
-import grpc
 import pytest
 import uvloop
 
 from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import FULL_SECONDS, Cluster, Context, Master
 from tests.waiting import until
-from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable, links, routes
-from tinysns.client import session as session_module
+from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable, timing
 from tinysns.client.errors import UnknownOutcome
+from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
 from tinysns.wire.v1 import sns_pb2
 
@@ -42,7 +41,7 @@ async def test_writes_are_answered_with_what_came_of_them(client: Client) -> Non
 
 async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise, the next write would look like one from an expired session."""
-    monkeypatch.setattr(routes, "_LOOK_SECONDS", 0.02)
+    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 0.02)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         session = client.session()
         await session.login("ada")
@@ -57,27 +56,18 @@ async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.Mo
 
 async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """A master that lives and computes it is not asked again, and neither is the next one."""
-    asked, checked, go_on = list[str](), list[bool](), asyncio.Event()
-    make, answers = Master.List, links.answers
+    asked, make = list[str](), Master.List
 
     async def take_long(self: Master, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         asked.append(self.name)
-        await go_on.wait()
+        await until(lambda: self.health_checks >= 3)
         return await make(self, request, context)
 
-    async def look(channel: grpc.aio.Channel, _: float) -> bool:
-        checked.append(await answers(channel, 60.0))
-        if len(checked) == 3:
-            go_on.set()
-        return checked[-1]
-
     monkeypatch.setattr(Master, "List", take_long)
-    monkeypatch.setattr(links, "answers", look)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         await client.session().login("ada")
         monkeypatch.setattr(client, "_limits", Limits(deadline_seconds=60.0, try_seconds=0.02))
         assert (await client.list("ada")).users == ("ada",)
-    assert checked[:3] == [True] * 3
     assert len(asked) == 1
 
 
@@ -239,7 +229,7 @@ async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_
 
 
 async def test_an_unreferenced_session_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(session_module, "_REST_SECONDS", 0.05)
+    monkeypatch.setattr(timing, "IDLE_SESSION_SECONDS", 0.05)
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         for _ in range(10):
             await client.session().login("ada")

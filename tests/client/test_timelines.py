@@ -10,10 +10,10 @@ import pytest
 from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
-from tinysns.client import links as links_module
-from tinysns.client import routes as routes_module
+from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable, timing
 from tinysns.client.results import TimelinePost
+from tinysns.client.shared_timelines import SharedTimeline
+from tinysns.domain import pace
 
 
 async def _pair(session: Session) -> None:
@@ -84,7 +84,7 @@ async def _posts(client: Client, heartbeat_ms: int) -> AsyncGenerator[TimelinePo
 
 async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
     """The sockets of a dead process stay open for milliseconds; here, for ever."""
-    monkeypatch.setattr(links_module, "_FIRST_PAUSE_SECONDS", 3600.0)  # it is away until a router names it again
+    monkeypatch.setattr(timing, "DIAL_PAUSES_SECONDS", (3600.0, 3600.0))  # it is away until a router names it again
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         await cluster.met_by(client)
         session = client.session()
@@ -104,6 +104,7 @@ async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pyte
                 await posting
                 assert [p.text for p in await reading] == ["after"]
             assert dead.address not in client.connected
+            cluster.leader = dead  # the client needs a link to it again
             cluster.dead = []
             dead.resume()
             cluster.tell_routers()
@@ -125,32 +126,11 @@ async def test_death_of_all_routers_is_not_noticed() -> None:
 
 
 async def test_routes_come_from_the_next_router_after_one_dies(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes_module, "_LOOK_SECONDS", 3600.0)  # a death is noticed by itself
+    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 3600.0)  # a death is noticed by itself
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]) as client:
         await cluster.routers[0].kill()
         cluster.elect()
         await until(lambda: client.route.leader == cluster.leader.address)
-
-
-async def test_a_dead_master_is_tried_again_ever_more_seldom_and_connected_once_it_is_back(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    pauses, pause = list[float](), links_module.Link._pause
-
-    async def told(self: links_module.Link, seconds: float) -> bool:
-        pauses.append(seconds)
-        return await pause(self, seconds)
-
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        await client.session().login("ada")
-        victim = cluster.masters[2]
-        monkeypatch.setattr(links_module.Link, "_pause", told)
-        await victim.kill()
-        await until(lambda: len(pauses) >= 5)
-        for seconds, usual in zip(pauses, (0.05, 0.1, 0.2, 0.4, 0.8), strict=False):
-            assert 0.5 * usual <= seconds <= 1.5 * usual, "clients are spread"
-        await victim.start()
-        assert await client.history("ada", only=[victim.address]) == []
 
 
 async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
@@ -186,14 +166,17 @@ async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
-    async with aclosing(_posts(client, heartbeat_ms=400)) as posts:  # three of them are a silence
-        await anext(posts)
-        opened = [m.timelines for m in cluster.masters]  # one, unless its first message took long
+    async with aclosing(client.timeline("bob")) as posts:
+        positions = [(await anext(posts)).position]
+        opened = [m.timelines for m in cluster.masters]  # one, unless the machine stood still
         await asyncio.sleep(1.5)  # it reads what it has got
-        assert sum(m.sent for m in cluster.masters) <= 150 * sum(opened)
+        calls = [call for link in client._masters.connected() for call in link.calls]
+        unread = [len(call._unread) for call in calls if isinstance(call, SharedTimeline)]
+        assert max(unread, default=0) <= 2, "the client holds 150 posts at most, and drops what was on the way"
+        assert sum(m.sent for m in cluster.masters) <= 300 * sum(opened)
         assert [m.timelines for m in cluster.masters] == opened
-        for _ in range(599):
-            await anext(posts)
+        positions += [(await anext(posts)).position for _ in range(599)]
+    assert positions == [post.position for post in cluster.model.posts]
 
 
 async def test_readers_get_an_error_when_the_client_closes(cluster: Cluster) -> None:

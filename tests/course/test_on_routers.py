@@ -12,7 +12,7 @@ from tests.course.clients import CourseClient
 from tests.router.support import Router, report, running
 from tests.service.support import fails
 from tests.waiting import until
-from tinysns.client import Session, links, timeline
+from tinysns.client import Session
 from tinysns.client.shared_timelines import SharedTimeline
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
@@ -42,12 +42,13 @@ async def router(
 ) -> AsyncIterator[Router]:
     """A router that is connected to all masters."""
     monkeypatch.setattr(proxy, "_TRY_SECONDS", try_seconds)
+    monkeypatch.setattr(proxy, "_ANSWER_SECONDS", try_seconds)
     addresses = [master.address for master in cluster.masters]
     async with running(addresses, routers=(), hold_seconds=HOLD_SECONDS, **settings) as router:
         for rank in (1, 2, 3):
             report(router.routing, rank)
         await router.proxy.connect()
-        await until(lambda: all(map(router.proxy._masters.ready, addresses)))
+        await until(lambda: len(router.proxy._masters.connected()) == len(addresses))
         yield router
 
 
@@ -112,13 +113,7 @@ async def test_a_call_goes_on_when_its_master_dies(cluster: Cluster, client: Cou
 
 
 @impatient
-async def test_a_master_that_hangs_costs_a_try_and_no_call(
-    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def silent(*_: object) -> bool:
-        return False
-
-    monkeypatch.setattr(links, "answers", silent)
+async def test_a_master_that_hangs_costs_a_try_and_no_call(cluster: Cluster, client: CourseClient) -> None:
     cluster.masters[0].hang()
     assert await client.ask("Login", "new") == NEW
     await client.call("List", "ann")
@@ -129,7 +124,6 @@ async def test_a_read_that_takes_long_is_made_once(
 ) -> None:
     """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
     monkeypatch.setattr(proxy, "_READ_SECONDS", 0.02)
-    monkeypatch.setattr(links, "_ALIVE_SECONDS", 60.0)  # it lives, however slow this machine is
     first = cluster.masters[0]
     first.answers_reads.clear()
     reading = client.call("List", "ann")
@@ -183,12 +177,15 @@ async def test_nothing_goes_on_for_a_call_that_is_over(cluster: Cluster, router:
 
 
 @pytest.mark.parametrize("settings", [{"single_login": True}])
-async def test_a_single_login_is_decided_by_the_master_that_leads(cluster: Cluster, client: CourseClient) -> None:
-    first, second, _ = cluster.masters
-    second.reading.add("ann")
-    assert await client.ask("Login", "ann") == KNOWN.format("ann")
-    first.reading.add("ann")
-    assert await client.ask("Login", "ann") == "Invalid Username"
+async def test_a_single_login_is_refused_on_whichever_master_its_user_reads(
+    cluster: Cluster, client: CourseClient
+) -> None:
+    for master in cluster.masters:
+        assert await client.ask("Login", "ann") == KNOWN.format("ann")
+        master.reading.add("ann")
+        assert await client.ask("Login", "ann") == "Invalid Username"
+        master.reading.clear()
+    cluster.leader.reading.add("ann")
     cluster.is_older = True
     assert await client.ask("Login", "ann") == KNOWN.format("ann"), "a master of an older release cannot tell"
 
@@ -267,10 +264,7 @@ async def test_a_client_that_does_not_read_stops_its_master_and_nobody_else(
     assert opened > 2, "the slow one's was closed meanwhile, and went on from its cursor"
 
 
-async def test_a_long_backlog_does_not_close_the_timeline_of_who_reads_it(
-    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timeline, "_SILENT_HEARTBEATS", 300)  # a busy machine is slow, and that is no silence
+async def test_a_long_backlog_does_not_close_its_timeline(cluster: Cluster, client: CourseClient) -> None:
     texts = [f"{n}".ljust(60 * KIB, "x") for n in range(20)]
     cluster.write(Post("ann", tuple(texts)))
     async with client.timeline("reader") as reader:
@@ -311,8 +305,8 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     waits = router.proxy._waits
     waits._after_seconds = 0.0
     async with client.timeline("ann") as ann:
-        await until(lambda: waits._long)
         await cluster.kill_masters()
+        await until(lambda: waits._long)
         await ann.say("one\n", "two\n")
         streams = router.gateway.streams
         await until(lambda: streams._room.held_bytes == len("one\ntwo\n"))
@@ -360,6 +354,15 @@ async def test_a_session_that_is_forgotten_loses_no_post(cluster: Cluster, clien
             cluster.faults = {}
             await until(lambda n=n: len(cluster.posted) == n + 1)
     assert cluster.posted == [f"{n}\n" for n in range(6)]
+
+
+async def test_the_readers_of_a_lost_master_spread_over_the_others(cluster: Cluster, client: CourseClient) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        readers = [await stack.enter_async_context(client.timeline("reader")) for _ in range(6)]
+        await cluster.leader.kill()
+        cluster.write(Post("ann", ("after",)))
+        assert [await reader.read(1) for reader in readers] == [["after"]] * 6
+    assert [master.timelines for master in cluster.masters] == [6, 3, 3]
 
 
 @pytest.mark.parametrize("settings", [{"policy": "balanced"}])

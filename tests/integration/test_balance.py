@@ -15,7 +15,7 @@ import grpc
 import pytest
 
 from tests.integration.course_clients import SNS, User
-from tinysns.client import Limits, masters
+from tinysns.client import Limits, timing
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
@@ -140,7 +140,7 @@ async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: LocalC
 @pytest.mark.parametrize("clients", [1, 20])
 async def test_clients_of_ours_at_once(balanced: LocalCluster, monkeypatch: pytest.MonkeyPatch, clients: int) -> None:
     # A busy machine connects to one master long before the others; then a client would begin with what it has.
-    monkeypatch.setattr(masters, "_ADVANTAGE_SECONDS", 60.0)
+    monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)
     patient = Limits(deadline_seconds=120.0, connect_seconds=120.0, try_seconds=60.0)
     async with raw_clients(balanced), AsyncExitStack() as stack:
         ours = [balanced.client(patient) for _ in range(clients)]

@@ -50,7 +50,7 @@ async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
     leader = await service.leader()
     writes, marked = pipeline(tag, kind)
     async with client_through(service, through, leader) as client, Doom(service, leader, point, marked) as doom:
-        await until(lambda: len(client.connected) == len(service.names))  # or it begins where it was connected first
+        await until(lambda: client.route.primary in client.connected)  # or it begins where it was connected first
         session, first_asked = client.session(), client.route.order[0]
         answers = await send_all(session, writes)
         death = await doom.came()

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from tests.router.support import new_routing, report
+from tinysns.domain import pace
 from tinysns.router.policy import available, balanced
 from tinysns.router.reports import MOST_LOST_PEERS, ReportRejected
 from tinysns.runtime.settings import Tls
@@ -79,6 +80,55 @@ async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None
         told = await waiting
         assert (told.primary, list(told.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
     assert not routing._watching
+
+
+async def test_under_balanced_one_change_causes_one_route() -> None:
+    routing = new_routing(8, policy="balanced")
+    for rank in range(1, 9):
+        report(routing, rank)
+    async with contextlib.aclosing(routing.routes()) as routes:
+        await anext(routes)
+        second = asyncio.create_task(anext(routes))
+        await asyncio.sleep(0)
+        assert not second.done()
+        report(routing, 2, leader=2, term=2)
+        assert (await second).term == 2
+
+
+async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_of_clients(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 0.03)
+    routing = new_routing(1)
+    async with contextlib.AsyncExitStack() as stack:
+        routes = await stack.enter_async_context(contextlib.aclosing(routing.routes(heartbeats=True)))
+        assert await anext(routes) == pb.Route(clients=1, heartbeat_ms=30), "also while no master is known"
+        report(routing, 1)
+        assert [(await anext(routes)).primary for _ in range(3)] == ["10.0.0.1:3011"] * 3
+        for _ in range(999):
+            await anext(await stack.enter_async_context(contextlib.aclosing(routing.routes())))
+        last = await anext(routes)
+        assert (last.clients, last.heartbeat_ms) == (1_000, 1_000 * 1_000 // pace.CLIENTS_PER_SECOND)
+
+
+async def test_a_crowd_gets_a_death_at_once_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
+    monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)
+    routing = new_routing(3)
+    for rank in (1, 2, 3):
+        report(routing, rank)
+    async with contextlib.aclosing(routing.routes()) as routes:
+        await anext(routes)
+        waiting = asyncio.create_task(anext(routes))
+        report(routing, 2, leader=2, term=2, lost="h1")
+        await asyncio.sleep(0.01)
+        assert not waiting.done()
+        monkeypatch.setattr(pace, "failover_seconds", lambda _: 0.01)
+        report(routing, 3, leader=2, term=2, lost="h1")
+        route = await waiting
+        assert (route.term, route.dead) == (2, ["10.0.0.1:3011"])
+        report(routing, 3, leader=3, term=3, lost="h1")
+        assert (await anext(routes)).term == 3
 
 
 def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master() -> None:

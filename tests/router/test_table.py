@@ -107,6 +107,14 @@ def test_a_router_that_slept_does_not_blame_the_masters(router: Router) -> None:
     assert router.connected == ["a1", "a2", "a3"]
 
 
+def test_the_death_of_a_master_is_a_change_even_if_this_router_has_lost_it_first(router: Router) -> None:
+    router.table.ended("a3", 3)
+    before = router.changes
+    for host in (1, 2):
+        router.receive(host, leader=1, term=5, lost="h3")
+    assert router.changes > before
+
+
 def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(router: Router) -> None:
     router.receive(2, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1", "one link may break"

@@ -165,12 +165,12 @@ async def test_a_message_that_is_longer_than_any_of_ours_ends_its_call() -> None
 
 
 async def test_connections_beyond_the_limit_of_a_port_end_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """However many come, they leave descriptors for the log: here of 24 an eighth for each port."""
-    monkeypatch.setattr(resource, "getrlimit", lambda _: (24, 24))
+    """However many come, they leave descriptors for the log: here two ports share three quarters of 8."""
+    monkeypatch.setattr(resource, "getrlimit", lambda _: (8, 8))
     ports = free_ports(2)
     server = Server()
-    monkeypatch.undo()
     await server.start([f"127.0.0.1:{port}" for port in ports], ())
+    monkeypatch.undo()
 
     async def is_let_in(port: int) -> bool:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)

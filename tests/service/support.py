@@ -25,6 +25,7 @@ from tinysns.rpc.failures import info
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
+from tinysns.service.opening import read_opening
 from tinysns.service.services import Services
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
@@ -341,11 +342,11 @@ async def fails(call: grpc.aio.Call, code: str, details: str = "") -> tuple[str,
 
 
 def delay_backlogs(master: Member) -> threading.Event:
-    """Let each read of the newest posts wait for a moment, or until the returned event is set."""
+    """Let each opening of a timeline wait for a moment, or until the returned event is set."""
     over, run = threading.Event(), master.services.reads.run
 
     async def late(query: Callable[..., object], *arguments: object) -> object:
-        if query in (Reader.newest, Reader.start_of_newest):
+        if query is read_opening:
             await asyncio.to_thread(over.wait, 0.3)
         return await run(query, *arguments)
 

@@ -15,6 +15,7 @@ from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcom
 from tinysns.service import audience, fanout
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
+from tinysns.service.opening import Start, read_opening
 from tinysns.service.queries import Queries
 from tinysns.service.timelines import Timeline, Timelines
 from tinysns.storage.reader import Page, Reader
@@ -40,11 +41,13 @@ class GatedReads(Queries):
         self.held_back = 0
         self.under_way = 0
         self.stale: list[Page] = []  # are answered first
-        self.gated = {Reader.following, Reader.timeline}
+        self.gated = {read_opening, Reader.timeline}
         self.asked: list[object] = []
+        self.authors_read = 0
 
     async def run(self, query: Callable[..., T], *arguments: object) -> T:
         self.asked.append(query)
+        self.authors_read += query is read_opening and arguments[-1]
         if query is Reader.timeline and self.stale:
             return self.stale.pop(0)
         read = super().run(query, *arguments)
@@ -67,7 +70,7 @@ class World:
         self.reader = Reader(self.state)
         self.hub = Hub()
         self.reads = GatedReads(self.reader)
-        self.timelines = Timelines(self.hub, self.reads, Counters())
+        self.timelines = Timelines(self.hub, self.reads, Counters(), 60.0)
         self.number = 0
         self.unheard: list[Effect] = []
 
@@ -120,7 +123,7 @@ class Shown:
         self._task = asyncio.create_task(self._read(self._timeline))
 
     async def _read(self, timeline: Timeline) -> None:
-        await timeline.open()
+        await timeline.open(Start())
         async for group in timeline.groups():
             self.texts += [post.text for batch in group for post in batch.posts]
 
@@ -228,7 +231,6 @@ async def test_all_timelines_of_a_name_end_when_somebody_registers_it(world: Wor
 async def test_who_was_let_in_by_a_view_from_before_the_registration_is_let_go(
     world: World, shown: Shown, by: str
 ) -> None:
-    world.reads.gated.add(Reader.token_of)
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
@@ -238,12 +240,39 @@ async def test_who_was_let_in_by_a_view_from_before_the_registration_is_let_go(
 
 
 async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(world: World, shown: Shown) -> None:
+    world.reads.open.clear()
+    shown.start()
+    await until(lambda: world.reads.held_back)
     world.do(Post("ann", ("one",)))
     world.reads.stale = [Page(1, ()), Page(2, ())]
-    shown.start()
+    world.reads.open.set()
     await shown.ends_with("one")
     world.do(Post("ann", ("two",)))
     assert await shown.ends_with("two") == ["one", "two"]
+
+
+@pytest.mark.parametrize(
+    ("meanwhile", "queries", "texts"),
+    [
+        ([], 1, []),
+        ([Post("bob", ("not followed",)), Follow("bob", "ann")], 1, []),
+        ([Post("ann", ("followed",))], 2, ["followed"]),
+        ([Follow("reader", "bob"), Post("bob", ("briefly",)), Unfollow("reader", "bob")], 2, ["briefly"]),
+    ],
+)
+async def test_an_opening_needs_a_second_query_only_if_a_write_during_the_first_concerns_its_reader(
+    world: World, shown: Shown, meanwhile: list[Write], queries: int, texts: list[str]
+) -> None:
+    world.do(Post("ann", ("old",)))
+    world.reads.open.clear()
+    shown.start()
+    await until(lambda: world.reads.held_back)
+    world.do(*meanwhile)
+    world.reads.open.set()
+    await shown.ends_with("old")
+    world.do(Post("ann", ("end",)))
+    assert await shown.ends_with("end") == ["old", *texts, "end"]
+    assert len(world.reads.asked) == queries
 
 
 async def test_a_retried_follow_does_not_follow_again(world: World, shown: Shown) -> None:
@@ -305,7 +334,7 @@ async def test_timelines_of_one_user_share_whom_it_follows_and_each_shows_all(wo
         world.do(Follow("reader", "bob"), Post("bob", ("to both",)))
         assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
         await other.stop()
-    assert world.reads.asked.count(Reader.following) == 1
+    assert world.reads.authors_read == 1
     world.do(Post("ann", ("to one",)))
     assert await shown.ends_with("to one") == ["to both", "to one"]
 

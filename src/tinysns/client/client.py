@@ -41,7 +41,7 @@ from tinysns.wire.v1 import sns_pb2
 
 
 class Client(Pages):
-    """A client of the service, with a connection to each master. Use it on one event loop only.
+    """A client of the service, with connections to a router and two masters. Use it on one event loop only.
 
     `routers`: literal "address:port" of one or more routers. One that answers is enough, because it names the others.
     `ca`: file with the service's CA certificate. It turns TLS on, so `routers` must be TLS ports.
@@ -66,7 +66,7 @@ class Client(Pages):
         self._tasks = Tasks(self._crashed)
         self._masters = Masters(self._tasks, self._limits.try_seconds, opener_for_clients(ca, MASTER, token))
         to_router = opener_for_clients(ca, ROUTER)
-        self._routes = Routes(routers, self._tasks, self._masters.set_route, self._masters.note_log_index, to_router)
+        self._routes = Routes(routers, self._tasks, self._masters.set_route, to_router)
         self._waits = Waits(on_wait, self._limits.notice_seconds)
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._entered = False
@@ -77,11 +77,11 @@ class Client(Pages):
         try:
             with self._waits.waiting("the connection to the service"):
                 await self._routes.find(self._limits.connect_seconds)
+            self._tasks.start("watch the route", self._routes.watch())
             await self._masters.connect(self._limits.try_seconds)
         except BaseException:  # even after a cancellation, no task may keep running
             await self._tasks.stop()
             raise
-        self._tasks.start("watch the route", self._routes.watch())
         self._entered = self._ever_entered = True
         return self
 
@@ -105,7 +105,7 @@ class Client(Pages):
     @property
     def connected(self) -> tuple[str, ...]:
         """The addresses of the masters to which this client is connected."""
-        return tuple(address for address in self._masters.order if self._masters.ready(address))
+        return tuple(link.address for link in self._masters.connected())
 
     def session(self, window: int = SESSION_WINDOW) -> Session:
         """Return a new session. It ends with the client, or when nothing refers to it.
@@ -139,7 +139,7 @@ class Client(Pages):
         Raise Definite for an unknown user, and CursorAhead for a position that this cluster has not reached: start
         again from 0.
         """
-        async with aclosing(self.timeline_batches(user, after_position, only=only)) as batches:
+        async with aclosing(self._batches(user, after_position, only)) as batches:
             async for batch in batches:
                 for post in batch:
                     yield post
@@ -149,9 +149,10 @@ class Client(Pages):
     ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `timeline` in batches as they arrive, which is faster.
 
-        An empty batch means that there are no more posts at the moment.
+        An empty batch means that there are no more posts at the moment. One comes after each `heartbeat_ms` without
+        posts; 0: never.
         """
-        return self._batches(user, after_position, only, heartbeat_ms)
+        return self._batches(user, after_position, only, idle_ms=heartbeat_ms)
 
     async def history(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
@@ -170,9 +171,7 @@ class Client(Pages):
     ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
-        reading = self._batches(
-            user, after_position, only, HEARTBEAT_MS, until_now=True, newest=newest, waiting=waiting
-        )
+        reading = self._batches(user, after_position, only, until_now=True, newest=newest, waiting=waiting)
         async with aclosing(reading) as batches:
             while True:
                 try:
@@ -190,19 +189,19 @@ class Client(Pages):
         user: str,
         after_position: int,
         only: Sequence[str],
-        heartbeat_ms: int,
         *,
+        idle_ms: int | None = None,
         until_now: bool = False,
         newest: int = 0,
         waiting: Waiting | None = None,
     ) -> AsyncGenerator[list[TimelinePost]]:
         self._check_entered()
         _check_name(user)
-        request = sns_pb2.TimelineRequest(
-            user=user, after_position=after_position, heartbeat_ms=heartbeat_ms, until_now=until_now, newest=newest
-        )
+        request = sns_pb2.TimelineRequest(user=user, after_position=after_position, until_now=until_now, newest=newest)
+        request.heartbeat_ms = HEARTBEAT_MS if idle_ms is None else idle_ms  # only older masters use it
+        idle_seconds = idle_ms / 1000 if idle_ms else None
         with waiting or self._waiting_for(user) as waiting:
-            async with aclosing(batches_of(self._masters, waiting, request, only)) as batches:
+            async with aclosing(batches_of(self._masters, waiting, request, only, idle_seconds)) as batches:
                 async for batch in batches:
                     yield batch
 

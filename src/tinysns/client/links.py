@@ -1,194 +1,157 @@
-"""Keep a channel to each master connected, so that a retry need not connect first.
+"""One connection to a master, from its start until it is lost.
 
-gRPC alone is too slow for this. It waits at least 100 ms before it reconnects. If a process is stopped, gRPC shows its
-channel as ready for seconds. A link therefore replaces failed channels itself, and sends health checks when a master is
-silent.
+gRPC would reconnect by itself, but it waits at least 100 ms. If a process is stopped, gRPC shows its channel as ready
+for a minute. So a link ends at the first failure or silence, and masters.py opens the next one.
 """
 
 import asyncio
-import contextlib
-import random
-from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Protocol, TypeVar
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager
+from typing import Protocol
 
 import grpc
 from grpc import ChannelConnectivity
 
-from tinysns.client import calls
+from tinysns.client import calls, timing
+from tinysns.client.backoff import turn_in_crowd
 from tinysns.client.shared_timelines import SharedTimelines
-from tinysns.rpc.channels import Opener
+from tinysns.client.watchdog import Watchdog
+from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
+from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
-T = TypeVar("T")
 
-# Pause before a reconnect. A lost master is not back sooner, and the failover needs the processor during this time.
-_FIRST_PAUSE_SECONDS = 0.05
-_LONGEST_PAUSE_SECONDS = 2.0
-_ALIVE_SECONDS = 0.5  # timeout of a health check during a long read
-
-
-def spread(seconds: float) -> float:
-    """Return `seconds` with random jitter, so that clients do not all reconnect at the same moment."""
-    return seconds * random.uniform(0.5, 1.5)
-
-
-def cancelled_from_outside() -> bool:
-    """Return whether this task was cancelled. A CancelledError can also come from a call whose channel was closed."""
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
-
-
-async def answers(channel: grpc.aio.Channel, seconds: float) -> bool:
-    """Return whether the process at the other end is alive. A stopped one keeps its connections open, but is silent."""
-    try:
-        await calls.health(channel)(b"", timeout=seconds)
-    except grpc.aio.AioRpcError as e:
-        # Any other error is a reply, or a connection error that the state of the channel shows as well.
-        return e.code() is not grpc.StatusCode.DEADLINE_EXCEEDED
-    return True
-
-
-async def answer_of(call: Awaitable[T], link: "Link", seconds: float) -> T:
-    """Return the result of a long read. Wait as long as the master answers a health check every `seconds`.
-
-    Another master would need the same time. Raise TimeoutError if a health check fails, and the errors of the call.
-    """
-    answer = asyncio.ensure_future(call)
-    try:
-        while not (await asyncio.wait({answer}, timeout=seconds))[0]:
-            if not await answers(link.channel, _ALIVE_SECONDS):
-                raise TimeoutError
-        return answer.result()
-    finally:
-        answer.cancel()
-
-
-class TimelineCall(Protocol):
-    """The part of a timeline's call that its reader uses. Timelines on a shared stream have it as well."""
-
-    def __aiter__(self) -> AsyncIterator[Posts]: ...
+class Cancellable(Protocol):
     def cancel(self) -> bool: ...
 
 
-class Link:
-    """The channel to one master.
+class TimelineCall(Cancellable, Protocol):
+    """The part of a timeline's call that its reader uses. Timelines on a shared stream have it as well."""
 
-    `on_change`: called when `ready` changes.
-    `answer_seconds`: timeout of a health check.
-    `shares`: carry all timelines on one stream, for processes that have thousands.
-    `give_up`: called when the link could not connect for some seconds. Returns whether to end it.
+    def __aiter__(self) -> AsyncIterator[Posts]: ...
+
+
+class Link:
+    """The channel to one master. It connects at once.
+
+    `on_change`: called with this link when it becomes `ready`, and when it is `over`.
+    Watchdog describes the last three parameters.
     """
 
     def __init__(
         self,
         address: str,
-        on_change: Callable[[], None],
+        channel: grpc.aio.Channel,
+        tasks: Tasks,
+        on_change: Callable[["Link"], None],
         answer_seconds: float,
-        open_channel: Opener,
-        shares: bool,
-        give_up: Callable[["Link"], bool],
+        crowd_seconds: Callable[[], float],
+        timeout_factor: int,
     ) -> None:
-        self.address = address
+        self.address, self.channel = address, channel
         self.ready = False
+        self.has_worked = False
+        """whether it was connected, and did not end in silence before any message"""
         self.timelines = 0  # number of open ones
-        self.calls = set[grpc.aio.Call | TimelineCall]()  # streams, which `lost` cancels
-        self.channel = open_channel(address)
-        self._open_channel = open_channel
-        self._shares = shares
+        self.calls = set[Cancellable]()  # all open ones, which `lose` cancels
+        self._loop = asyncio.get_running_loop()
+        self.used_at = self._loop.time()
+        """when it was opened, or when its last call ended"""
+        self._tasks, self._on_change, self._crowd_seconds = tasks, on_change, crowd_seconds
+        self._ended = asyncio.Event()
         self._shared: SharedTimelines | None = None
-        self._on_change, self._give_up = on_change, give_up
-        self._answer_seconds = answer_seconds
-        self._lost = False
-        self._probe_wanted = asyncio.Event()
-        self._woken = asyncio.Event()
+        self._watchdog = Watchdog(
+            channel, self._ask, MASTER_HEARTBEAT_SECONDS, answer_seconds, crowd_seconds, timeout_factor
+        )
+        self._following = tasks.start(f"link to {address}", self._follow())
+        self._watching = tasks.start(f"watchdog of {address}", self._watch())
+        tasks.start(f"channel to {address}", self._close_at_end())
 
-    def timeline(self, request: TimelineRequest) -> TimelineCall:
-        if self._shares:
-            if self._shared is None or self._shared.over or self._shared.channel is not self.channel:
-                self._shared = SharedTimelines(self.channel)
-            if not self._shared.unknown:
-                return self._shared.open(request)
-        return calls.timeline(self.channel)(request)
+    @property
+    def over(self) -> bool:
+        return self._ended.is_set()
 
-    def lost(self) -> None:
-        """End all streams at once, because routers report this master as dead. Its sockets may stay open."""
-        self._lost = True
-        self._probe_wanted.set()
-        self._set_ready(False)
+    @contextmanager
+    def carrying(self, call: Cancellable) -> Iterator[None]:
+        """Cancel the call if the master is lost, and at the end of the block."""
+        self.calls.add(call)
+        try:
+            yield
+        finally:
+            call.cancel()
+            self.calls.discard(call)
+            self.used_at = self._loop.time()
+
+    @contextmanager
+    def timeline(self, request: TimelineRequest, idle_seconds: float | None) -> Iterator[TimelineCall]:
+        """Open a timeline, and watch the master until the end of the block. SharedTimeline describes `idle_seconds`.
+
+        A history gets a call of its own. It is read in one go, so gRPC's flow control should set its pace.
+        """
+        shared = None if request.until_now else self.shared_timelines()
+        call: TimelineCall
+        if shared is None or shared.unknown:
+            call = calls.timeline(self.channel)(request)
+        else:
+            call = shared.open(request, idle_seconds)
+        self.timelines += 1
+        self._watchdog.watch(True)
+        try:
+            with self.carrying(call):
+                yield call
+        finally:
+            self.timelines -= 1
+            self._watchdog.watch(self.timelines > 0)
+
+    def shared_timelines(self) -> SharedTimelines:
+        """Return the stream of all timelines. Open it if there is none."""
+        if self._shared is None or self._shared.over:
+            self._shared = SharedTimelines(self.channel, self._tasks, self._watchdog.note_message)
+        return self._shared
+
+    def probe(self) -> None:
+        """Check that the master still runs, and end the link otherwise. Call this when an answer is late."""
+        self._watchdog.probe()
+
+    def lose(self) -> None:
+        """End the link and its calls at once. The master is silent or reported dead, so its sockets may stay open."""
+        self._end()
+        if self._shared is not None:
+            self._shared.cancel()
         for call in tuple(self.calls):
             call.cancel()
 
-    def probe(self) -> None:
-        """Check the health of the master, and replace the channel if there is no reply. Call this after a timeout."""
-        self._probe_wanted.set()
+    def _end(self) -> None:
+        if not self.over:
+            self.ready = False
+            self._ended.set()
+            self._following.cancel()
+            self._watching.cancel()
+            self._on_change(self)
 
-    def wake(self) -> None:
-        """Reconnect without further delay, because the master may be back."""
-        self._woken.set()
+    async def _follow(self) -> None:
+        state = self.channel.get_state(try_to_connect=True)
+        while state in (ChannelConnectivity.IDLE, ChannelConnectivity.CONNECTING):
+            await self.channel.wait_for_state_change(state)
+            state = self.channel.get_state(try_to_connect=True)
+        if state is ChannelConnectivity.READY:
+            self.ready = self.has_worked = True
+            self._on_change(self)
+            await self.channel.wait_for_state_change(state)
+        self._end()  # the calls end by themselves, with their reasons
 
-    async def keep(self) -> None:
-        """Keep the channel connected, until `give_up` ends the link."""
-        pause_seconds = _FIRST_PAUSE_SECONDS
+    async def _watch(self) -> None:
+        await self._watchdog.silence()
+        self.has_worked = self._watchdog.messages > 0
+        self.lose()
+
+    async def _close_at_end(self) -> None:
         try:
-            while True:
-                if await self._follow(self.channel):
-                    pause_seconds = _FIRST_PAUSE_SECONDS
-                self._set_ready(False)
-                woken = await self._pause(spread(pause_seconds))
-                await self.channel.close()
-                if woken:
-                    pause_seconds = _FIRST_PAUSE_SECONDS
-                elif pause_seconds < _LONGEST_PAUSE_SECONDS:
-                    pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
-                elif self._give_up(self):
-                    return
-                self.channel = self._open_channel(self.address)
+            await self._ended.wait()
+            if self.has_worked:  # otherwise, gRPC would go on dialing
+                await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._crowd_seconds()))
         finally:
-            self._set_ready(False)
             await self.channel.close()
 
-    async def _follow(self, channel: grpc.aio.Channel) -> bool:
-        """Follow the state of the channel until it is lost. Return whether it was ever ready."""
-        self._lost = False
-        self._probe_wanted.clear()
-        while True:
-            state = channel.get_state(try_to_connect=True)
-            if self.ready and state is not ChannelConnectivity.READY:
-                return True
-            if state in (ChannelConnectivity.TRANSIENT_FAILURE, ChannelConnectivity.SHUTDOWN):
-                return False
-            self._set_ready(state is ChannelConnectivity.READY)
-            if not await self._unchanged_and_alive(channel, state):
-                return self.ready or self._lost
-
-    async def _unchanged_and_alive(self, channel: grpc.aio.Channel, state: ChannelConnectivity) -> bool:
-        """Wait for the next state of the channel. Return False if the master is lost or fails a health check."""
-        change = asyncio.ensure_future(channel.wait_for_state_change(state))
-        probe = asyncio.ensure_future(self._probe_wanted.wait())
-        try:
-            while True:
-                await asyncio.wait((change, probe), return_when=asyncio.FIRST_COMPLETED)
-                if self._lost:
-                    return False
-                if change.done():
-                    return True
-                self._probe_wanted.clear()
-                if state is ChannelConnectivity.READY and not await answers(channel, self._answer_seconds):
-                    return False
-                probe = asyncio.ensure_future(self._probe_wanted.wait())
-        finally:
-            change.cancel()
-            probe.cancel()
-
-    async def _pause(self, seconds: float) -> bool:
-        """Wait, and return whether `wake` ended the pause."""
-        self._woken.clear()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._woken.wait()
-        return self._woken.is_set()
-
-    def _set_ready(self, ready: bool) -> None:
-        if ready != self.ready:
-            self.ready = ready
-            self._on_change()
+    async def _ask(self) -> None:
+        await calls.health(self.channel)(b"")

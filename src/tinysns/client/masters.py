@@ -1,29 +1,35 @@
-"""Keep links to all masters, and choose the master for each call."""
+"""Keep links to two masters, and choose the master for each call.
+
+One link goes to the first master of the route. The other is a spare, so that a failover need not connect first. Few
+clients all take the next in line, which usually becomes the leader. In a crowd, each client takes a random one: the
+readers of a lost master then spread over the others. Further links are opened when calls need them, and closed when
+they are idle.
+"""
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Sequence
+import random
+from collections import defaultdict
+from collections.abc import Callable, Collection, Sequence
 
+from tinysns.client import timing
+from tinysns.client.backoff import Backoff, turn_in_crowd
 from tinysns.client.errors import Definite
 from tinysns.client.links import Link
 from tinysns.client.routes import Route
+from tinysns.client.watchdog import answer_seconds
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
 
-_LOOK_AGAIN_SECONDS = 0.2
-_ADVANTAGE_SECONDS = 0.02  # how long `connect` still waits for the preferred masters when another one is ready
+LINKS = 2
 
 
 class Masters:
-    """Links to all masters that a route has named.
+    """All masters that a route has named. One that the newest route leaves out may be alive, and is tried last.
 
-    A master that is missing from the newest route may still be alive. It is tried last, and dropped when it cannot be
-    reached.
-
-    `answer_seconds`: timeout of a health check.
+    `answer_seconds`: how long a master may take to connect, or to answer a health check.
     `to_master`: opens a channel to a master.
-    `primary`: returns the master for a new timeline under the policy `balanced`. Without it, the client chooses one.
-    `shares`: carry all timelines to a master on one stream.
+    `primary`: only in routers, which keep links to all masters. Returns the master for a new timeline.
     """
 
     def __init__(
@@ -32,40 +38,42 @@ class Masters:
         answer_seconds: float,
         to_master: Opener = open_channel,
         primary: Callable[[], str] | None = None,
-        shares: bool = False,
     ) -> None:
         self._tasks = tasks
         self._answer_seconds = answer_seconds
         self._to_master = to_master
         self._primary = primary
-        self._shares = shares
-        self._links: dict[str, Link] = {}
+        self._links: dict[str, Link] = {}  # connected or connecting
+        self._backoffs = defaultdict[str, Backoff](lambda: Backoff(timing.DIAL_PAUSES_SECONDS))
+        self._paused: dict[str, asyncio.TimerHandle] = {}  # masters that are not dialed until their timer ends
+        self._reads_timelines = False
         self._listeners: set[Callable[[], None]] = set()
         self._changed = asyncio.Event()
         self._left = ""
+        self.order: tuple[str, ...] = ()
+        """The addresses of all masters, in the order in which to try them."""
         self.route = Route()
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
 
     def set_route(self, route: Route) -> None:
-        """Use this route. End the streams to masters that it reports as dead, and connect to all that it names."""
-        died = set(route.dead) - set(self.route.dead)
-        self.route = route
+        """Use this route. End the links to masters that it reports as dead."""
+        before, self.route = self.route, route
         self.note_log_index(route.log_index)
-        for address in died & self._links.keys():
-            self._links[address].lost()
-        for address in route.order:
-            if link := self._links.get(address):
-                link.wake()
-            else:
-                link = Link(address, self._notify, self._answer_seconds, self._to_master, self._shares, self._drop_link)
-                self._links[address] = link
-                self._tasks.start(f"link {address}", link.keep())
+        if route == before:
+            return
+        self.order = tuple(dict.fromkeys((*route.order, *self.order)))
+        for address in self._paused.keys() & route.order:  # it may be back
+            self._paused.pop(address).cancel()
+        for address in (set(route.dead) - set(before.dead)) & self._links.keys():
+            self._links[address].lose()
         self._notify()
 
     def leave(self, sentence: str) -> None:
-        """Make pending and later calls of `pick` raise Definite with this sentence, because the links end."""
+        """Make pending and later calls of `pick` raise Definite with this sentence, and end all links."""
         self._left = sentence
+        for link in tuple(self._links.values()):
+            link.lose()
         self._notify()
 
     def note_log_index(self, log_index: int) -> None:
@@ -80,141 +88,176 @@ class Masters:
         self._listeners.discard(listener)
 
     @property
-    def order(self) -> tuple[str, ...]:
-        """The addresses of all masters, in the order in which to try them."""
-        return tuple(dict.fromkeys((*self.route.order, *self._links)))
-
-    @property
     def leader(self) -> Link | None:
         """The link to the leader, if the link is ready and the policy sends clients to the leader."""
         link = self._links.get(self.route.leader) if self.route.follows_leader else None
         return link if link and link.ready else None
 
-    def ready(self, address: str) -> bool:
-        """Return whether the link to this master is connected."""
-        return address in self._links and self._links[address].ready
+    def connected(self, only: Collection[str] = ()) -> list[Link]:
+        """Return the links that are ready, in the order in which to try them. `only`: choose from these masters."""
+        return [link for a in self._among(only) if (link := self._links.get(a)) and link.ready]
 
     @property
     def problem(self) -> str:
         """The reason why no master can be reached; empty if one can."""
-        if any(link.ready for link in self._links.values()):
+        if self.connected():
             return ""
         named = ", ".join(self.order)
         return f"cannot connect to any master that the routers name: {named}" if named else "no master is known"
 
-    async def connect(self, seconds: float) -> None:
-        """Wait up to `seconds` for the first master of the route. Otherwise, the first calls go to the fastest one.
+    # -- choosing a master ---------------------------------------------------------------------------------------------
 
-        Under the policy `balanced`, wait for all masters of the route, so that the first timelines are spread.
+    async def pick(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
+        """Return the first link that is ready, and if possible not in `avoid`. Wait while there is none."""
+        return (await self._candidates(avoid, only))[0]
+
+    async def pick_for_timeline(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
+        """Return the link for a timeline. Wait while no master is connected.
+
+        After a failure, and always under the policy `balanced`, choose the master with the fewest timelines of this
+        client. Routers balance clients, and do not know how many timelines each client has.
         """
-        loop, others_ready = asyncio.get_running_loop(), False
-        wanted = self.route.order if self.balanced else self.route.order[:1]
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds) as limit:
-                while not all(self.ready(address) for address in wanted):
-                    if not others_ready and any(link.ready for link in self._links.values()):
-                        others_ready = True
-                        limit.reschedule(loop.time() + min(_ADVANTAGE_SECONDS, seconds))
-                    await self.changed(seconds)
-
-    async def pick(self, leave: str = "", only: Sequence[str] = ()) -> Link:
-        """Return the link to the next connected master after `leave`. Wait while there is none.
-
-        `only`: choose from these masters.
-        """
-        return (await self._ready(leave, only))[0]
-
-    async def pick_for_timeline(self, leave: str = "", only: Sequence[str] = ()) -> Link:
-        """Return the link for a new timeline. Wait while no master is connected.
-
-        Under the policy `balanced`, choose the master with the fewest timelines of this client. Routers balance
-        clients, and do not know how many timelines each client has.
-        """
-        ready = await self._ready(leave, only)
-        if not self.balanced or only:
-            return ready[0]
-        elsewhere = [link for link in ready if link.address != leave] or ready
-        if self._primary is not None:
+        is_balanced = self.route.policy == "balanced" and not only
+        if is_balanced and not avoid and all(link.timelines for link in self.connected()):
+            await self._connect_to(self.route.order, self._answer_seconds)
+        links = await self._candidates(avoid, only)
+        if is_balanced and self._primary is not None:
             address = self._primary()
-            return next((link for link in elsewhere if link.address == address), elsewhere[0])
-        return min(elsewhere, key=lambda link: link.timelines)
+            return next((link for link in links if link.address == address), links[0])
+        return min(links, key=lambda link: link.timelines) if is_balanced or avoid else links[0]
 
-    def probe_timelines(self) -> None:
-        """Check the health of all masters that carry timelines. Silence can also mean that there are no new posts."""
-        for link in self._links.values():
-            if link.timelines:
-                link.probe()
+    def expect_timelines(self) -> None:
+        """Keep a stream for timelines open on each link. After a failover, a crowd then needs no new calls."""
+        if not self._reads_timelines:
+            self._reads_timelines = True
+            for link in self.connected():
+                link.shared_timelines()
 
-    @property
-    def balanced(self) -> bool:
-        """Whether to spread timelines over all masters."""
-        return self.route.policy == "balanced"
+    def dial_another(self, only: Collection[str] = ()) -> None:
+        """Connect to one more master, because the connected ones do not help. Do nothing while a new link connects."""
+        if self._left:
+            return
+        since = asyncio.get_running_loop().time() - self._patience_seconds
+        order = self._among(only)
+        if not any(not link.ready and link.used_at > since for a in order if (link := self._links.get(a))):
+            for address in [a for a in self._preferred(order) if a not in self._links and a not in self._paused][:1]:
+                self._dial(address)
 
-    def _drop_link(self, link: Link) -> bool:
-        """Drop the link to a master that is missing from the route. Return whether it was dropped.
-
-        Routers name the master again when it is back. If no other master can be reached, keep trying all of them.
-        """
-        if self.problem or link.address in self.route.order:
-            return False
-        del self._links[link.address]
-        return True
-
-    async def _ready(self, leave: str, only: Sequence[str]) -> list[Link]:
-        """Return all connected links, in the order in which to try them. Wait while there is none."""
-        while True:
-            if self._left:
-                raise Definite(self._left)
-            order = [a for a in self.order if a in only] if only else list(self.order)
-            if leave in order:
-                at = order.index(leave) + 1
-                order = order[at:] + order[:at]
-            if ready := [self._links[address] for address in order if self._links[address].ready]:
-                return ready
-            await self.changed(_LOOK_AGAIN_SECONDS)
-
-    async def changed(self, seconds: float) -> None:
+    async def changed(self, seconds: float | None) -> None:
         """Wait for the next change of the route or of a link, but not longer than `seconds`."""
         # Not wait_for: in Python 3.11, it loses a cancellation that arrives in the same turn of the loop as the change.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
 
+    async def _candidates(self, avoid: Collection[Link], only: Collection[str]) -> list[Link]:
+        while True:
+            if self._left:
+                raise Definite(self._left)
+            if links := self.connected(only):
+                return [link for link in links if link not in avoid] or links
+            self.dial_another(only)
+            await self.changed(self._patience_seconds)
+
+    def _among(self, only: Collection[str]) -> Sequence[str]:
+        return [address for address in self.order if address in only] if only else self.order
+
+    @property
+    def _patience_seconds(self) -> float:
+        return answer_seconds(self._answer_seconds, self.route.crowd_seconds)
+
+    # -- opening and closing links -------------------------------------------------------------------------------------
+
+    async def connect(self, seconds: float) -> None:
+        """Open the first links, and keep links from here on. Call this once, after the first `set_route`.
+
+        Wait up to `seconds` for the first master of the route. Otherwise, the first calls go to the fastest one. Under
+        the policy `balanced`, wait for all links, so that the first timelines are spread.
+        """
+        wanted = self._wanted()
+        for address in wanted:
+            self._dial(address)
+        self._tasks.start("keep links", self._keep())
+        await self._connect_to(wanted if self.route.policy == "balanced" else wanted[:1], seconds)
+
+    async def _connect_to(self, addresses: Sequence[str], seconds: float) -> None:
+        """Wait up to `seconds` for these masters. Once any master is connected, wait only for a moment."""
+        for address in addresses:
+            self._dial(address)
+        loop, is_shortened = asyncio.get_running_loop(), False
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds) as limit:
+                while not self.connected() or any(not self._links[a].ready for a in self._links.keys() & addresses):
+                    if not is_shortened and self.connected():
+                        is_shortened = True
+                        moment_seconds = answer_seconds(timing.PREFERRED_MASTER_SECONDS, self.route.crowd_seconds)
+                        limit.reschedule(loop.time() + min(moment_seconds, seconds))
+                    await self.changed(None)
+
+    async def _keep(self) -> None:
+        while True:
+            if any(address not in self._links for address in self._wanted()):
+                await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
+                for address in self._wanted():
+                    self._dial(address)
+            self._close_idle()
+            await self.changed(timing.IDLE_LINK_SECONDS if len(self._links) > LINKS and not self._primary else None)
+
+    def _wanted(self) -> list[str]:
+        """Return the masters to keep links to: the first of the route, those in use, and spares."""
+        named = [a for a in self._preferred(self.route.order) if a not in self._paused]
+        if self._primary is not None:
+            return named
+        in_use = [address for address, link in self._links.items() if link.calls]
+        return list(dict.fromkeys((*named[:1], *in_use, *named)))[:LINKS]
+
+    def _preferred(self, order: Sequence[str]) -> list[str]:
+        """Return these masters in the order in which to connect to them. Those that are reported dead come last."""
+        preferred = list(order)
+        if self.route.crowd_seconds or self.route.policy == "balanced":
+            random.shuffle(preferred)
+            preferred.sort(key=lambda a: (a != self.route.primary, a not in self.route.order, a not in self._links))
+        return sorted(preferred, key=lambda address: address in self.route.dead)
+
+    def _close_idle(self) -> None:
+        wanted = self._wanted()
+        if len(self.connected(wanted)) >= LINKS:
+            since = asyncio.get_running_loop().time() - timing.IDLE_LINK_SECONDS
+            for link in tuple(self._links.values()):
+                if link.address not in wanted and not link.calls and link.used_at <= since:
+                    link.lose()
+
+    def _dial(self, address: str) -> None:
+        """Open a link, unless there is one or the last one has just failed."""
+        if not self._left and address not in self._links and address not in self._paused:
+            self._links[address] = Link(
+                address,
+                self._to_master(address),
+                self._tasks,
+                self._link_changed,
+                self._answer_seconds,
+                lambda: self.route.crowd_seconds,
+                self._backoffs[address].timeout_factor,
+            )
+
+    def _link_changed(self, link: Link) -> None:
+        if link.over:
+            del self._links[link.address]
+            backoff = self._backoffs[link.address]
+            if link.has_worked:
+                backoff.succeeded()
+            seconds = backoff.failed(self.route.crowd_seconds)
+            self._paused[link.address] = asyncio.get_running_loop().call_later(seconds, self._end_pause, link.address)
+        elif self._reads_timelines:
+            link.shared_timelines()
+        self._notify()
+
+    def _end_pause(self, address: str) -> None:
+        del self._paused[address]
+        self._notify()
+
     def _notify(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()
         for listener in tuple(self._listeners):
             listener()
-
-
-class Backoff:
-    """The delays between tries: none in the first round over all masters, then longer ones until one answers."""
-
-    _FIRST_SECONDS = 0.005
-    _LONGEST_SECONDS = 0.2
-
-    def __init__(self, masters: Masters) -> None:
-        self._masters = masters
-        self._in_vain = 0
-        self.answers = 0
-
-    def answered(self) -> None:
-        """Reset the delays, because a master has answered."""
-        self._in_vain = 0
-        self.answers += 1
-
-    @property
-    def timeout_factor(self) -> int:
-        """Timeout factor of a try. Doubles with each failed round over all masters, up to 16, to avoid retry storms."""
-        return 1 << min(self._rounds, 4)
-
-    @property
-    def _rounds(self) -> int:
-        return self._in_vain // max(1, len(self._masters.order))
-
-    async def before_next(self) -> None:
-        """Wait before the next try. Call this after each try without an answer."""
-        self._in_vain += 1
-        if self._rounds:
-            over = self._in_vain - len(self._masters.order)
-            await self._masters.changed(min(self._FIRST_SECONDS * 2 ** min(over, 16), self._LONGEST_SECONDS))

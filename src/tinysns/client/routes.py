@@ -3,36 +3,30 @@
 A client needs routers only to connect. If all of them are lost, it continues with the last route.
 
     connect        ask one router; if it fails or does not answer at once, ask the next one as well
-    follow         watch one router; without changes it is silent, so ask it every 3 s to see whether it is alive
+    follow         watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
     lower terms    the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
                    them: it is a new cluster
 """
 
 import asyncio
 import contextlib
+import random
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import grpc
 
-from tinysns.client import calls
+from tinysns.client import calls, timing
+from tinysns.client.backoff import Backoff, turn_in_crowd
 from tinysns.client.errors import Unreachable
-from tinysns.client.links import cancelled_from_outside, spread
 from tinysns.client.reasons import NO_ANSWER, no_router_answers, reason
+from tinysns.client.watchdog import Watchdog
+from tinysns.domain import pace
 from tinysns.domain.addresses import check_address
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.failures import info
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.tasks import Tasks, cancelled_from_outside
 from tinysns.wire.v1 import router_pb2
-
-_ANSWER_SECONDS = 1.0  # initially; doubled after each timeout
-# Delay before one more router is asked. On the same network, a router answers in 5 ms. Each router that is asked counts
-# this client in its load balancing, so ask few.
-_HEDGE_SECONDS = 0.01
-_FIRST_PAUSE_SECONDS = 0.02
-_LONGEST_PAUSE_SECONDS = 0.5
-_LOOK_SECONDS = 3.0  # between checks of the watched router; until then, a hang only delays changes of the route
-_ACCEPT_LOWER_SECONDS = 3.0  # longer than masters and routers need to reconnect
 
 _KNOWS_NO_MASTER = "it knows no master"
 
@@ -48,11 +42,17 @@ class Route:
     policy: str = "available"  # or "balanced"
     dead: tuple[str, ...] = ()  # masters that most others have lost, and that are not back
     log_index: int = field(default=0, compare=False)  # the log has reached it
+    clients: int = field(default=0, compare=False)  # how many watch the same router
 
     @property
     def primary(self) -> str:
         """The master to try first; empty if there is none."""
         return self.order[0] if self.order else ""
+
+    @property
+    def crowd_seconds(self) -> float:
+        """The time over which the clients spread what they would otherwise do at once; 0 if they are few."""
+        return pace.crowd_seconds(self.clients)
 
     @property
     def follows_leader(self) -> bool:
@@ -63,8 +63,7 @@ class Route:
 class Routes:
     """The current route, as the routers report it.
 
-    `on_change`: called with each new route.
-    `on_log_index`: called with the log index that a router reports.
+    `on_route`: called with each route that is accepted, even if it has not changed.
     `to_router`: opens a channel to a router.
     Raise BadAddress if one of `routers` is not a literal "address:port".
     """
@@ -73,8 +72,7 @@ class Routes:
         self,
         routers: Sequence[str],
         tasks: Tasks,
-        on_change: Callable[[Route], None],
-        on_log_index: Callable[[int], None],
+        on_route: Callable[[Route], None],
         to_router: Opener,
     ) -> None:
         for router in routers:
@@ -82,10 +80,10 @@ class Routes:
         self.current = Route()
         self._given = tuple(dict.fromkeys(routers))
         self._tasks = tasks
-        self._on_change = on_change
-        self._on_log_index = on_log_index
+        self._on_route = on_route
         self._to_router = to_router
         self._answered = ""  # the router that answered last
+        self._channel: grpc.aio.Channel | None = None  # on which `find` got its answer, until `watch` takes it over
         self._term = 0  # of the last route with a leader that was accepted
         self._lower_since: float | None = None  # when the first lower term arrived after it
 
@@ -101,7 +99,7 @@ class Routes:
                         router = left.pop(0)
                         asking.append(self._tasks.start(f"ask {router}", self._ask(router, replies, found)))
                     with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(_HEDGE_SECONDS if left else None):
+                        async with asyncio.timeout(timing.NEXT_ROUTER_SECONDS if left else None):
                             route = await found.get()
                 self._take(route)
         except TimeoutError:
@@ -115,39 +113,44 @@ class Routes:
             await asyncio.gather(*asking, return_exceptions=True)
 
     async def watch(self) -> None:
-        """Follow changes of the route, on one router after the other, until cancelled."""
-        pause_seconds, tried = _FIRST_PAUSE_SECONDS, set[str]()
+        """Follow changes of the route, on one router after the other, until cancelled. Call `find` first."""
+        backoff = Backoff(timing.ROUTER_PAUSES_SECONDS)
+        router, channel, tried = self._answered, self._channel, set[str]()
         while True:
-            router = next((router for router in self._in_turn() if router not in tried), "")
-            if not router:
-                await asyncio.sleep(spread(pause_seconds))  # back-off while no router answers
-                pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
-                tried.clear()
-                continue
-            if await self._watch_one(router):
-                pause_seconds = _FIRST_PAUSE_SECONDS
-                tried.clear()
+            async with channel or self._to_router(router) as channel:
+                if await self._watch_one(channel, backoff.timeout_factor):
+                    self._answered = router
+                    backoff.succeeded()
+                    tried.clear()
             tried.add(router)
+            crowd_seconds = self.current.crowd_seconds
+            if tried.issuperset(self._in_turn()):
+                tried.clear()
+                await asyncio.sleep(backoff.failed(crowd_seconds))
+            left = [router for router in self._in_turn() if router not in tried]
+            router, channel = random.choice(left) if crowd_seconds else left[0], None
+            await asyncio.sleep(turn_in_crowd(crowd_seconds))
 
     async def _ask(self, router: str, replies: dict[str, str], found: "asyncio.Queue[Route | None]") -> None:
         """Ask a router until it returns a route, and put that into `found`. For each failed try, put None."""
-        pause_seconds, answer_seconds = _FIRST_PAUSE_SECONDS, _ANSWER_SECONDS
+        backoff = Backoff(timing.ROUTER_PAUSES_SECONDS)
         while True:
-            async with self._to_router(router) as channel:
+            async with contextlib.AsyncExitStack() as closing:
+                channel = await closing.enter_async_context(self._to_router(router))
                 try:
-                    route = decode(await calls.route(channel)(router_pb2.RouteRequest(), timeout=answer_seconds))
+                    seconds = timing.ROUTER_ANSWER_SECONDS * backoff.timeout_factor
+                    route = decode(await calls.route(channel)(router_pb2.RouteRequest(), timeout=seconds))
                     replies[router] = _KNOWS_NO_MASTER
                     if route.order:
-                        self._answered = router
+                        if self._channel is None:  # keep it: a second TLS handshake costs more than all the rest
+                            self._answered, self._channel = router, channel
+                            closing.pop_all()
                         found.put_nowait(route)
                         return
                 except grpc.aio.AioRpcError as e:
                     replies[router] = _KNOWS_NO_MASTER if info(e)[0] == "NO_MASTER" else reason(e)
-                    if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-                        answer_seconds *= 2  # the router may be far away, or busy
             found.put_nowait(None)
-            await asyncio.sleep(spread(pause_seconds))  # back-off: no event shows that a router is back
-            pause_seconds = min(2 * pause_seconds, _LONGEST_PAUSE_SECONDS)
+            await asyncio.sleep(backoff.failed())  # no event shows that a router is back
 
     def _in_turn(self) -> list[str]:
         """Return all routers, starting with the one that answered last."""
@@ -155,41 +158,41 @@ class Routes:
         at = known.index(self._answered) if self._answered in known else 0
         return known[at:] + known[:at]
 
-    async def _watch_one(self, router: str) -> bool:
-        """Watch a router until the stream ends. Return whether it sent a usable route."""
+    async def _watch_one(self, channel: grpc.aio.Channel, timeout_factor: int) -> bool:
+        """Watch a router until the stream ends or the router hangs. Return whether it sent a usable route."""
+
+        async def ask() -> None:
+            # Older routers send no heartbeats. A client that rarely writes then gets the log index only here.
+            answer = await calls.route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
+            self._on_route(replace(self.current, log_index=answer.log_index))
+
+        watchdog = Watchdog(
+            channel,
+            ask,
+            pace.ROUTER_HEARTBEAT_SECONDS,
+            timing.ROUTER_ANSWER_SECONDS,
+            lambda: self.current.crowd_seconds,
+            timeout_factor,
+        )
+        watchdog.watch(True)
+        call = calls.watch_route(channel)(router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True))
+        watching = self._tasks.start("watchdog of the router", watchdog.silence())
+        watching.add_done_callback(lambda _: call.cancel())
         answered = False
-        async with self._to_router(router) as channel:
-            call = calls.watch_route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
-            guard = self._tasks.start(f"look after {router}", self._look_after(channel, call))
-            try:
-                async for message in call:
-                    if not self._take(decode(message)):
-                        break
-                    answered, self._answered = True, router
-            except grpc.aio.AioRpcError:
-                pass  # the router is lost; the caller tries the next one
-            except asyncio.CancelledError:
-                if cancelled_from_outside():
-                    raise
-            finally:
-                guard.cancel()
+        try:
+            async for message in call:
+                if not self._take(decode(message)):
+                    break
+                answered = True
+                watchdog.note_message(message.heartbeat_ms / 1000)
+        except grpc.aio.AioRpcError:
+            pass  # the router is lost; the caller tries the next one
+        except asyncio.CancelledError:
+            if cancelled_from_outside():
+                raise
+        finally:
+            watching.cancel()
         return answered
-
-    async def _look_after(self, channel: grpc.aio.Channel, watch: grpc.aio.Call) -> None:
-        """Cancel the Watch of a router that hangs.
-
-        The replies also contain the log index. A client that rarely writes gets it only here, and needs it for
-        `Command.since`.
-        """
-        while True:
-            await asyncio.sleep(_LOOK_SECONDS)
-            request = router_pb2.RouteRequest(stay=self.current.primary)
-            try:
-                self._on_log_index((await calls.route(channel)(request, timeout=_ANSWER_SECONDS)).log_index)
-            except grpc.aio.AioRpcError as e:
-                if e.code() is grpc.StatusCode.DEADLINE_EXCEEDED:  # other errors are replies, or end the Watch as well
-                    watch.cancel()
-                    return
 
     def _take(self, route: Route) -> bool:
         """Use this route. Return False if it is outdated."""
@@ -199,19 +202,19 @@ class Routes:
             if route.term < self._term and not self._term_has_expired():
                 return False
             self._term, self._lower_since = route.term, None
-        if route != self.current:
-            self.current = route
-            self._on_change(route)
+        self.current = route
+        self._on_route(route)
         return True
 
     def _term_has_expired(self) -> bool:
         now = asyncio.get_running_loop().time()
         if self._lower_since is None:
             self._lower_since = now
-        return now - self._lower_since >= _ACCEPT_LOWER_SECONDS
+        return now - self._lower_since >= timing.LOWER_TERM_SECONDS
 
 
 def decode(route: router_pb2.Route) -> Route:
     order = (route.primary, *route.backups) if route.primary else tuple(route.backups)
     policy = route.policy or "available"
-    return Route(order, route.leader, route.term, tuple(route.routers), policy, tuple(route.dead), route.log_index)
+    routers, dead = tuple(route.routers), tuple(route.dead)
+    return Route(order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients)

@@ -7,43 +7,28 @@ A session uses one stream at a time, with several writes in flight:
     answer GAP                        open a new stream to the same master
     another leader is ready           wait for the answers, then move there: a standby would have to forward the writes
 
-During an election, masters hold writes. Two masters may hold the same one, because it takes effect only once. `Backoff`
-prevents retry storms.
+During an election, masters hold writes. Two masters may hold the same one, because it takes effect only once.
 """
 
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Sequence
-from enum import Enum, auto
 from hashlib import sha256
 
-import grpc
-
-from tinysns.client import results
+from tinysns.client import results, timing
 from tinysns.client.errors import Definite, Unreachable, refusal
 from tinysns.client.limits import Limits
-from tinysns.client.links import Link, cancelled_from_outside
-from tinysns.client.masters import Backoff, Masters
+from tinysns.client.links import Link
+from tinysns.client.masters import Masters
 from tinysns.client.outbox import Item, Next, Outbox
 from tinysns.client.post_pipeline import PostPipeline, each_text, packed
+from tinysns.client.retrying import CALL_ERRORS, Tries
 from tinysns.client.waits import Waits
 from tinysns.client.writing import SessionStream
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
-from tinysns.rpc.failures import retry_seconds
-from tinysns.runtime.tasks import Tasks
-
-# Idle time until a stream is closed. An open one takes some 30 KiB on each side. A new one opens in less than 1 ms.
-_REST_SECONDS = 10.0
-
-
-class _End(Enum):
-    """The master for the next stream, which depends on why the last one ended."""
-
-    LOST = auto()  # the next one
-    AGAIN = auto()  # the same one
-    MOVE = auto()  # the first one of the route
+from tinysns.runtime.tasks import Tasks, cancelled_from_outside
 
 
 class Session:
@@ -71,12 +56,10 @@ class Session:
             raise ValueError(f"window must be 1 to {SESSION_WINDOW} writes, not {window}")
         self._masters, self._tasks, self._limits, self._outbox, self._window = masters, tasks, limits, outbox, window
         self._on_submit = on_submit
-        self._backoff = Backoff(masters)
         self._waiting = waits.waiting("a write")
+        self._tries = Tries(masters, self._waiting)
         self._runner: asyncio.Task[None] | None = None
-        self._rest_seconds = limits.try_seconds if rests else _REST_SECONDS
-        self._pause_seconds = 0.0  # requested by an overloaded master
-        self._leave = ""  # the last master, which the next stream should avoid, unless _End.AGAIN
+        self._rest_seconds = limits.try_seconds if rests else timing.IDLE_SESSION_SECONDS
         self._closed = False
         self._room = asyncio.Event()
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
@@ -224,50 +207,44 @@ class Session:
 
     async def _run(self) -> None:
         """Open one stream after the other while there are writes. The next `submit` starts this again."""
-        end = _End.MOVE
+        link = None
         while len(self._outbox):
-            same = (self._leave,) if end is _End.AGAIN and self._masters.ready(self._leave) else ()
-            link = await self._masters.pick(self._leave, same)
-            answered_before = self._backoff.answers
-            end = await self._write(link)
-            if self._pause_seconds:
-                await asyncio.sleep(self._pause_seconds)
-            self._leave = "" if end is _End.MOVE else link.address
-            if end is not _End.MOVE and self._backoff.answers == answered_before:
-                await self._backoff.before_next()
+            if link is None or not link.ready:
+                link = await self._masters.pick(self._tries.avoid)
+            link = await self._write(link)
 
-    async def _write(self, link: Link) -> _End:
-        self._pause_seconds = 0.0
-        try_seconds = self._limits.try_seconds * self._backoff.timeout_factor
+    async def _write(self, link: Link) -> Link | None:
+        """Write on one stream until it ends. Return the link if the next stream should use it again."""
+        try_seconds = self._limits.try_seconds * self._tries.backoff.timeout_factor
         stream = self._stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds)
+        error: BaseException | None = None
         try:
-            async for answers in stream.call:
-                stream.note_progress()
-                self._backoff.answered()
-                for a in answers.answers:
-                    self._masters.note_log_index(entry_of(a.position))
-                    if self._outbox.answered(a.number, results.decode_answer(a), a.detail) is Next.NEW_STREAM:
-                        return _End.AGAIN
-                self._waiting.begin()
-                self._settled()
-                stream.pump()
-                if stream.moved:
-                    return _End.MOVE
-            self._waiting.reason = f"{link.address} ended the stream"
-        except grpc.aio.AioRpcError as e:
-            self._waiting.reason = f"{link.address}: {e.details() or e.code().name}"
-            self._pause_seconds = retry_seconds(e)
-        except asyncio.CancelledError:
+            with link.carrying(stream.call):
+                async for answers in stream.call:
+                    stream.note_progress()
+                    self._tries.backoff.succeeded()
+                    for a in answers.answers:
+                        self._masters.note_log_index(entry_of(a.position))
+                        if self._outbox.answered(a.number, results.decode_answer(a), a.detail) is Next.NEW_STREAM:
+                            return link
+                    self._waiting.begin()
+                    self._settled()
+                    stream.pump()
+                    if stream.moved:
+                        break
+        except CALL_ERRORS as e:
             if cancelled_from_outside():
-                raise
-            if stream.moved:
-                return _End.MOVE
-            self._waiting.reason = f"{link.address} does not answer"
+                raise asyncio.CancelledError from e  # gRPC can replace it with an error of the call
+            error = e
         finally:
             self._stream = None
             self._room.set()
             stream.close()
-        return _End.LOST
+        if stream.moved:
+            self._tries.avoid.clear()
+        else:
+            await self._tries.failed(link, error)
+        return None
 
 
 def _check(write: Write) -> None:

@@ -64,6 +64,10 @@ class Waiting:
         self._since: float | None = None  # None: it does not wait
         self._timer: asyncio.TimerHandle | None = None
 
+    @property
+    def has_begun(self) -> bool:
+        return self._since is not None
+
     def begin(self) -> None:
         """Start to wait, or start again after a message has arrived."""
         self._since = self._loop.time()

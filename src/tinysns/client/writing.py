@@ -6,15 +6,13 @@ from itertools import chain
 
 import grpc
 
-from tinysns.client import calls
+from tinysns.client import calls, timing
 from tinysns.client.links import Link
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Item, Outbox
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command
 from tinysns.wire.v1 import sns_pb2
-
-_BLOCKED_SECONDS = 0.01  # a send that takes longer was delayed by flow control
 
 
 class SessionStream:
@@ -37,7 +35,6 @@ class SessionStream:
             self._send(item)
         self.call = calls.write(link.channel)()
         self._sending = self._loop.create_task(self._send_all(), name="send writes")
-        link.calls.add(self.call)
         self._watch_in(try_seconds)
         masters.add_listener(self._look_for_leader)
 
@@ -65,8 +62,6 @@ class SessionStream:
         self._masters.remove_listener(self._look_for_leader)
         self._watchdog.cancel()
         self._sending.cancel()
-        self.link.calls.discard(self.call)
-        self.call.cancel()
 
     def _send(self, item: Item) -> None:
         self._outgoing.put_nowait(command_to_wire(Command(self._outbox.session, item.number, item.write, item.since)))
@@ -80,7 +75,7 @@ class SessionStream:
                 await self.call.write(command)
                 # Flow control has delayed this command, so the master is alive and reads. Long posts take time, and
                 # another master would not be faster.
-                if self._loop.time() - began > _BLOCKED_SECONDS:
+                if self._loop.time() - began > timing.BLOCKED_SEND_SECONDS:
                     self.note_progress()
 
     def _watch_in(self, seconds: float) -> None:

@@ -12,11 +12,13 @@ from random import Random
 
 import grpc
 
+from tinysns.domain import pace
 from tinysns.router.reports import ReportRejected, report_of
 from tinysns.router.table import Table
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import PROXY, RouterSettings
+from tinysns.runtime.waker import Waker
 from tinysns.wire.v1 import router_pb2 as pb
 
 log = logging.getLogger(__name__)
@@ -53,6 +55,9 @@ class Routing:
         self._chance = chance
         self._sent = Counter[str]()  # see `route`
         self._watching: set[asyncio.Event] = set()
+        self._waker = Waker()
+        self._dead = set[str]()
+        self._sending: asyncio.TimerHandle | None = None  # of a change that waits
         self._reported = asyncio.Event()
 
     def route(self, stay: str = "") -> pb.Route | None:
@@ -82,8 +87,8 @@ class Routing:
         )
 
     def dated(self, route: pb.Route) -> pb.Route:
-        """Return a copy of the route with the log index. `route` leaves it out, because it changes all the time."""
-        copy = pb.Route(log_index=self.table.log_index)
+        """Return a copy of the route with the log index and the number of clients, which change all the time."""
+        copy = pb.Route(log_index=self.table.log_index, clients=len(self._watching))
         copy.MergeFrom(route)
         return copy
 
@@ -107,25 +112,44 @@ class Routing:
             sentence = "no master is connected to this router; try another router, and see `sns status`"
         return CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence)
 
-    async def routes(self, stay: str = "") -> AsyncGenerator[pb.Route, None]:
+    async def routes(self, stay: str = "", heartbeats: bool = False) -> AsyncGenerator[pb.Route, None]:
         """Yield the route, and a new one after each change. A slow reader skips all but the newest.
 
-        While no master is connected, yield nothing: the last route is more useful to clients.
+        While no master is connected, yield no route with masters: the last one is more useful to clients.
+
+        `heartbeats`: also yield a route without a change, at the pace that the number of clients allows.
         """
-        changed = asyncio.Event()
+        loop, changed = asyncio.get_running_loop(), asyncio.Event()
         self._watching.add(changed)
         last: pb.Route | None = None
+        timer: asyncio.TimerHandle | None = None
+        is_due = heartbeats
+
+        def on_due() -> None:
+            nonlocal is_due
+            is_due = True
+            self._waker.wake(changed)
+
         try:
             while True:
                 changed.clear()
                 route = self.route(stay)
-                if route is not None and route != last:
-                    last, stay = route, route.primary
-                    yield self.dated(route)
-                else:
-                    await changed.wait()
+                if is_due or (route is not None and route != last):
+                    message = self.dated(route or pb.Route())
+                    if route is not None:
+                        last, stay = route, route.primary
+                    if heartbeats:
+                        seconds = pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS)
+                        if timer is not None:
+                            timer.cancel()
+                        timer, is_due = loop.call_later(seconds, on_due), False
+                        message.heartbeat_ms = round(1000 * seconds)
+                    yield message
+                await changed.wait()
         finally:
             self._watching.discard(changed)
+            if timer is not None:
+                timer.cancel()
 
     def record(self, message: pb.Message, stream: int, sender: str = "") -> None:
         """Process a report. `sender`: the host in the sender's certificate. Raise CallFailed."""
@@ -159,5 +183,20 @@ class Routing:
             self.table.expire(now)
 
     def _changed(self) -> None:
+        """Send the new route. A crowd gets it at once only if a master has died: its clients may not know yet.
+
+        A failover changes the route several times, and each message costs the crowd as much as its move.
+        """
+        dead_before, self._dead = self._dead, set(self.table.dead())
+        seconds = pace.failover_seconds(pace.crowd_seconds(len(self._watching)))
+        if not seconds or self._dead - dead_before:
+            self._send_routes()
+        elif self._sending is None:
+            self._sending = asyncio.get_running_loop().call_later(seconds, self._send_routes)
+
+    def _send_routes(self) -> None:
+        if self._sending is not None:
+            self._sending.cancel()
+            self._sending = None
         for event in self._watching:
-            event.set()
+            self._waker.wake(event)

@@ -12,11 +12,13 @@ from contextlib import aclosing
 
 import grpc
 
+from tinysns.client import calls
 from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
+from tinysns.client.links import Link
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
-from tinysns.client.retrying import read
+from tinysns.client.retrying import CALL_ERRORS, answer_of, read
 from tinysns.client.routes import decode
 from tinysns.client.session import Session
 from tinysns.client.timeline import batches_of
@@ -28,13 +30,12 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
 from tinysns.rpc.tls import opener_to_members
-from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import HasTimelineReply, HasTimelineRequest, TimelineRequest
+from tinysns.runtime.tasks import Tasks, cancelled_from_outside
+from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
 
 # Limit for a health check. A link that exceeds it is closed with all its calls, so it is longer than any busy master
 # needs. Calls try another master long before. A master that hangs is soon killed by its slave.
 _ANSWER_SECONDS = 2.0
-_PROBE_SECONDS = 1.0
 # A write without an answer for this time is also tried on another master. This is for masters that hang: a dead master
 # is reported much sooner. On a busy machine, an earlier second try would not help.
 _TRY_SECONDS = 1.0
@@ -51,7 +52,7 @@ class Proxy:
         to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
         self._limits = Limits(deadline_seconds=math.inf, try_seconds=_TRY_SECONDS)
         self._waits = Waits(None, self._limits.notice_seconds)
-        self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary, shares=True)
+        self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary)
         self._wanted = False
         self._connected = asyncio.Event()
 
@@ -64,7 +65,7 @@ class Proxy:
         if not self._wanted:
             self._wanted = True
             self._tasks.start("proxy: route", self._follow_route())
-            self._tasks.start("proxy: probe", self._probe())
+        self._masters.note_log_index(self._routing.table.log_index)
         if not self._connected.is_set():
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_CONNECT_SECONDS):
@@ -79,14 +80,19 @@ class Proxy:
         return await self._read(f"/{interface.service}/{method}", request, seconds)
 
     async def has_timeline(self, user: str, seconds: float) -> bool:
-        request = HasTimelineRequest(user=user).SerializeToString()
-        try:
-            reply = await self._read("/tinysns.v1.Sns/HasTimeline", request, seconds)
-        except CallFailed as e:
-            if e.code is grpc.StatusCode.UNIMPLEMENTED:  # an older master, during an upgrade
+        """Ask all masters, because timelines stay on a master when another one leads."""
+
+        async def ask(link: Link) -> bool:
+            call = calls.has_timeline(link.channel)(HasTimelineRequest(user=user), timeout=seconds)
+            try:
+                return (await answer_of(call, link, _READ_SECONDS)).is_open
+            except CALL_ERRORS:  # a lost master has no timelines, and an older one cannot tell
+                if cancelled_from_outside():
+                    raise
                 return False
-            raise
-        return HasTimelineReply.FromString(reply).is_open
+
+        await self.connect()
+        return any(await asyncio.gather(*map(ask, self._masters.connected())))
 
     async def timeline(
         self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
@@ -95,7 +101,7 @@ class Proxy:
         request = TimelineRequest(user=user, newest=newest, backlog=True)
         try:
             with self._waits.waiting("a timeline") as waiting:
-                async with aclosing(batches_of(self._masters, waiting, request, ())) as batches:
+                async with aclosing(batches_of(self._masters, waiting, request)) as batches:
                     yield map(message_of, reversed(await anext(batches)))
                     async for batch in batches:
                         yield map(message_of, batch)
@@ -119,13 +125,6 @@ class Proxy:
                 why = waiting.reason or self._masters.problem
                 sentence = f"no master has answered within {seconds:.3g} s ({why}); try again"
                 raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence, definite=True) from None
-
-    async def _probe(self) -> None:
-        """Probe all masters with timelines, without end. A silent timeline proves nothing: it may have no posts."""
-        while True:
-            await self._masters.changed(_PROBE_SECONDS)
-            self._masters.note_log_index(self._routing.table.log_index)
-            self._masters.probe_timelines()
 
     async def _follow_route(self) -> None:
         async with aclosing(self._routing.routes()) as routes:

@@ -38,7 +38,7 @@ class Table:
         self._rows: dict[str, Row] = {}
         self._connected: list[pb.KnownMaster] = []
         self._dead: list[str] = []
-        self._shape: object = ("", 0, [])
+        self._shape: object = ("", 0, [], [])
         self.leader = ""
         """The address of the leader; empty while none is known and connected."""
         self.term = 0
@@ -124,7 +124,7 @@ class Table:
         leader, self.term = agreed_leader(reports)
         self.leader = leader if any(r.address == leader for r in self._connected) else ""
         # The load is left out: clients do not move because of a new load.
-        shape = self.leader, self.term, [(r.address, r.state.serving) for r in self._connected]
+        shape = self.leader, self.term, [(r.address, r.state.serving) for r in self._connected], self._dead
         if shape != self._shape:
             self._shape = shape
             self._on_change()

@@ -72,7 +72,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
         return self._translated(self._routing.dated(route), context)
 
     async def Watch(self, request: pb.RouteRequest, context: AnyContext) -> None:
-        async with contextlib.aclosing(self._routing.routes(self._plain(request.stay))) as routes:
+        async with contextlib.aclosing(self._routing.routes(self._plain(request.stay), request.heartbeats)) as routes:
             async for route in routes:
                 await context.write(self._translated(route, context))
 

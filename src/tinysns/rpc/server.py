@@ -17,14 +17,14 @@ from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Tls
 from tinysns.runtime.tasks import Tasks
 
-# Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. An idle timeline takes 30 KiB of a router's
-# memory.
-MOST_CALLS = 10_000
+# Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
+# one while it writes. An idle call takes 30 KiB.
+MOST_CALLS = 30_000
 # Fits the largest batch of posts (domain/names.py) in its encoded form. Longer messages would block the event loop
 # while they are parsed.
 MAX_RECEIVED_BYTES = 1024 * 1024
 # Connections to one port. Further ones are closed at once. An idle connection takes 15 KiB.
-MOST_CONNECTIONS = 10_000
+MOST_CONNECTIONS = 20_000
 # Shortest permitted interval between a client's keepalive pings, even without open calls.
 LEAST_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long. The server sends pings at the same interval.
@@ -51,14 +51,14 @@ def keepalive(seconds: float) -> Options:
     return (("grpc.keepalive_time_ms", int(1000 * seconds)), ("grpc.http2.ping_timeout_ms", int(1000 * seconds)))
 
 
-def _bounded_connections() -> Options:
-    """Return the option that limits the connections to one port.
+def _connection_limits(client_ports: int) -> tuple[int, int]:
+    """Return the most connections to each port for clients, and to the port for processes of the cluster.
 
-    The limit is at most an eighth of the process's file descriptors. No process has more than four ports, so half of
-    the descriptors stay free for its log, state and links.
+    Ports for clients share three quarters of the process's file descriptors. More than a fifth stays free for its log,
+    state and links.
     """
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return (("grpc.max_allowed_incoming_connections", min(MOST_CONNECTIONS, descriptors // 8)),)
+    return min(MOST_CONNECTIONS, 3 * descriptors // 4 // max(1, client_ports)), max(1, descriptors // 32)
 
 
 class Handlers:
@@ -139,7 +139,7 @@ class Server:
     ) -> None:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
         # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
-        self._options = tuple(dict((*_OPTIONS, *_bounded_connections(), *alive, *options)).items())
+        self._options = tuple(dict((*_OPTIONS, *alive, *options)).items())
         self._guard = Guard(hosts, tls is not None, callers)
         self._tls = tls
         self._ports: list[grpc.aio.Server] = []
@@ -155,19 +155,23 @@ class Server:
         Raise CannotStart if an address or the certificates cannot be used.
         """
         names = (*services, health.SERVICE_NAME, reflection.SERVICE_NAME)
+        for_clients, for_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))
         for address in addresses:
-            self._listen(address, None, names)
+            self._listen(address, None, names, for_clients)
         if self._tls:
             if self._tls.listen:
-                self._listen(self._tls.listen, server_credentials(self._tls), names)
+                self._listen(self._tls.listen, server_credentials(self._tls), names, for_cluster)
             if tls_address:
-                self._listen(tls_address, server_credentials(self._tls, for_clients=True), names)
+                self._listen(tls_address, server_credentials(self._tls, for_clients=True), names, for_clients)
         for port in self._ports:
             await port.start()
         self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
 
-    def _listen(self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str]) -> None:
-        port = grpc.aio.server(interceptors=(self._guard,), options=self._options, maximum_concurrent_rpcs=MOST_CALLS)
+    def _listen(
+        self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], connections: int
+    ) -> None:
+        options = (*self._options, ("grpc.max_allowed_incoming_connections", connections))
+        port = grpc.aio.server(interceptors=(self._guard,), options=options, maximum_concurrent_rpcs=MOST_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port)
         try:

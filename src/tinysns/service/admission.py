@@ -28,14 +28,18 @@ def proof_of(context: Context) -> bytes:
     return b""
 
 
-async def admit(reads: Queries, user: str, proof: bytes) -> int:
-    """Check that `proof`, the hash of the reader's token, permits reading as `user`. Return the log index of the check.
+async def admit(reads: Queries, user: str, proof: bytes) -> None:
+    """Read the user's token, and call `check_token`. Call Queries.barrier first."""
+    _, token = await reads.run(Reader.token_of, user)
+    check_token(user, token, proof)
 
-    Call Queries.barrier first. Raise CallFailed if the user is unknown or the token is wrong.
+
+def check_token(user: str, token: bytes | None, proof: bytes) -> None:
+    """Raise CallFailed unless `proof`, the hash of the reader's token, permits reading as `user`.
+
+    `token`: as from Reader.token_of.
     """
-    index, token = await reads.run(Reader.token_of, user)
     if token is None:
         raise unknown_user(user)
     if token and token != proof:
         raise denied(user)
-    return index

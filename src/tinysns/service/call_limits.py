@@ -68,6 +68,6 @@ def joined_if_fitting(*parts: bytes | None) -> bytes:
             grpc.StatusCode.RESOURCE_EXHAUSTED,
             "TOO_LONG",
             f"the answer does not fit into a message of {MAX_MESSAGE_BYTES} bytes: there are too many users and follows"
-            " for this call; read them from the state of a master",
+            " for this call; read them in pages, with GetUsers or `sns list`",
         )
     return b"".join(fitting)

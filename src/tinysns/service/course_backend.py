@@ -14,6 +14,7 @@ from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import admit
 from tinysns.service.call_limits import failed, held, held_for, joined_if_fitting
 from tinysns.service.counters import Counters
+from tinysns.service.opening import Start
 from tinysns.service.queries import Queries, in_pieces
 from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Lists, Neighbours, Reader
@@ -62,10 +63,8 @@ class LocalService:
         """Raise CallFailed if the timeline cannot start in time. Later, pause while this master does not serve."""
         with self._timelines.timeline(user) as timeline:
             try:
-                async with held(None, self._hold_seconds):
-                    await timeline.open()
-                    backlog = await timeline.newest(newest)
-                yield [message_of(post) for post in backlog]
+                backlog = await timeline.open(Start(newest=newest, backlog=True))
+                yield [message_of(post) for post in reversed(backlog)]
                 self._counters.posts_delivered += len(backlog)
                 while True:
                     with suppress(NotServing):

@@ -15,8 +15,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
 
-from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow
+from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow, user_of
 from tinysns.replication.interface import NotServing
+from tinysns.runtime.waker import Waker
 from tinysns.service.audience import Audience, Following
 from tinysns.service.batches import BATCH_BYTES, Batch, split
 from tinysns.storage.reader import StoredPost
@@ -29,12 +30,13 @@ MAX_QUEUED_BYTES = 2 * 1024 * 1024
 class Subscription:
     """The queue between the hub and one open timeline. Both use it on the event loop.
 
-    Usage: join (see `joined`), `collect`, read older posts from SQLite, then `take`. If `joined` or `collecting`
+    Usage: `admit` and Hub.join, `collect`, read older posts from SQLite, then `take`. If `admitted` or `collecting`
     becomes false, start again from that step.
     """
 
-    def __init__(self, following: Following) -> None:
+    def __init__(self, following: Following, waker: Waker) -> None:
         self.following = following  # shared by all subscriptions of this user
+        self._waker = waker
         self.collecting = False
         self._queue: deque[Batch] = deque()
         self._queued_bytes = 0
@@ -53,19 +55,19 @@ class Subscription:
         self._queued_bytes += batch.weight_bytes
         if self._queued_bytes > MAX_QUEUED_BYTES:
             self._drop()
-        self._news.set()
+        self._waker.wake(self._news)
 
     def restart(self, following: Following) -> None:
         """Drop the queue, the follows and the admission, because the whole state was replaced."""
         self._drop()
         self.following = following
         self._admitted_index = FOREVER
-        self._news.set()
+        self._waker.wake(self._news)
 
     def end(self, sentence: str) -> None:
         """Make `check` and `wait` raise NotServing(sentence)."""
         self._ended = sentence
-        self._news.set()
+        self._waker.wake(self._news)
 
     def registered(self, token_sha256: bytes, entry_index: int) -> None:
         """Record the token that this log entry sets for the name. End the timeline if its reader has another one."""
@@ -73,11 +75,6 @@ class Subscription:
         self._compare()
 
     # -- called by the timeline ----------------------------------------------------------------------------------------
-
-    @property
-    def joined(self) -> bool:
-        """Whether the user's follows are known."""
-        return self.following.known
 
     @property
     def admitted(self) -> bool:
@@ -101,19 +98,20 @@ class Subscription:
     async def wait(self, silence_seconds: float | None) -> bool:
         """Return True once there is something to `take`, or a step to repeat. Return False after `silence_seconds`
         without either. Raise NotServing."""
-        self.check()
-        if self.collecting and not self._queue:
+        if silence_seconds is None:
+            while self._is_idle:  # a late wake-up can be for posts that were taken already
+                self._news.clear()
+                await self._news.wait()
+        elif self._is_idle:
             self._news.clear()
             # This runs once for each post and timeline, and asyncio.timeout costs twice as much as a timer.
-            loop = asyncio.get_running_loop()
-            timer = None if silence_seconds is None else loop.call_later(silence_seconds, self._news.set)
+            timer = asyncio.get_running_loop().call_later(silence_seconds, self._news.set)
             try:
                 await self._news.wait()
             finally:
-                if timer is not None:
-                    timer.cancel()
-            self.check()
-        return bool(self._queue) or not self.collecting
+                timer.cancel()
+        self.check()
+        return not self._is_idle
 
     def take(self) -> list[Batch]:
         """Remove and return queued batches, up to about BATCH_BYTES."""
@@ -129,6 +127,10 @@ class Subscription:
     @property
     def queued_bytes(self) -> int:
         return self._queued_bytes
+
+    @property
+    def _is_idle(self) -> bool:
+        return self.collecting and not self._queue and self._ended is None
 
     def _compare(self) -> None:
         if self._token not in (b"", self._proof) and self._token_index > self._admitted_index:
@@ -148,6 +150,8 @@ class Hub:
         """The hub has received all effects up to this log index; 0 before the first."""
         self._by_user: dict[str, set[Subscription]] = {}
         self._audience = Audience()
+        self._waker = Waker()
+        self._active: dict[object, set[str]] = {}  # see `active_users`
         self._refusals: set[Callable[[NotServing], None]] = set()
 
     # -- methods of Listener -------------------------------------------------------------------------------------------
@@ -156,6 +160,8 @@ class Hub:
         for effect in effects:
             if not effect.fresh or effect.answer.outcome is not Outcome.DONE:
                 continue
+            for active in self._active.values():
+                active.add(user_of(effect.command.write))
             match effect.command.write:
                 case Post(author, texts):
                     if readers := list(self._audience.of(author)):
@@ -189,7 +195,7 @@ class Hub:
         """Subscribe to the posts for this user. Pass the result to `close` in the end."""
         others = self._by_user.setdefault(user, set())
         following = next(iter(others)).following if others else Following(user, self.index)
-        subscription = Subscription(following)
+        subscription = Subscription(following, self._waker)
         others.add(subscription)
         return subscription
 
@@ -203,8 +209,18 @@ class Hub:
 
     def join(self, subscription: Subscription, index: int, authors: set[str]) -> None:
         """Set the authors that the user follows, as read at log index `index`. It must not be before `since_index`."""
-        if not subscription.joined:  # otherwise another timeline of this user joined first
+        if not subscription.following.known:  # otherwise another timeline of this user joined first
             self._audience.learn(subscription.following, index, authors)
+
+    @contextmanager
+    def active_users(self) -> Iterator[set[str]]:
+        """Return a set that gets the users whose writes take effect during the block."""
+        key, users = object(), set[str]()
+        self._active[key] = users
+        try:
+            yield users
+        finally:
+            del self._active[key]
 
     @contextmanager
     def refusal(self, tell: Callable[[NotServing], None]) -> Iterator[None]:

@@ -36,7 +36,7 @@ class Services:
         self.hub, self.counters = Hub(), Counters()
         self.reads = Queries(reader, submitter, self.counters)
         submitter.add_listener(self.hub)
-        timelines = Timelines(self.hub, self.reads, self.counters)
+        timelines = self.timelines = Timelines(self.hub, self.reads, self.counters, settings.hold_seconds)
         own = v1.SnsService(submitter, self.hub, self.reads, timelines, self.counters, settings.hold_seconds)
         service = LocalService(submitter, self.reads, timelines, self.counters, settings.hold_seconds)
         self.gateway = MasterGateway(submitter, service, tasks, settings)

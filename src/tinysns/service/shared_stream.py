@@ -1,7 +1,7 @@
 """Many timelines on one stream, each served like one with its own call.
 
-See `Timelines` in proto/tinysns/wire/v1/sns.proto. Routers use this for course clients, because an idle gRPC call needs
-20 KiB at each end.
+See `Timelines` in proto/tinysns/wire/v1/sns.proto. The library and the routers read all timelines this way. An idle
+gRPC call needs 20 KiB at each end, and its heartbeats would cost more than its posts.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ from typing import Any, cast
 
 import grpc
 
+from tinysns.domain import pace
 from tinysns.rpc.callers import MAX_REQUEST_BYTES
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
@@ -25,11 +26,20 @@ Serve = Callable[[bytes, Context], Awaitable[None]]
 
 
 class SharedStream:
-    """One stream and its timelines. `serve`: the handler of a timeline with its own call."""
+    """One stream and its timelines.
 
-    def __init__(self, context: Context, serve: Serve) -> None:
+    `serve`: the handler of a timeline with its own call.
+    `beating`: the streams of this master that send heartbeats. They share one budget.
+    """
+
+    def __init__(self, context: Context, serve: Serve, beating: set["SharedStream"]) -> None:
         self.context = context
         self._serve = serve
+        self._beating = beating
+        self._wants_heartbeats = False
+        self._heartbeats: asyncio.Task[None] | None = None
+        self._heartbeat_at = 0.0
+        self._loop = asyncio.get_running_loop()
         self._open: dict[int, _Call] = {}
         self._writing = asyncio.Lock()  # gRPC accepts one write at a time on a stream
 
@@ -39,19 +49,23 @@ class SharedStream:
             raw = await receive_first(self.context)
             while raw is not None:
                 order = parse(TimelineOrder, raw)
+                self._wants_heartbeats |= order.heartbeats
                 if order.open:
                     await self._start(order.timeline, order.open)
                 elif call := self._open.get(order.timeline):
                     call.close()
                 raw = await receive(self.context)
         finally:
-            tasks = [call.task for call in self._open.values()]
+            self._beating.discard(self)
+            tasks = [call.task for call in self._open.values()] + ([self._heartbeats] if self._heartbeats else [])
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def send(self, news: TimelineNews) -> None:
         """Send a message after those of earlier calls. Raise _TimelineEnded if the client has disconnected."""
+        if self in self._beating:
+            news.heartbeat_ms = max(1, round(1000 * (self._heartbeat_at - self._loop.time())))
         message = news.SerializeToString()
         async with self._writing:
             try:
@@ -71,6 +85,25 @@ class SharedStream:
         self._open[number] = call
         call.task = asyncio.create_task(self._timeline(call, request), name="shared timeline")
         call.task.add_done_callback(lambda _: self._open.pop(number, None))
+        if self._wants_heartbeats and self not in self._beating:
+            self._beating.add(self)
+            self._plan_heartbeat()
+            self._heartbeats = asyncio.create_task(self._beat(), name="heartbeats of timelines")
+
+    def _plan_heartbeat(self) -> None:
+        seconds = pace.heartbeat_seconds(len(self._beating), pace.MASTER_HEARTBEAT_SECONDS)
+        self._heartbeat_at = self._loop.time() + seconds
+
+    async def _beat(self) -> None:
+        """Send heartbeats while timelines are open, also while they wait for their turn to open."""
+        with contextlib.suppress(_TimelineEnded):
+            while True:
+                await asyncio.sleep(self._heartbeat_at - self._loop.time())
+                if not self._open:
+                    break
+                self._plan_heartbeat()
+                await self.send(TimelineNews())
+        self._beating.discard(self)
 
     async def _timeline(self, call: "_Call", request: bytes) -> None:
         try:

@@ -1,96 +1,112 @@
 """Timelines: all posts by the authors that a user follows, after a cursor, in log order, without gaps or duplicates.
 
-A timeline first reads pages from SQLite, starting at its cursor. Meanwhile, the hub queues new posts. The timeline then
-continues from the queue, and skips posts at or below the cursor.
+A timeline opens with one query, which includes its first page (opening.py). From then on, the hub queues new posts for
+it. The timeline reads further pages from SQLite until it has reached that queue. It then continues from the queue, and
+skips posts at or below the cursor.
 
 If the queue overflows because the reader is slow, or if the state is replaced, the timeline reads from SQLite again.
 This also works for a client that comes from another master with a cursor that is ahead of this one.
 """
 
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
 
 import grpc
 
 from tinysns.domain.positions import end_of
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
-from tinysns.service.admission import admit
+from tinysns.rpc.raw import Context
+from tinysns.service.admission import check_token
 from tinysns.service.batches import Batch, split
+from tinysns.service.call_limits import held
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
+from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, Start, read_opening
 from tinysns.service.queries import Queries
-from tinysns.storage.reader import Reader, StoredPost
+from tinysns.service.read_queue import ReadQueue
+from tinysns.storage.reader import Page, Reader, StoredPost
 
 MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
 # A page can have twice as many posts as the one before. So short posts need few queries. Long posts end a page early.
 # The next page is then small, and reads few posts in vain.
-_FIRST_PAGE_POSTS = 64
 _MOST_PAGE_POSTS = 512
 _LEAST_PAGE_POSTS = 8
+
+
+@dataclass(frozen=True, slots=True)
+class _Sources:
+    """What all timelines of a master read from."""
+
+    hub: Hub
+    reads: Queries
+    queue: ReadQueue
+    hold_seconds: float
 
 
 class Timelines:
     """The timelines of a master."""
 
-    def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
-        self._hub = hub
-        self._reads = reads
+    def __init__(self, hub: Hub, reads: Queries, counters: Counters, hold_seconds: float) -> None:
+        self._sources = _Sources(hub, reads, ReadQueue(), hold_seconds)
         self._counters = counters
+        self._count = 0
 
     def is_open(self, user: str) -> bool:
         """Return whether this user has a timeline open on this master."""
-        return self._hub.has_subscriber(user)
+        return self._sources.hub.has_subscriber(user)
 
     @contextmanager
-    def timeline(self, user: str, after_position: int = 0, proof: bytes = b"") -> Iterator["Timeline"]:
-        """Return a timeline that is closed at the end of the block. Call its `open` first. `proof`: the SHA-256 of the
-        reader's token. Raise CallFailed if too many timelines are open."""
-        if self._counters.open_streams >= MOST_TIMELINES:
+    def timeline(self, user: str, proof: bytes = b"", *, live: bool = True) -> Iterator["Timeline"]:
+        """Return a timeline that is closed at the end of the block. Call its `open` first.
+
+        `proof`: the SHA-256 of the reader's token. `live`: if false, you can read only its `history`. It then costs the
+        hub nothing, and is no load for routers to balance. Raise CallFailed if too many timelines are open.
+        """
+        if self._count >= MOST_TIMELINES:
             sentence = f"{MOST_TIMELINES} timelines are open on this master; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
-        timeline = Timeline(self._hub, user, self._reads, after_position, proof)
-        self._counters.stream_opened()
+        timeline = Timeline(self._sources, user, proof, live)
+        self._count += 1
+        if live:
+            self._counters.stream_opened()
         try:
             yield timeline
         finally:
-            self._counters.stream_closed()
+            self._count -= 1
+            if live:
+                self._counters.stream_closed()
             timeline.close()
 
 
 class Timeline:
     """A reader's timeline. If this master stops serving, its methods raise NotServing; `serve_again` reopens it."""
 
-    def __init__(self, hub: Hub, user: str, reads: Queries, cursor: int, proof: bytes) -> None:
-        self._hub = hub
-        self._proof = proof
-        self._subscription = hub.open(user)
-        self._reads = reads
-        self._user = user
-        self._cursor = cursor  # last position handled, whether sent or filtered out
-        self._page_posts = _FIRST_PAGE_POSTS
+    def __init__(self, sources: _Sources, user: str, proof: bytes, live: bool) -> None:
+        self._hub, self._reads, self._queue = sources.hub, sources.reads, sources.queue
+        self._hold_seconds = sources.hold_seconds
+        self._user, self._proof, self._live = user, proof, live
+        self._subscription = self._hub.open(user)
+        self._cursor = 0  # last position handled, whether sent or filtered out
+        self._first_page: Page | None = None  # of the opening, until it is sent
+        self._stored_index: int | None = None  # posts up to this log index must come from SQLite; None: all are sent
 
     @property
     def cursor(self) -> int:
         """The position after which another timeline of this user can continue."""
         return self._cursor
 
-    async def open(self) -> None:
-        """Open the timeline. It includes all posts that were acknowledged before this call.
+    async def open(self, start: Start, call: "Context | None" = None) -> Sequence[StoredPost]:
+        """Open the timeline, and return its backlog. It includes all posts that were acknowledged before this call.
 
-        Raise CallFailed if the user is unknown, if the token is wrong, or if the cursor is ahead of the log.
+        `call`: that of a client which can try again. Without it, the timeline waits even if many others are opening.
+        Raise CallFailed if the user is unknown, if the token is wrong, if the cursor is ahead of the log, or if the
+        client must return later.
         """
-        await self._reads.barrier()
-        await self._admit()
-        await self._join()
-        # The known index is newer than the call, so it covers every position that this cluster has sent to a client.
-        if self._cursor > end_of(self._known_index):
-            raise CallFailed(
-                grpc.StatusCode.OUT_OF_RANGE,
-                "CURSOR_AHEAD",
-                f"the cursor {self._cursor} is ahead of all posts of this cluster: it comes from another one, or from a"
-                " state that was lost; begin again from 0",
-            )
+        async with held(call, self._hold_seconds):
+            await self._reads.barrier()
+        return await self._join(start, call)
 
     def close(self) -> None:
         self._hub.close(self._subscription)
@@ -106,81 +122,96 @@ class Timeline:
             self.close()
             self._subscription = self._hub.open(self._user)
             with suppress(NotServing):
-                return await self.open()
-
-    async def skip_to_newest(self, count: int) -> None:
-        """Skip ahead so that only the newest `count` posts by currently followed authors are still to be sent."""
-        known = end_of(self._known_index)
-        start = await self._reads.run(Reader.start_of_newest, self._user, count)
-        self._cursor = max(self._cursor, start - 1 if start else known)
+                await self.open(Start(self._cursor))
+                return
 
     async def history(self) -> AsyncIterator[list[Batch]]:
-        """Yield the posts that existed when the timeline was opened, and possibly a few later ones."""
-        async for batch in self._older(self._known_index):
-            yield [batch]
+        """Yield the unsent posts from SQLite: those that existed at the opening, and possibly a few later ones."""
+        page, self._first_page = self._first_page, None
+        page_posts = FIRST_PAGE_POSTS
+        while (index := self._stored_index) is not None:
+            self._subscription.check()
+            if page is None:
+                async with self._queue.turn():
+                    page = await self._reads.run(Reader.timeline, self._user, self._cursor, page_posts)
+            for batch in self._not_sent(split(page.posts)):
+                yield [batch]
+            if page.applied_index >= index and (page.complete or self._cursor >= end_of(index)):
+                if page.complete:
+                    self._cursor = max(self._cursor, end_of(page.applied_index))
+                self._stored_index = None
+            page_posts = min(max(_LEAST_PAGE_POSTS, 2 * len(page.posts)), _MOST_PAGE_POSTS)
+            page = None
 
-    async def newest(self, limit: int) -> Sequence[StoredPost]:
-        """Return the newest posts, newest first. `groups` continues after them."""
-        page = await self._reads.run(Reader.newest, self._user, limit)
-        self._cursor = max(self._cursor, end_of(page.applied_index))
-        return sorted(page.posts, key=lambda post: post.position, reverse=True)
+    async def groups(self, heartbeat_seconds: float | None = None, quiet: bool = False) -> AsyncIterator[list[Batch]]:
+        """Yield posts to send, in groups of about BATCH_BYTES at most, without end.
 
-    async def groups(self, heartbeat_seconds: float | None = None) -> AsyncIterator[list[Batch]]:
-        """Yield posts to send, in groups of about BATCH_BYTES at most, without end. Yield an empty group after each
-        `heartbeat_seconds` without posts."""
+        Yield an empty group after each `heartbeat_seconds` without posts. `quiet`: yield one when it has caught up.
+        """
         subscription = self._subscription
         while True:
             if not subscription.admitted:
-                await self._admit()
-            if not subscription.joined:
-                await self._join()
-            if not subscription.collecting:
-                subscription.collect()
-                # The queue gets all posts from here on. But up to following.index, the hub matches posts with newer
-                # follows. So read the posts up to that index from SQLite.
-                async for batch in self._older(self._known_index):
-                    yield [batch]
+                await self._join(Start(self._cursor), None)
+            elif not subscription.collecting:
+                self._collect()
+            if self._stored_index is not None:
+                async for group in self.history():
+                    yield group
+                if quiet:
+                    quiet = False
+                    yield []
             if not await subscription.wait(heartbeat_seconds):
                 yield []
             elif group := self._not_sent(subscription.take()):
                 yield group
 
-    @property
-    def _known_index(self) -> int:
-        """The log index up to which the user's follows are known, from SQLite or from the hub."""
-        return max(self._hub.index, self._subscription.following.index)
-
-    async def _admit(self) -> None:
-        """Check the reader's token. Repeat if the state is replaced during the check. Raise CallFailed."""
-        subscription, index = self._subscription, -1
-        while index < subscription.following.since_index:
-            index = await admit(self._reads, self._user, self._proof)
+    async def _join(self, start: Start, call: "Context | None") -> Sequence[StoredPost]:
+        """Check the reader's token, read the first page, and join the hub. Return the backlog. Raise CallFailed."""
+        subscription = self._subscription
+        async with self._queue.turn(may_refuse=call is not None):
+            opening, active = await self._read_opening(start, call)
+        index = opening.page.applied_index
+        check_token(self._user, opening.token, self._proof)
         subscription.admit(self._proof, index)
         subscription.check()
+        # The index is newer than the call, so it covers every position that this cluster has sent to a client.
+        if start.cursor > end_of(index):
+            raise CallFailed(
+                grpc.StatusCode.OUT_OF_RANGE,
+                "CURSOR_AHEAD",
+                f"the cursor {start.cursor} is ahead of all posts of this cluster: it comes from another one, or from a"
+                " state that was lost; begin again from 0",
+            )
+        self._cursor, self._first_page, self._stored_index = opening.cursor, opening.page, index
+        if self._live:
+            self._hub.join(subscription, index, opening.authors)
+            self._collect()
+            # The hub has moved on during the query. If nothing in between concerns this user, the page covers that too.
+            following = subscription.following
+            if following.index <= index and self._user not in active and active.isdisjoint(following.authors):
+                self._first_page = replace(opening.page, applied_index=max(index, self._hub.index))
+        return opening.backlog
 
-    async def _join(self) -> None:
-        """Read the authors that the user follows. Repeat if the state is replaced during the read."""
+    async def _read_opening(self, start: Start, call: "Context | None") -> tuple[Opening, set[str]]:
+        """Return the opening, and the users who were active during its query. Repeat it if the state is replaced."""
         subscription = self._subscription
-        while not subscription.joined:
-            subscription.check()
-            index, following = await self._reads.run(Reader.following, self._user)
-            if index >= subscription.following.since_index:
-                self._hub.join(subscription, index, following)
-
-    async def _older(self, index: int) -> AsyncIterator[Batch]:
-        """Yield unsent posts from SQLite, at least up to this log index."""
         while True:
-            self._subscription.check()
-            page = await self._reads.run(Reader.timeline, self._user, self._cursor, self._page_posts)
-            for batch in self._not_sent(split(page.posts)):
-                yield batch
-            if page.applied_index >= index and (page.complete or self._cursor >= end_of(index)):
-                if page.complete:
-                    self._cursor = max(self._cursor, end_of(page.applied_index))
-                return
-            self._page_posts = min(max(_LEAST_PAGE_POSTS, 2 * len(page.posts)), _MOST_PAGE_POSTS)
+            subscription.check()
+            following = subscription.following
+            with self._hub.active_users() as active:
+                async with held(call, self._hold_seconds):
+                    with_authors = self._live and not following.known
+                    opening = await self._reads.run(read_opening, self._user, start, with_authors)
+            if subscription.following is following:
+                return opening, active
 
-    def _not_sent(self, batches: Iterator[Batch] | list[Batch]) -> list[Batch]:
+    def _collect(self) -> None:
+        """Let the hub queue all posts from here on."""
+        self._subscription.collect()
+        # The follows can be newer than the hub, which may then misroute posts up to their index.
+        self._stored_index = max(self._hub.index, self._subscription.following.index)
+
+    def _not_sent(self, batches: Iterable[Batch]) -> list[Batch]:
         """Return the posts after the cursor, and move the cursor to the last of them."""
         found: list[Batch] = []
         for batch in batches:

@@ -5,6 +5,7 @@ The handlers work with raw bytes. Posts are serialised once for all readers, and
 
 import asyncio
 from collections import deque
+from collections.abc import AsyncIterator, Sequence
 from typing import NamedTuple
 
 import grpc
@@ -20,6 +21,7 @@ from tinysns.service.batches import Batch
 from tinysns.service.call_limits import errors_answered, held, held_for, joined_if_fitting, overloaded
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
+from tinysns.service.opening import Start
 from tinysns.service.queries import Queries, in_pieces
 from tinysns.service.shared_stream import SharedStream
 from tinysns.service.timelines import Timeline, Timelines
@@ -54,6 +56,7 @@ class SnsService:
         self._timelines = timelines
         self._counters = counters
         self._hold_seconds = hold_seconds
+        self._beating = set[SharedStream]()
 
     def handlers(self) -> grpc.GenericRpcHandler:
         return grpc.method_handlers_generic_handler(
@@ -75,27 +78,23 @@ class SnsService:
     async def timeline(self, raw: bytes, context: Context) -> None:
         async with errors_answered(context, definite=True):
             request = parse(sns_pb2.TimelineRequest, raw)
-            heartbeat_seconds = max(request.heartbeat_ms, _LEAST_HEARTBEAT_MS) / 1000 if request.heartbeat_ms else None
-            with self._timelines.timeline(request.user, request.after_position, proof_of(context)) as timeline:
-                async with held(context, self._hold_seconds):
-                    await timeline.open()
-                    backlog = await _backlog(timeline, request) if request.backlog else None
-                    if backlog is None and request.newest:
-                        await timeline.skip_to_newest(request.newest)
+            start = _start_of(request)
+            with self._timelines.timeline(request.user, proof_of(context), live=not request.until_now) as timeline:
+                backlog = await timeline.open(start, context)
                 # The headers confirm that the timeline has its starting point: all later posts come after it.
                 await context.send_initial_metadata(())
-                if backlog is not None:
+                if request.backlog:
                     await self._send_backlog(timeline, backlog, context)
-                groups = timeline.history() if request.until_now else timeline.groups(heartbeat_seconds)
+                groups = timeline.history() if request.until_now else _live_groups(timeline, request)
                 async for group in groups:
                     await context.write(b"".join([batch.native for batch in group]))
                     self._counters.posts_delivered += sum(len(batch.posts) for batch in group)
 
     async def timelines(self, _: object, context: Context) -> None:
         async with errors_answered(context, definite=True):
-            await SharedStream(context, self.timeline).carry()
+            await SharedStream(context, self.timeline, self._beating).carry()
 
-    async def _send_backlog(self, timeline: Timeline, backlog: list[StoredPost], context: Context) -> None:
+    async def _send_backlog(self, timeline: Timeline, backlog: Sequence[StoredPost], context: Context) -> None:
         native = Batch(backlog).native if backlog else b""
         await context.write(native + sns_pb2.Posts(cursor=timeline.cursor).SerializeToString())
         self._counters.posts_delivered += len(backlog)
@@ -244,12 +243,18 @@ class _WriteStream:
             raise failure
 
 
-async def _backlog(timeline: Timeline, request: sns_pb2.TimelineRequest) -> list[StoredPost]:
-    """Return the newest posts that the request asks for, in log order. Raise CallFailed if it asks for too many."""
-    if request.newest > MOST_BACKLOG_POSTS:
+def _start_of(request: sns_pb2.TimelineRequest) -> Start:
+    """Raise CallFailed if the request asks for too long a backlog."""
+    if request.backlog and request.newest > MOST_BACKLOG_POSTS:
         sentence = f"a backlog has {MOST_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)
-    return sorted(await timeline.newest(request.newest)) if request.newest else []
+    return Start(request.after_position, request.newest, request.backlog)
+
+
+def _live_groups(timeline: Timeline, request: sns_pb2.TimelineRequest) -> AsyncIterator[list[Batch]]:
+    if request.quiet or not request.heartbeat_ms:
+        return timeline.groups(quiet=request.quiet)
+    return timeline.groups(max(request.heartbeat_ms, _LEAST_HEARTBEAT_MS) / 1000)
 
 
 def _serialised(lists: Lists) -> bytes:

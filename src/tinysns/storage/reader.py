@@ -72,7 +72,7 @@ class Reader:
         self._views.close()
 
     def view(self) -> AbstractContextManager[ReadView]:
-        """Open a read transaction, for several queries of pages.py that must see the same state."""
+        """Open a read transaction, for several queries here or in pages.py that must see the same state."""
         return self._views.view()
 
     def timeline(self, user: str, after_position: int, limit: int) -> Page:

@@ -1,6 +1,7 @@
 """Read transactions for any thread. They also work while a snapshot replaces the database file."""
 
 import sqlite3
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -44,18 +45,26 @@ class Views:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._idle: LifoQueue[_Connection] = LifoQueue()
+        self._open: dict[int, ReadView] = {}  # by thread
 
     @contextmanager
     def view(self) -> Iterator[ReadView]:
-        """Open a read transaction. Raise sqlite3.Error."""
+        """Open a read transaction. Inside another one of the same thread, return that one. Raise sqlite3.Error."""
+        thread = threading.get_ident()
+        if thread in self._open:
+            yield self._open[thread]
+            return
         self._source.commit()
         connection, applied_index = self._begin()
         try:
-            yield ReadView(connection.database, applied_index)
+            view = self._open[thread] = ReadView(connection.database, applied_index)
+            yield view
             connection.database.execute("COMMIT")
         except BaseException:  # after any error: a connection in a transaction must not return to the pool
             connection.database.close()
             raise
+        finally:
+            del self._open[thread]
         if connection.path == self._source.database():
             self._idle.put(connection)
         else:  # in the pool it could stay open, and the replaced file would keep its disk space

@@ -67,13 +67,15 @@ class LostPeer(_message.Message):
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class RouteRequest(_message.Message):
-    __slots__ = ("stay",)
+    __slots__ = ("stay", "heartbeats")
     STAY_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     stay: str
-    def __init__(self, stay: _Optional[str] = ...) -> None: ...
+    heartbeats: bool
+    def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
 
 class Route(_message.Message):
-    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index")
+    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms")
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -82,6 +84,8 @@ class Route(_message.Message):
     POLICY_FIELD_NUMBER: _ClassVar[int]
     DEAD_FIELD_NUMBER: _ClassVar[int]
     LOG_INDEX_FIELD_NUMBER: _ClassVar[int]
+    CLIENTS_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     primary: str
     backups: _containers.RepeatedScalarFieldContainer[str]
     leader: str
@@ -90,7 +94,9 @@ class Route(_message.Message):
     policy: str
     dead: _containers.RepeatedScalarFieldContainer[str]
     log_index: int
-    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ...) -> None: ...
+    clients: int
+    heartbeat_ms: int
+    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
 
 class MastersRequest(_message.Message):
     __slots__ = ()

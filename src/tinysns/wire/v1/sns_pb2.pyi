@@ -115,20 +115,22 @@ class Answers(_message.Message):
     def __init__(self, answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
 
 class TimelineRequest(_message.Message):
-    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog")
+    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet")
     USER_FIELD_NUMBER: _ClassVar[int]
     AFTER_POSITION_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     UNTIL_NOW_FIELD_NUMBER: _ClassVar[int]
     NEWEST_FIELD_NUMBER: _ClassVar[int]
     BACKLOG_FIELD_NUMBER: _ClassVar[int]
+    QUIET_FIELD_NUMBER: _ClassVar[int]
     user: str
     after_position: int
     heartbeat_ms: int
     until_now: bool
     newest: int
     backlog: bool
-    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ...) -> None: ...
+    quiet: bool
+    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ...) -> None: ...
 
 class TimelinePost(_message.Message):
     __slots__ = ("position", "author", "text", "time_unix_ns")
@@ -151,22 +153,26 @@ class Posts(_message.Message):
     def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
-    __slots__ = ("timeline", "open")
+    __slots__ = ("timeline", "open", "heartbeats")
     TIMELINE_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     timeline: int
     open: bytes
-    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ...) -> None: ...
+    heartbeats: bool
+    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
 
 class TimelineNews(_message.Message):
-    __slots__ = ("timeline", "posts", "end")
+    __slots__ = ("timeline", "posts", "end", "heartbeat_ms")
     TIMELINE_FIELD_NUMBER: _ClassVar[int]
     POSTS_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     timeline: int
     posts: bytes
     end: TimelineEnd
-    def __init__(self, timeline: _Optional[int] = ..., posts: _Optional[bytes] = ..., end: _Optional[_Union[TimelineEnd, _Mapping]] = ...) -> None: ...
+    heartbeat_ms: int
+    def __init__(self, timeline: _Optional[int] = ..., posts: _Optional[bytes] = ..., end: _Optional[_Union[TimelineEnd, _Mapping]] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
 
 class TimelineEnd(_message.Message):
     __slots__ = ("code", "sentence", "status")

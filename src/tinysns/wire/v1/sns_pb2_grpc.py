@@ -93,8 +93,8 @@ class SnsServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Timelines(self, request_iterator, context):
-        """Carries many timelines on one stream, each as if it had a call of its own. It saves memory for clients with
-        thousands of quiet timelines, such as the proxy of a router. Always read what arrives. If you have no room for more
+        """Carries many timelines on one stream, each as if it had a call of its own. Its heartbeats are for the whole
+        stream, at a pace that the master can afford. Always read what arrives. If you have no room for more
         posts of a timeline, close it, and open it again later from its cursor.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -1,0 +1,42 @@
+"""Read all that a timeline needs to open, in one transaction and so in one trip to a thread."""
+
+from dataclasses import dataclass
+
+from tinysns.domain.positions import end_of
+from tinysns.storage.reader import Page, Reader, StoredPost
+
+FIRST_PAGE_POSTS = 64
+
+
+@dataclass(frozen=True, slots=True)
+class Start:
+    """Where a timeline starts; see TimelineRequest in sns.proto."""
+
+    cursor: int = 0
+    newest: int = 0
+    backlog: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Opening:
+    """The state of a user's timeline at the log index of `page`."""
+
+    token: bytes | None  # as from Reader.token_of
+    authors: set[str]  # that the user follows; empty if they were not asked for
+    backlog: tuple[StoredPost, ...]
+    cursor: int  # after the backlog, or after the posts that are skipped
+    page: Page  # the first posts after `cursor`
+
+
+def read_opening(reader: Reader, user: str, start: Start, with_authors: bool) -> Opening:
+    with reader.view():
+        index, token = reader.token_of(user)
+        authors = reader.following(user)[1] if with_authors else set()
+        if start.backlog and start.newest:
+            backlog = reader.newest(user, start.newest).posts
+            return Opening(token, authors, backlog, max(start.cursor, end_of(index)), Page(index, ()))
+        cursor = start.cursor
+        if start.newest:
+            first = reader.start_of_newest(user, start.newest)
+            cursor = max(cursor, first - 1 if first else end_of(index))
+        return Opening(token, authors, (), cursor, reader.timeline(user, cursor, FIRST_PAGE_POSTS))

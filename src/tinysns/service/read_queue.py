@@ -1,0 +1,55 @@
+"""Admit the queries of timelines in order, a few at a time, so that a crowd of readers cannot overload a master.
+
+After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
+whose client has left. When the queue is full, it gives each further client its own time to return. These times are as
+far apart as the queries are, so the clients find room.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import grpc
+
+from tinysns.rpc.failures import CallFailed
+
+MAX_RUNNING = 8  # twice the threads of queries.py: they stay busy, and other calls find a short queue there
+MAX_WAITING = 2_000  # a few seconds of work
+MAX_RETURN_SECONDS = 30.0  # clients that never return must not delay the others for longer
+_NEW_WEIGHT = 0.05  # of the newest query in the average
+
+
+class ReadQueue:
+    """The queue of one master."""
+
+    def __init__(self) -> None:
+        self._running = asyncio.Semaphore(MAX_RUNNING)
+        self._admitted = 0  # running and waiting
+        self._query_seconds = 0.005  # a moving average, including the wait for a thread
+        self._last_return_at = 0.0
+
+    @asynccontextmanager
+    async def turn(self, *, may_refuse: bool = False) -> AsyncIterator[None]:
+        """Run the block after those that came earlier.
+
+        `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
+        """
+        loop = asyncio.get_running_loop()
+        if may_refuse and self._admitted >= MAX_RUNNING + MAX_WAITING:
+            raise self._refusal(loop.time())
+        self._admitted += 1
+        try:
+            async with self._running:
+                began = loop.time()
+                yield
+                self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
+        finally:
+            self._admitted -= 1
+
+    def _refusal(self, now: float) -> CallFailed:
+        gap_seconds = self._query_seconds / MAX_RUNNING
+        half_empty_at = now + gap_seconds * MAX_WAITING / 2
+        self._last_return_at = min(max(self._last_return_at, half_empty_at) + gap_seconds, now + MAX_RETURN_SECONDS)
+        seconds = self._last_return_at - now
+        sentence = f"{self._admitted} timelines are opening on this master; try again in {seconds:.1f} s"
+        return CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", sentence, seconds)

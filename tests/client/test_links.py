@@ -1,0 +1,136 @@
+"""A client keeps two links, finds others when it needs them, and leaves only masters that have stopped."""
+
+import asyncio
+import time
+from collections import Counter
+from contextlib import AsyncExitStack, aclosing
+
+import pytest
+
+from tests.client.conftest import PATIENT, patient
+from tests.client.double import Cluster
+from tests.waiting import until
+from tinysns.client import Client, Limits, Session, timing
+from tinysns.client.backoff import Backoff, turn_in_crowd
+from tinysns.domain import pace
+from tinysns.domain.writes import Follow, Login, Post
+
+
+def test_the_durations_fit_the_default_limits() -> None:
+    assert timing.broken_relations(Limits()) == []
+    assert timing.broken_relations(Limits(deadline_seconds=1.0))
+
+
+def test_pauses_and_timeouts_double_until_an_answer() -> None:
+    backoff = Backoff((0.05, 2.0))
+    for _ in range(2):
+        for usual, factor in zip((0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 2.0, 2.0), (1, 2, 4, 8, 16, 16, 16, 16), strict=True):
+            assert backoff.timeout_factor == factor
+            assert 0.5 * usual <= backoff.failed() <= 1.5 * usual
+        backoff.succeeded()
+
+
+@pytest.mark.parametrize("clients", [100, 1_000])
+def test_a_crowd_that_fails_for_long_stays_within_its_budget_of_retries(clients: int) -> None:
+    backoff = Backoff(timing.CALL_PAUSES_SECONDS)
+    pauses = [backoff.failed(pace.crowd_seconds(clients)) for _ in range(1_000)][20:]
+    assert len(set(pauses)) == len(pauses), "clients do not retry in step"
+    assert clients * len(pauses) / sum(pauses) < 1.1 * pace.CLIENTS_PER_SECOND
+
+
+def test_only_a_crowd_delays_work_that_can_wait() -> None:
+    assert turn_in_crowd(pace.crowd_seconds(pace.FEW_CLIENTS)) == 0
+    assert 5 <= turn_in_crowd(pace.crowd_seconds(1_000)) <= 20
+
+
+@patient
+async def test_a_client_connects_to_the_leader_and_the_next_in_line(cluster: Cluster, client: Client) -> None:
+    first, second, third = (master.address for master in cluster.masters)
+    assert client.connected == (first, second)
+    await cluster.masters[1].kill()
+    await until(lambda: client.connected == (first, third))
+
+
+async def test_the_spare_links_of_a_crowd_go_to_all_other_masters(cluster: Cluster) -> None:
+    cluster.clients = 1_000
+    async with AsyncExitStack() as stack:
+        clients = [await stack.enter_async_context(Client(cluster.router_addresses, limits=PATIENT)) for _ in range(30)]
+        await until(lambda: all(len(client.connected) == 2 for client in clients))
+        links = Counter(address for client in clients for address in client.connected)
+    assert links[cluster.leader.address] == 30
+    assert len(links) == 3
+
+
+@patient
+async def test_a_call_that_both_links_refuse_finds_a_third_master(cluster: Cluster, session: Session) -> None:
+    for master in cluster.masters[:2]:
+        master.refusing = "no contact with a leader"
+    await session.post("ada", ["1"])
+    assert session.master == cluster.masters[2].address
+
+
+async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "FAILOVER_SECONDS", 3600.0)
+    cluster.clients = 1_000
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        await asyncio.gather(*(master.kill() for master in cluster.masters if master.address in client.connected))
+        await client.session().login("ada")
+
+
+async def test_a_third_link_is_closed_when_it_is_idle(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 0.2)
+    cluster.write(Login("ada"))
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        usual = client.connected
+        assert await client.history("ada", only=[cluster.masters[2].address]) == []
+        assert cluster.masters[2].timelines == 1
+        await until(lambda: client.connected == usual)
+
+
+@patient
+async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(cluster: Cluster, client: Client) -> None:
+    cluster.write(Login("ada"))
+    async with AsyncExitStack() as stack:
+        for _ in range(20):
+            assert (
+                await anext(await stack.enter_async_context(aclosing(client.timeline_batches("ada", heartbeat_ms=1))))
+                == []
+            )
+        assert [len(master.beating) for master in cluster.masters] == [1, 0, 0]
+    await until(lambda: not cluster.leader.beating)
+
+
+@pytest.mark.parametrize("is_older", [False, True])
+async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: Client, is_older: bool) -> None:
+    cluster.is_older = is_older
+    cluster.write(Login("ada"))
+    async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
+        assert [await anext(batches) for _ in range(5)] == [[]] * 5
+
+
+@pytest.mark.parametrize("is_older", [False, True])
+async def test_a_silent_reader_leaves_a_master_that_hangs(cluster: Cluster, client: Client, is_older: bool) -> None:
+    cluster.is_older = is_older
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"), Post("ada", ("before",)))
+    async with aclosing(client.timeline("bob")) as posts:
+        assert (await anext(posts)).text == "before"
+        cluster.leader.hang()
+        cluster.write(Post("ada", ("after",)))
+        assert (await anext(posts)).text == "after"
+
+
+async def test_a_client_that_was_stopped_does_not_blame_its_master(cluster: Cluster, client: Client) -> None:
+    cluster.write(Login("ada"))
+    async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
+        await anext(batches)
+        (link,) = (link for link in client._masters.connected() if link.timelines)
+        link.probe()
+        for _ in range(3):  # until the question is on its way
+            await asyncio.sleep(0)
+        time.sleep(1.0)  # noqa: ASYNC251  # the client does not run: that is the test
+        await until(lambda: link.over or link._watchdog.messages > 2)
+        assert link.ready

@@ -1,0 +1,137 @@
+"""Many readers cost a master little while they are silent, and cannot overload it when they all open at once."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AsyncExitStack, aclosing
+from pathlib import Path
+
+import grpc
+import pytest
+
+from chaos.bench.signpost import Signpost
+from tests.service.support import Member, NativeTimeline, members
+from tests.waiting import until
+from tinysns.client import Client, Limits
+from tinysns.domain import pace
+from tinysns.rpc.failures import info, retry_seconds
+from tinysns.runtime.waker import WAKES_PER_TURN, Waker
+from tinysns.service import read_queue
+from tinysns.service.opening import read_opening
+from tinysns.wire.v1 import sns_pb2
+
+READERS = 24
+
+
+class Openings:
+    """Counts the openings of some masters, and delays them: by `seconds`, and while `running` is cleared."""
+
+    def __init__(self, *masters: Member) -> None:
+        self.count, self.seconds = 0, 0.0
+        self.running = asyncio.Event()
+        self.running.set()
+        for master in masters:
+            master.services.reads.run = self._delayed(master.services.reads.run)
+
+    def _delayed(self, run: Callable[..., object]) -> Callable[..., object]:
+        async def delayed(query: object, *arguments: object) -> object:
+            if query is read_opening:
+                self.count += 1
+                await asyncio.sleep(self.seconds)
+                await self.running.wait()
+            return await run(query, *arguments)
+
+        return delayed
+
+
+@pytest.mark.parametrize("seconds", [0.0, 1.5])
+async def test_after_a_kill_the_openings_are_at_most_twice_the_readers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seconds: float
+) -> None:
+    monkeypatch.setattr(read_queue, "MAX_WAITING", 8)  # some readers must return later
+    limits = Limits(connect_seconds=60.0)
+    async with members(tmp_path, 3) as masters, AsyncExitStack() as stack:
+        signpost = await stack.enter_async_context(Signpost([master.address for master in masters]))
+        await masters[0].login("star", *(f"u{n}" for n in range(READERS)))
+        timelines = []
+        for n in range(READERS):
+            await masters[0].follow(f"u{n}", "star")
+            client = await stack.enter_async_context(Client([signpost.address], limits=limits))
+            await until(lambda client=client: len(client.connected) == 2)
+            timelines.append(await stack.enter_async_context(aclosing(client.timeline(f"u{n}"))))
+        await masters[0].post("star", "before")
+        assert {(await anext(posts)).text for posts in timelines} == {"before"}
+        openings = Openings(*masters)
+        openings.seconds = seconds
+        await masters[0].kill()
+        await masters[1].post("star", "after")
+        assert {post.text for post in await asyncio.gather(*map(anext, timelines))} == {"after"}
+        assert openings.count <= 2 * READERS
+
+
+async def test_a_full_queue_gives_each_further_reader_its_own_time_to_return(
+    master: Member, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(read_queue, "MAX_WAITING", 2)
+    await master.login("reader")
+    openings = Openings(master)
+    openings.running.clear()
+    queue = master.services.timelines._sources.queue
+    queue._query_seconds = 16.0  # two seconds apart
+    admitted = [NativeTimeline(master, "reader") for _ in range(read_queue.MAX_RUNNING + 2)]
+    await until(lambda: queue._admitted == len(admitted))
+    return_at = []
+    for _ in range(3):
+        with pytest.raises(grpc.aio.AioRpcError) as refused:
+            await NativeTimeline(master, "reader").read(1)
+        assert info(refused.value) == ("OVERLOADED", True)
+        assert retry_seconds(refused.value) > 0
+        return_at.append(queue._last_return_at)
+    assert return_at[1] - return_at[0] >= 1.999
+    assert return_at[2] - return_at[1] >= 1.999
+    openings.running.set()
+    await asyncio.gather(*(timeline.call.initial_metadata() for timeline in admitted))
+    assert openings.count == len(admitted)
+
+
+async def test_a_master_does_no_work_for_readers_that_left_while_they_waited(master: Member) -> None:
+    await master.login("reader")
+    openings = Openings(master)
+    openings.running.clear()
+    timelines = [NativeTimeline(master, "reader") for _ in range(50)]
+    await until(lambda: master.services.timelines._sources.queue._admitted == 50)
+    waiting = master.counters.open_streams
+    for timeline in reversed(timelines):
+        timeline.call.cancel()
+    await until(lambda: not master.counters.open_streams)
+    assert waiting == 50
+    assert openings.count < 50
+
+
+async def test_the_heartbeats_of_all_streams_share_one_budget(master: Member) -> None:
+    await master.login("reader")
+    request = sns_pb2.TimelineRequest(user="reader", quiet=True, heartbeat_ms=20).SerializeToString()
+    streams, announced_ms = [master.sns.Timelines(timeout=120) for _ in range(100)], []
+    for stream in streams:
+        await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request, heartbeats=True))
+        announced_ms.append((await stream.read()).heartbeat_ms)
+    assert 0 < announced_ms[0] <= 1000 * pace.MASTER_HEARTBEAT_SECONDS
+    news = [await streams[-1].read() for _ in range(2)]
+    assert news[-1].timeline == 0, "the timeline itself is quiet"
+    assert news[-1].heartbeat_ms == pytest.approx(1000 * 100 / pace.CLIENTS_PER_SECOND, rel=0.25)
+
+
+async def test_a_stream_that_asks_for_no_heartbeats_gets_those_of_its_timelines(master: Member) -> None:
+    await master.login("reader")
+    stream = master.sns.Timelines(timeout=60)
+    request = sns_pb2.TimelineRequest(user="reader", heartbeat_ms=100).SerializeToString()
+    await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request))
+    assert [await stream.read() for _ in range(4)] == [sns_pb2.TimelineNews(timeline=1)] * 4
+
+
+async def test_other_work_runs_between_the_readers_of_one_post() -> None:
+    waker, events = Waker(), [asyncio.Event() for _ in range(10 * WAKES_PER_TURN)]
+    for event in events:
+        waker.wake(event)
+    for turn in range(1, 11):
+        assert [event.is_set() for event in events] == [n < turn * WAKES_PER_TURN for n in range(len(events))]
+        await asyncio.sleep(0)
