@@ -18,8 +18,8 @@ ifneq ($(shell locale charmap 2>&1),UTF-8)
 export LC_ALL := C.UTF-8
 endif
 
-.PHONY: help play demo demo-three test test-local sim fuzz setup setup-test wheel wire lab deploy deploy-profile chaos \
-  chaos-hour evaluation figures bench bench-loopback lint format clean
+.PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-test wheel wire lab deploy deploy-profile \
+  chaos chaos-hour evaluation figures bench bench-loopback lint format clean
 
 help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -50,6 +50,10 @@ test: setup-test  ## run all tests: unit, native, loopback, lab
 
 test-local: setup-test  ## run the tests that need no lab
 	scripts/run_tests local
+
+test-quick:  ## run the quick tests: under a minute, with only Python and without root
+	@scripts/setup python
+	scripts/run_tests quick
 
 sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)

@@ -4,11 +4,16 @@ import gc
 import logging
 import os
 import signal
+import sys
 from collections.abc import Generator
 from pathlib import Path
 
 import hypothesis
 import pytest
+
+from tests.slow import is_slow
+
+_TESTS = Path(__file__).parent
 
 # A shell's background jobs ignore it, and hand that down to every process that tests start and interrupt.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -28,8 +33,33 @@ hypothesis.settings.load_profile("patient")
 gc.set_threshold(20_000)  # with the default of 700, the garbage collector takes a tenth of the time of this process
 
 
+class _WithoutMember:
+    """An import hook that makes every checkout look like one in which nothing is compiled."""
+
+    def find_spec(self, name: str, *_: object) -> None:
+        if name == "raftnode":
+            raise ModuleNotFoundError("a quick test must not import raftnode; list it in tests/slow.py", name=name)
+
+
+def _only_quick(config: pytest.Config) -> bool:
+    return config.getoption("markexpr") == "not slow"
+
+
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "own_lab: creates a lab of its own, so it can run beside the other lab tests")
+    config.addinivalue_line("markers", "slow: left out by `make test-quick`; tests/slow.py lists them")
+    if _only_quick(config):
+        sys.meta_path.insert(0, _WithoutMember())
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not even import slow files in a quick run. None leaves the decision to pytest."""
+    return (_only_quick(config) and is_slow(os.path.relpath(collection_path, _TESTS))) or None
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    if is_slow(f"{os.path.relpath(item.path, _TESTS)}::{item.originalname}"):
+        item.add_marker(pytest.mark.slow)
 
 
 def pytest_collection_finish() -> None:

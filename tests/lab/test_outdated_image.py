@@ -8,6 +8,8 @@ from tinylab import commands, image
 from tinylab.process import LabError
 from tinylab.settings import Lab, from_environment
 
+from tests.namespaces import unshare
+
 
 @pytest.fixture
 def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
@@ -31,7 +33,7 @@ def test_hosts_of_an_older_checkout_are_removed_first(old_lab: Lab) -> None:
 def test_nothing_changes_while_another_lab_runs_on_it(old_lab: Lab) -> None:
     script = f"""mkdir other; mount -t tmpfs none other; cd other; mkdir upper work root
         mount -t overlay other-h1 -o lowerdir={old_lab.base},upperdir=upper,workdir=work root; echo mounted; cat"""
-    command, pipe = ("unshare", "--mount", "sh", "-ec", script), subprocess.PIPE
+    command, pipe = (*unshare("--mount"), "sh", "-ec", script), subprocess.PIPE
     with subprocess.Popen(command, cwd=old_lab.state, stdin=pipe, stdout=pipe) as host:
         assert host.stdout.readline() == b"mounted\n"
         with pytest.raises(LabError, match="LAB_PREFIX=other lab/hosts down"):

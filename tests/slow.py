@@ -1,0 +1,83 @@
+"""The tests with the marker `slow`, which `make test-quick` leaves out. conftest.py applies the marker.
+
+An entry is a folder, a file or a test function below tests/. List a test here if it needs the compiled member, the lab,
+a browser or a compiler, or if it takes more than about two seconds. test_slow.py checks this file.
+"""
+
+SLOW = (
+    # They need the compiled member or the lab.
+    "integration",
+    "lab",
+    "local",
+    "master",
+    "native",
+    "play",
+    "replication",
+    "chaos/test_kill.py",
+    "chaos/test_local.py",
+    "chaos/test_not_excused.py",
+    "chaos/test_planted_bugs.py",
+    "docs/test_pasted_commands.py",
+    "storage/test_lockers.py",
+    "test_bounds.py",
+    "test_package.py",
+    "test_programs.py",
+    "test_slow.py::test_the_quick_tests_are_collected_without_the_member",
+    # They import the member only through replication/interface.py.
+    "course",
+    "router/test_course_routes.py",
+    "service",
+    # They run Ansible, a browser, or many processes.
+    "ansible",
+    "slave",
+    "chaos/test_bare.py",
+    "chaos/test_bench_settings.py",
+    "chaos/test_crowd.py",
+    "chaos/test_evaluation.py",
+    "chaos/test_figures.py",
+    "chaos/test_inventory.py",
+    "chaos/test_lasting.py",
+    "chaos/test_page.py",
+    "chaos/test_report.py",
+    "chaos/test_ssh.py",
+    "chaos/test_stopped_reader.py",
+    "chaos/test_traffic.py",
+    "cli/test_terminal.py",
+    "rpc/test_server.py::test_a_client_stays_connected_exactly_as_long_as_its_host_answers",
+    # They try many random cases, or move much data.
+    "chaos/test_compare.py",
+    "chaos/test_follows.py::test_it_agrees_with_trying_all_orders",
+    "cli/test_shell.py::test_many_posts_are_acknowledged_before_the_end",
+    "client/test_faults.py",
+    "course/test_on_masters.py::test_a_slow_reader_is_bounded_and_catches_up",
+    "course/test_on_routers.py::test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost",
+    "service/test_timelines.py::test_random_reconnects_on_random_members_while_posting_and_following",
+    "service/test_timelines.py::test_a_slow_reader_is_bounded_and_catches_up",
+    "storage/test_copies.py::test_a_copy_made_while_entries_are_applied_is_one_state_of_the_log",
+    "storage/test_durability.py::test_killed_at_any_moment_and_replayed_it_is_the_same_state",
+    "storage/test_model.py::test_batches_and_restarts_change_nothing",
+    "storage/test_retention.py::test_the_newest_are_kept_by_all_alike",
+    "storage/test_retention.py::test_the_sweeper_keeps_up_with_many_small_authors",
+    "storage/test_sessions.py::test_members_drop_the_same_sessions_whatever_their_batches",
+    # They wait for timeouts.
+    "cli/test_commands.py::test_the_hint_about_the_lab_appears_only_without_a_better_reason",
+    "cli/test_probe.py",
+    "cli/test_shell.py::test_service_that_is_away_ends_it_with_a_sentence",
+    "client/test_routes.py::test_one_sentence_says_what_is_wrong_with_the_routers",
+    "client/test_sessions.py::test_post_all_reports_its_progress_on_failure",
+    "client/test_timelines.py::test_a_slow_reader_stops_the_service_instead_of_filling_its_memory",
+    "client/test_waits.py::test_a_call_that_gives_up_waits_no_longer",
+    "router/test_router.py::test_a_master_that_stops_speaking_is_taken_off",
+)
+QUICK_FILES = ("ansible/test_preflight.py", "ansible/test_roles.py", "play/test_slow_motion.py")  # in slow folders
+
+
+def is_slow(name: str) -> bool:
+    """Return whether all tests of a folder, a file or a function are slow. `name` has the form of an entry."""
+    if any(_contains(name, file) or _contains(file, name) for file in QUICK_FILES):
+        return False
+    return any(_contains(entry, name) for entry in SLOW)
+
+
+def _contains(outer: str, inner: str) -> bool:
+    return inner == outer or inner.startswith((f"{outer}/", f"{outer}::"))
