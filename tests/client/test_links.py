@@ -96,10 +96,8 @@ async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(clu
     cluster.write(Login("ada"))
     async with AsyncExitStack() as stack:
         for _ in range(20):
-            assert (
-                await anext(await stack.enter_async_context(aclosing(client.timeline_batches("ada", heartbeat_ms=1))))
-                == []
-            )
+            batches = await stack.enter_async_context(aclosing(client.timeline_batches("ada", heartbeat_ms=1)))
+            assert await anext(batches) == []
         assert [len(master.beating) for master in cluster.masters] == [1, 0, 0]
     await until(lambda: not cluster.leader.beating)
 

@@ -314,6 +314,7 @@ def _choices(world: World, watch: Watch) -> Iterator[tuple[World, Event]]:
     if (wake_at := watch.wake_at(RULES)) is not None:
         awake = replace(world, now=max(now, wake_at))
         yield awake, Tick(awake.now)
+        yield awake, Tick(awake.now, master_runs=True)
     slept = replace(world, now=now + 100.0)
     yield slept, Tick(slept.now)
 

@@ -9,7 +9,7 @@ from contextlib import aclosing, contextmanager
 import pytest
 
 from tests.integration.forgiving_slave import FORGIVING
-from tinysns.client import Client, CursorAhead, routes
+from tinysns.client import Client, CursorAhead, timing
 from tinysns.client.status import transfer_leadership
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -88,7 +88,7 @@ async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(service: L
 async def test_new_clients_do_not_wait_for_a_router_that_is_down(
     service: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(routes, "_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
+    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
     with stopped(service.pid("router")):
         async with service.client() as client:
             assert client.route.routers == service.client_routers

@@ -1,6 +1,8 @@
 """Many readers cost a master little while they are silent, and cannot overload it when they all open at once."""
 
 import asyncio
+import gc
+import weakref
 from collections.abc import Callable
 from contextlib import AsyncExitStack, aclosing
 from pathlib import Path
@@ -17,6 +19,8 @@ from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime.waker import WAKES_PER_TURN, Waker
 from tinysns.service import read_queue
 from tinysns.service.opening import read_opening
+from tinysns.service.shared_stream import SharedStream
+from tinysns.service.timelines import Timeline
 from tinysns.wire.v1 import sns_pb2
 
 READERS = 24
@@ -135,3 +139,21 @@ async def test_other_work_runs_between_the_readers_of_one_post() -> None:
     for turn in range(1, 11):
         assert [event.is_set() for event in events] == [n < turn * WAKES_PER_TURN for n in range(len(events))]
         await asyncio.sleep(0)
+
+
+async def test_a_closed_stream_is_freed_without_the_garbage_collector(master: Member) -> None:
+    await master.login("reader")
+    before = weakref.WeakSet(found for found in gc.get_objects() if type(found) in (SharedStream, Timeline))
+    stream = master.sns.Timelines(timeout=60)
+    request = sns_pb2.TimelineRequest(user="reader", quiet=True).SerializeToString()
+    await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request, heartbeats=True))
+    await stream.read()
+    await until(lambda: master.hub.subscriptions)
+    served = weakref.WeakSet(found for found in gc.get_objects() if type(found) in (SharedStream, Timeline)) - before
+    assert len(served) == 2
+    gc.disable()
+    try:
+        stream.cancel()
+        await until(lambda: not served)
+    finally:
+        gc.enable()

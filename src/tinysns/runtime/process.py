@@ -6,8 +6,6 @@ the permissions of a file.
 """
 
 import asyncio
-import contextlib
-import gc
 import logging
 import os
 import resource
@@ -17,11 +15,11 @@ from collections.abc import Awaitable, Callable
 
 import uvloop
 
-from tinysns.runtime import recent_log, systemd
+from tinysns.runtime import garbage, recent_log, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.failed_starts import cannot_start
 from tinysns.runtime.log_limit import LogLimit
-from tinysns.runtime.tasks import EXIT_CRASH
+from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 
 log = logging.getLogger(__name__)
 
@@ -66,14 +64,13 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     async def supervised() -> None:
         process = Process()
         process.listen_for_signals()
-        gc.freeze()  # excludes the imported modules from garbage collection, which saves milliseconds each time
-        watchdog = asyncio.get_running_loop().create_task(_feed_watchdog(), name="watchdog")
+        tasks = Tasks(process.crash)
+        tasks.start("garbage", garbage.keep_pauses_short())
+        tasks.start("watchdog", _feed_watchdog())
         try:
             await main(process)
         finally:
-            watchdog.cancel()
-            with contextlib.suppress(asyncio.CancelledError):
-                await watchdog
+            await tasks.stop()
 
     try:
         uvloop.run(supervised())

@@ -58,6 +58,7 @@ class SharedStream:
         finally:
             self._beating.discard(self)
             tasks = [call.task for call in self._open.values()] + ([self._heartbeats] if self._heartbeats else [])
+            self._heartbeats = None  # see `_forget`
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -84,11 +85,15 @@ class SharedStream:
             return
         self._open[number] = call
         call.task = asyncio.create_task(self._timeline(call, request), name="shared timeline")
-        call.task.add_done_callback(lambda _: self._open.pop(number, None))
+        call.task.add_done_callback(lambda _: self._forget(number))
         if self._wants_heartbeats and self not in self._beating:
             self._beating.add(self)
             self._plan_heartbeat()
             self._heartbeats = asyncio.create_task(self._beat(), name="heartbeats of timelines")
+
+    def _forget(self, number: int) -> None:
+        # The traceback of a cancelled task refers to its call and stream. That must be no cycle (runtime/garbage.py).
+        del self._open.pop(number).task
 
     def _plan_heartbeat(self) -> None:
         seconds = pace.heartbeat_seconds(len(self._beating), pace.MASTER_HEARTBEAT_SECONDS)

@@ -1,0 +1,35 @@
+"""Keep the pauses of Python's garbage collector short, however many clients a process has.
+
+A full collection visits all objects while it holds Python's lock: most of a second for 10,000 timelines. So objects
+that survive one are frozen, and later ones skip them. Frozen objects are still freed with their last reference, but not
+if they form a cycle. Most calls leave no cycles. If some pile up, one collection visits all objects again.
+"""
+
+import asyncio
+import gc
+from collections.abc import Mapping
+
+_OLDEST_GENERATION = 2
+_CHECK_SECONDS = 60.0
+_OBJECTS_PER_TASK = 100  # about those of an open call
+
+
+async def keep_pauses_short() -> None:
+    """Run until cancelled."""
+    gc.freeze()  # the imported modules
+    needed = gc.get_freeze_count()
+    gc.callbacks.append(_freeze_survivors)
+    try:
+        while True:
+            await asyncio.sleep(_CHECK_SECONDS)
+            if gc.get_freeze_count() > 2 * (needed + _OBJECTS_PER_TASK * len(asyncio.all_tasks())):
+                gc.unfreeze()
+                gc.collect()
+                needed = gc.get_freeze_count()
+    finally:
+        gc.callbacks.remove(_freeze_survivors)
+
+
+def _freeze_survivors(phase: str, info: Mapping[str, int]) -> None:
+    if phase == "stop" and info["generation"] == _OLDEST_GENERATION:
+        gc.freeze()
