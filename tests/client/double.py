@@ -212,7 +212,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             elif is_quiet:
                 if not has_caught_up:
                     has_caught_up = True
-                    yield sns_pb2.Posts()
+                    yield sns_pb2.Posts(caught_up=True)
                 await grown.wait()
             else:
                 try:

@@ -157,3 +157,17 @@ async def test_a_closed_stream_is_freed_without_the_garbage_collector(master: Me
         await until(lambda: not served)
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize("texts", [(), ("one", "two")])
+async def test_a_quiet_timeline_catches_up_in_one_message(master: Member, texts: tuple[str, ...]) -> None:
+    await master.login("ann", "reader")
+    await master.follow("reader", "ann")
+    await master.post("ann", *texts)
+    async with NativeTimeline(master, "reader", heartbeat_ms=20, quiet=True) as timeline:
+        first = await timeline.call.read()
+        assert (tuple(post.text for post in first.posts), first.caught_up) == (texts, True)
+        await asyncio.sleep(0.1)  # time for heartbeats that must not come
+        await master.post("ann", "live")
+        second = await timeline.call.read()
+        assert ([post.text for post in second.posts], second.caught_up) == (["live"], False)

@@ -115,7 +115,9 @@ class SharedTimeline:
         if self._unread:
             posts = self._unread.popleft()
             self._unread_bytes -= len(posts)
-            return Posts.FromString(posts)
+            message = Posts.FromString(posts)
+            self._has_caught_up |= message.caught_up
+            return message
         if self._end is not None:
             raise self._end
         return Posts()
@@ -128,7 +130,6 @@ class SharedTimeline:
             self.end(end if code is not grpc.StatusCode.OK else StopAsyncIteration())
             return
         posts = news.posts
-        self._has_caught_up |= not posts
         if posts or not self._unread:  # heartbeats of older masters must not pile up
             self._unread.append(posts)
             self._unread_bytes += len(posts)

@@ -39,20 +39,16 @@ async def batches_of(
     while True:
         link = await masters.pick_for_timeline(tries.avoid, only)
         error: BaseException | None = None
-        has_caught_up = False
         try:
             with link.timeline(request, idle_seconds) as call:
                 async for message in call:
                     tries.backoff.succeeded()
                     waiting.end()
                     posts = results.decode_posts(message, request.after_position)
-                    if not message.posts and not request.backlog and not has_caught_up:
-                        has_caught_up = True  # the master's confirmation, which is no news for the reader
-                        continue
                     if posts or message.cursor:  # the next stream continues after this message
                         request.after_position = message.cursor or posts[-1].position
                         request.newest, request.backlog = 0, False
-                    if posts or not message.posts:
+                    if posts or not (message.posts or message.caught_up):
                         yield posts
             if request.until_now:
                 return

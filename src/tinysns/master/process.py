@@ -119,7 +119,7 @@ class Master:
         assert self._replica is not None
         assert self._services is not None
         self._replica.watched(self._services.counters.open_streams > 0)
-        self._router_links.changed_soon()
+        self._router_links.load_changed(self._services.counters.open_streams)
 
     async def _report(self, replica: Replica, server: Server) -> None:
         """Report each change to the slave, the routers and health checks.

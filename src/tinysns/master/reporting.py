@@ -21,6 +21,7 @@ DUAL_PING_SECONDS = 1.0
 # The load can be reported late, because routers count the clients that they have sent to a master. Without this pause,
 # each new client would cost a message.
 SOON_SECONDS = 0.05
+_SECONDS_PER_STREAM = 0.001
 RECONNECT_SECONDS = 0.05
 REFUSED_SECONDS = 1.0  # an operator must change an inventory or certificates first
 # A router that does not answer is suspended, or the connection is lost. A stream alone can take long to notice that.
@@ -44,6 +45,7 @@ class RouterLinks:
     ) -> None:
         self._links = [RouterLink(address, open_channel, state, tls) for address in addresses]
         self._soon: asyncio.TimerHandle | None = None
+        self._soon_at = 0.0
 
     def start(self, tasks: Tasks) -> None:
         for link in self._links:
@@ -64,10 +66,17 @@ class RouterLinks:
             first.changed()
         self.changed_soon()
 
-    def changed_soon(self) -> None:
-        """Report a change that can wait, such as a new load, together with all others within SOON_SECONDS."""
-        if self._soon is None:
-            self._soon = asyncio.get_running_loop().call_later(SOON_SECONDS, self._report_to_all)
+    def changed_soon(self, seconds: float = SOON_SECONDS) -> None:
+        """Report a change that can wait, together with all others within `seconds`."""
+        loop = asyncio.get_running_loop()
+        if self._soon is None or loop.time() + seconds < self._soon_at:
+            if self._soon is not None:
+                self._soon.cancel()
+            self._soon, self._soon_at = loop.call_later(seconds, self._report_to_all), loop.time() + seconds
+
+    def load_changed(self, open_streams: int) -> None:
+        """Report a new number of timelines. The more there are, the less one of them matters."""
+        self.changed_soon(max(SOON_SECONDS, open_streams * _SECONDS_PER_STREAM))
 
     def _report_to_all(self) -> None:
         self._soon = None

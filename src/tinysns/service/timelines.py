@@ -97,6 +97,11 @@ class Timeline:
         """The position after which another timeline of this user can continue."""
         return self._cursor
 
+    @property
+    def has_caught_up(self) -> bool:
+        """Whether all posts from SQLite were yielded."""
+        return self._stored_index is None
+
     async def open(self, start: Start, call: "Context | None" = None) -> Sequence[StoredPost]:
         """Open the timeline, and return its backlog. It includes all posts that were acknowledged before this call.
 
@@ -134,19 +139,22 @@ class Timeline:
             if page is None:
                 async with self._queue.turn():
                     page = await self._reads.run(Reader.timeline, self._user, self._cursor, page_posts)
-            for batch in self._not_sent(split(page.posts)):
+            batches = self._not_sent(split(page.posts))
+            for batch in batches[:-1]:
                 yield [batch]
             if page.applied_index >= index and (page.complete or self._cursor >= end_of(index)):
                 if page.complete:
                     self._cursor = max(self._cursor, end_of(page.applied_index))
                 self._stored_index = None
+            if batches:
+                yield batches[-1:]
             page_posts = min(max(_LEAST_PAGE_POSTS, 2 * len(page.posts)), _MOST_PAGE_POSTS)
             page = None
 
-    async def groups(self, heartbeat_seconds: float | None = None, quiet: bool = False) -> AsyncIterator[list[Batch]]:
+    async def groups(self, heartbeat_seconds: float | None = None) -> AsyncIterator[list[Batch]]:
         """Yield posts to send, in groups of about BATCH_BYTES at most, without end.
 
-        Yield an empty group after each `heartbeat_seconds` without posts. `quiet`: yield one when it has caught up.
+        Yield an empty group after each `heartbeat_seconds` without posts.
         """
         subscription = self._subscription
         while True:
@@ -154,12 +162,9 @@ class Timeline:
                 await self._join(Start(self._cursor), None)
             elif not subscription.collecting:
                 self._collect()
-            if self._stored_index is not None:
+            if not self.has_caught_up:
                 async for group in self.history():
                     yield group
-                if quiet:
-                    quiet = False
-                    yield []
             if not await subscription.wait(heartbeat_seconds):
                 yield []
             elif group := self._not_sent(subscription.take()):

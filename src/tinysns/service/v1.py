@@ -5,7 +5,7 @@ The handlers work with raw bytes. Posts are serialised once for all readers, and
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import grpc
@@ -34,6 +34,7 @@ _LEAST_HEARTBEAT_MS = 20
 MOST_STREAM_BYTES = 2 * 1024 * 1024
 # A backlog is one message, however long its posts are.
 MOST_BACKLOG_POSTS = 50
+_CAUGHT_UP = sns_pb2.Posts(caught_up=True).SerializeToString()
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
 
@@ -85,14 +86,26 @@ class SnsService:
                 await context.send_initial_metadata(())
                 if request.backlog:
                     await self._send_backlog(timeline, backlog, context)
-                groups = timeline.history() if request.until_now else _live_groups(timeline, request)
-                async for group in groups:
-                    await context.write(b"".join([batch.native for batch in group]))
-                    self._counters.posts_delivered += sum(len(batch.posts) for batch in group)
+                await self._catch_up(timeline, _CAUGHT_UP if request.quiet and not request.until_now else b"", context)
+                if not request.until_now:
+                    async for group in timeline.groups(_heartbeat_seconds(request)):
+                        await self._send(group, context)
 
     async def timelines(self, _: object, context: Context) -> None:
         async with errors_answered(context, definite=True):
             await SharedStream(context, self.timeline, self._beating).carry()
+
+    async def _catch_up(self, timeline: Timeline, ending: bytes, context: Context) -> None:
+        """Send the stored posts, and then `ending`: in their last message if possible, because messages are costly."""
+        async for group in timeline.history():
+            last, ending = (ending, b"") if timeline.has_caught_up else (b"", ending)
+            await self._send(group, context, last)
+        if ending:
+            await context.write(ending)
+
+    async def _send(self, group: Sequence[Batch], context: Context, ending: bytes = b"") -> None:
+        await context.write(b"".join([batch.native for batch in group]) + ending)
+        self._counters.posts_delivered += sum(len(batch.posts) for batch in group)
 
     async def _send_backlog(self, timeline: Timeline, backlog: Sequence[StoredPost], context: Context) -> None:
         native = Batch(backlog).native if backlog else b""
@@ -251,10 +264,8 @@ def _start_of(request: sns_pb2.TimelineRequest) -> Start:
     return Start(request.after_position, request.newest, request.backlog)
 
 
-def _live_groups(timeline: Timeline, request: sns_pb2.TimelineRequest) -> AsyncIterator[list[Batch]]:
-    if request.quiet or not request.heartbeat_ms:
-        return timeline.groups(quiet=request.quiet)
-    return timeline.groups(max(request.heartbeat_ms, _LEAST_HEARTBEAT_MS) / 1000)
+def _heartbeat_seconds(request: sns_pb2.TimelineRequest) -> float | None:
+    return max(request.heartbeat_ms, _LEAST_HEARTBEAT_MS) / 1000 if request.heartbeat_ms and not request.quiet else None
 
 
 def _serialised(lists: Lists) -> bytes:

@@ -145,12 +145,14 @@ class TimelinePost(_message.Message):
     def __init__(self, position: _Optional[int] = ..., author: _Optional[str] = ..., text: _Optional[str] = ..., time_unix_ns: _Optional[int] = ...) -> None: ...
 
 class Posts(_message.Message):
-    __slots__ = ("posts", "cursor")
+    __slots__ = ("posts", "cursor", "caught_up")
     POSTS_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
+    CAUGHT_UP_FIELD_NUMBER: _ClassVar[int]
     posts: _containers.RepeatedCompositeFieldContainer[TimelinePost]
     cursor: int
-    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ...) -> None: ...
+    caught_up: bool
+    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
     __slots__ = ("timeline", "open", "heartbeats")
