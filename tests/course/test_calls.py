@@ -126,8 +126,8 @@ async def test_a_reply_that_fits_into_no_message_is_an_error(
 ) -> None:
     await master.login("ann", "b" * 64)
     monkeypatch.setattr(call_limits, "MAX_MESSAGE_BYTES", 64)
-    for method in ("List", "GetFollowerInfo"):
-        assert await fails(port.call(method, "ann"), "RESOURCE_EXHAUSTED", "64 bytes") == ("TOO_LONG", True)
+    for call in (master.sns.List(sns_pb2.ListRequest(user="ann")), port.call("GetFollowerInfo")):
+        assert await fails(call, "RESOURCE_EXHAUSTED", "64 bytes") == ("TOO_LONG", True)
 
 
 async def test_lists_that_fit_into_no_message_are_not_even_read(
@@ -138,10 +138,37 @@ async def test_lists_that_fit_into_no_message_are_not_even_read(
         monkeypatch.setattr(queries, "MAX_MESSAGE_BYTES", 6 - missing_bytes)
         # Follower info has each name three times.
         monkeypatch.setattr(course_backend, "MAX_MESSAGE_BYTES", 3 * 6 - missing_bytes)
-        calls = [port.call(method, "ann") for method in ("List", ROOMS, "GetFollowerInfo")]
-        for call in (*calls, master.sns.List(sns_pb2.ListRequest(user="ann"))):
+        calls = [master.sns.List(sns_pb2.ListRequest(user="ann")), port.call("GetFollowerInfo")]
+        for call in calls:
             assert (await call.code()).name == code
     assert len((await calls[-1]).info) == 2
+
+
+async def test_a_list_that_fits_into_no_message_has_as_many_names_as_fit(
+    master: Member, port: Port, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    users = [
+        "a",
+        "b" * 10,
+        "c" * 18,
+        "d" * 10,
+        "e" * 18,
+        "f",
+        "g" * 64,
+    ]  # 10 and 18 are also the tags of the two fields
+    await master.login(*users)
+    for user in users[1:]:
+        await master.follow(user, "a")
+    monkeypatch.setattr("tinysns.storage.reader.MAX_PAGE_USERS", 2)
+    for max_bytes in (*range(6, 80), 200, 271, 272):
+        for module in (queries, course_backend):
+            monkeypatch.setattr(module, "MAX_MESSAGE_BYTES", max_bytes)
+        reply = await port.call("List", "a")
+        assert reply.ByteSize() <= max_bytes
+        for names in (reply.all_users, reply.followers):
+            assert names == users[: max(1, len(names))]
+        assert all(reply.ByteSize() + 2 + len(name) > max_bytes for name in users[len(reply.all_users) :][:1])
+    assert (reply.all_users, reply.followers) == (users, users)
 
 
 async def test_cancelled_calls_do_not_harm_the_others(master: Member, port: Port) -> None:

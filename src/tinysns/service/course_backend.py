@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
@@ -17,7 +16,8 @@ from tinysns.service.counters import Counters
 from tinysns.service.opening import Start
 from tinysns.service.queries import Queries, in_pieces
 from tinysns.service.timelines import Timelines
-from tinysns.storage.reader import Lists, Neighbours, Reader
+from tinysns.storage.pages import Names
+from tinysns.storage.reader import Neighbours, Reader
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 
 _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
@@ -32,6 +32,7 @@ class LocalService:
         self._submitter, self._reads, self._timelines = submitter, reads, timelines
         self._counters, self._hold_seconds = counters, hold_seconds
         self._neighbours = SingleFlight(self._make_neighbours)
+        self._first_users = SingleFlight(lambda: reads.run(_first_users))
 
     def session(self) -> "LocalSession":
         return LocalSession(self._submitter, random_session)
@@ -46,9 +47,9 @@ class LocalService:
         match method:
             case "List":
                 await admit(self._reads, user, b"")
-                lists = await self._reads.lists(user, partial(_listed, interface, user))
+                lists = await self._reads.run(_listed, interface, user)
                 # Read the users last, so that they include all names in the lists.
-                return joined_if_fitting(await self._reads.users(), lists)
+                return _fitted(await self._reads.users() or await self._first_users.get(), lists)
             case "GetFollowerInfo":  # returns all users, whatever the request names
                 return joined_if_fitting(await self._neighbours.get())
             case _:  # Ping
@@ -81,9 +82,33 @@ class LocalService:
         return None if neighbours is None else await asyncio.to_thread(_map_reply, neighbours)
 
 
-def _listed(interface: Interface, user: str, lists: Lists) -> bytes:
-    names = sorted((*lists.following, user)) if interface.lists_following else lists.followers
+def _first_users(reader: Reader) -> bytes:
+    names = reader.first_names(Names.USERS, "", MAX_MESSAGE_BYTES)
+    return in_pieces(lambda piece: ListReply(all_users=piece), names)
+
+
+def _listed(reader: Reader, interface: Interface, user: str) -> bytes:
+    of = Names.FOLLOWING if interface.lists_following else Names.FOLLOWERS
+    names = sorted((*reader.first_names(of, user, MAX_MESSAGE_BYTES), user))
     return in_pieces(lambda piece: ListReply(followers=piece), names)
+
+
+def _fitted(users: bytes, followers: bytes) -> bytes:
+    """Join the serialised lists, with as many names as fit into a message. If both are long, each gets half of it."""
+    followers = _shortened(followers, max(MAX_MESSAGE_BYTES // 2, MAX_MESSAGE_BYTES - len(users)))
+    return _shortened(users, MAX_MESSAGE_BYTES - len(followers)) + followers
+
+
+def _shortened(names: bytes, max_bytes: int) -> bytes:
+    """Cut a serialised list between two names, without parsing it.
+
+    Each name follows two bytes: the tag of its field, and its length. The length can equal the tag, but no character of
+    a name can.
+    """
+    if len(names) <= max_bytes:
+        return names
+    tag = names[:1]
+    return names[: names.rindex(tag, 0, max_bytes + 1)].removesuffix(tag)
 
 
 def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:

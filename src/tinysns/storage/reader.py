@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from sqlite3 import Connection
 from typing import NamedTuple
 
+from tinysns.domain.paging import MAX_PAGE_USERS
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage import pages
 from tinysns.storage.schema import FOREVER
@@ -126,6 +127,16 @@ class Reader:
                 return None
             followers, following = (_names(view.database, *names, user) for names in lists)
             return Lists(view.applied_index, tuple(sorted((*followers, user))), tuple(sorted(following)))
+
+    def first_names(self, of: pages.Names, user: str, max_bytes: int) -> list[str]:
+        """Return sorted names from the first on, until they take more than `max_bytes` or there are no more."""
+        found, size_bytes, more = list[str](), 0, True
+        with self._views.view() as view:
+            while more and size_bytes <= max_bytes:
+                names, more = pages.names(view, of, user, "", found[-1] if found else "", MAX_PAGE_USERS)
+                found += names
+                size_bytes += sum(map(len, names))
+        return found
 
     def neighbours(self, most_bytes: int) -> dict[str, Neighbours] | None:
         """Return the followers and followed of all users.
