@@ -3,19 +3,17 @@
 import hashlib
 import json as json_
 import sys
-from dataclasses import asdict
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from tinysns import __version__
-from tinysns.cli import client_config, completing, play, running, tokens
+from tinysns.cli import client_config, options, play, read_commands, running, tokens
 from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
-    from tinysns.client import Client, Listing, TimelinePost
+    from tinysns.client import Client, Listing
 
 _EPILOG = """\b
 Exit status:
@@ -28,16 +26,6 @@ Exit status:
 sns takes its routers from the first of: --router, SNS_ROUTERS=ADDRESS:PORT,..., /etc/tinysns/client.toml, a running
 `sns play`. To use TLS, set SNS_CA to the file with the service's CA certificate.
 """
-
-_MAX_UINT64 = (1 << 64) - 1
-
-_user = click.argument("user", shell_complete=completing.users)
-_target = click.argument("target", shell_complete=completing.users)
-_router_option = partial(
-    click.option, "--router", "routers", multiple=True, metavar="ADDRESS:PORT", help="Use this router. Can be repeated."
-)
-_router, _tls_router = _router_option(), _router_option(callback=client_config.check_tls)
-_json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
 class _Commands(click.Group):
@@ -81,8 +69,8 @@ def main() -> None:
 
 
 @main.command()
-@_user
-@_router
+@options.user
+@options.router
 @running.with_client
 async def login(client: "Client", user: str) -> None:
     """Log in as USER. The first login creates the user."""
@@ -93,8 +81,8 @@ async def login(client: "Client", user: str) -> None:
 
 
 @main.command()
-@_user
-@_tls_router
+@options.user
+@options.tls_router
 @running.with_client
 async def register(client: "Client", user: str) -> None:
     """Protect the name USER with a token. Needs TLS.
@@ -107,8 +95,8 @@ async def register(client: "Client", user: str) -> None:
 
 
 @main.command()
-@_user
-@_tls_router
+@options.user
+@options.tls_router
 @running.with_client
 async def revoke(client: "Client", user: str) -> None:
     """Unregister USER. Its token stops working, and anyone can use the name."""
@@ -118,9 +106,9 @@ async def revoke(client: "Client", user: str) -> None:
 
 
 @main.command()
-@_user
-@_target
-@_router
+@options.user
+@options.target
+@options.router
 @running.with_client
 async def follow(client: "Client", user: str, target: str) -> None:
     """Follow TARGET as USER. Later posts of TARGET appear in USER's timeline."""
@@ -129,9 +117,9 @@ async def follow(client: "Client", user: str, target: str) -> None:
 
 
 @main.command()
-@_user
-@_target
-@_router
+@options.user
+@options.target
+@options.router
 @running.with_client
 async def unfollow(client: "Client", user: str, target: str) -> None:
     """Unfollow TARGET as USER."""
@@ -140,13 +128,15 @@ async def unfollow(client: "Client", user: str, target: str) -> None:
 
 
 @main.command("list")
-@_user
-@_json
-@_router
+@options.user
+@options.json
+@options.router
 @running.with_client
 async def list_(client: "Client", user: str, as_json: bool) -> None:
     """List all users, and the followers and follows of USER."""
-    _show_listing(user, await client.list(user), as_json)
+    from tinysns.cli import paging
+
+    _show_listing(user, await paging.listing(client, user), as_json)
 
 
 def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
@@ -160,10 +150,10 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
 
 
 @main.command()
-@_user
+@options.user
 @click.argument("text")
-@_json
-@_router
+@options.json
+@options.router
 @running.with_client
 async def post(client: "Client", user: str, text: str, as_json: bool) -> None:
     """Post TEXT as USER. If TEXT is -, post each non-empty line of standard input."""
@@ -178,42 +168,9 @@ async def post(client: "Client", user: str, text: str, as_json: bool) -> None:
 
 
 @main.command()
-@_user
-@click.option("--follow", "-f", "forever", is_flag=True, help="Wait for new posts, even during failovers.")
-@click.option(
-    "--after",
-    "after_position",
-    type=click.IntRange(0, _MAX_UINT64),
-    default=0,
-    metavar="POSITION",
-    help="Show only posts after this position.",
-)
-@click.option("--limit", type=click.IntRange(1), metavar="N", help="Stop after N posts.")
-@_json
-@_router
-@running.with_client
-async def timeline(
-    client: "Client", user: str, forever: bool, after_position: int, limit: int | None, as_json: bool
-) -> None:
-    """Show USER's timeline, oldest post first. With --json, print one object per line."""
-    from tinysns.cli import reading
-
-    async for batch in reading.posts(client, user, after_position, forever, limit):
-        click.echo("\n".join(_show_post(p, as_json) for p in batch))
-
-
-def _show_post(post: "TimelinePost", as_json: bool) -> str:
-    if as_json:
-        return json_.dumps(asdict(post))
-    from tinysns.cli import reading
-
-    return f"{reading.clock(post.time_unix_ns)} {post.author}: {reading.printable(post.text)}"
-
-
-@main.command()
 @click.option("--watch", "-w", is_flag=True, help="Refresh every second until you press Ctrl-C.")
-@_json
-@_router
+@options.json
+@options.router
 def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
     """Show all processes, the leader and any problems. Exit with 3 if the cluster is unhealthy."""
     from tinysns.cli import status_table
@@ -233,7 +190,7 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
 
 @main.command()
 @click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
-@_router
+@options.router
 def watch(port: int | None, routers: tuple[str, ...]) -> None:
     """Serve a read-only page about the cluster. It shows the hosts, the leader and the last failover.
 
@@ -244,7 +201,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 
 
 @main.command()
-@_json
+@options.json
 def why(as_json: bool) -> None:
     """Explain the state of this host and its recent events.
 
@@ -263,7 +220,7 @@ def why(as_json: bool) -> None:
 @main.command()
 @click.option("--since", default="1h", show_default=True, metavar="SPAN", help="Go back this far: 90s, 15m, 2h, 1d.")
 @click.option("--host", "hosts", multiple=True, metavar="NAME", help="Show only this host. Can be repeated.")
-@_json
+@options.json
 def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
     """Show the recent logs of all hosts, merged by time. Run it on a host of the service."""
     from tinysns.cli import logs as logs_
@@ -291,7 +248,7 @@ def backup(at_least: int, file: Path) -> None:
 
 @main.command()
 @click.argument("file", type=click.Path(path_type=Path))
-@_router
+@options.router
 @running.with_client
 async def probe(client: "Client", file: Path) -> None:
     """Measure the longest pause that a client sees.
@@ -316,18 +273,20 @@ def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
 
 
 @main.command()
-@click.option("--dismiss", type=click.IntRange(1, _MAX_UINT64), metavar="NODE", help="Remove the member with this id.")
+@click.option(
+    "--dismiss", type=click.IntRange(1, options.UINT64), metavar="NODE", help="Remove the member with this id."
+)
 @click.option(
     "--admit",
-    type=click.IntRange(1, _MAX_UINT64),
+    type=click.IntRange(1, options.UINT64),
     metavar="NODE",
     help="Add this node. It votes once it has caught up.",
 )
 @click.option(
     "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
 )
-@_json
-@_router
+@options.json
+@options.router
 def members(dismiss: int | None, admit: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]) -> None:
     """List, remove or add members of the consensus group.
 
@@ -348,8 +307,8 @@ def members(dismiss: int | None, admit: int | None, seconds: float, as_json: boo
 
 
 @main.command()
-@_user
-@_router
+@options.user
+@options.router
 def shell(user: str, routers: tuple[str, ...]) -> None:
     """Open the course client's interactive screen as USER.
 
@@ -381,7 +340,8 @@ def completion(shell: str) -> None:
     click.echo(written_for(main, {}, "sns", "_SNS_COMPLETE").source())
 
 
-main.add_command(play.play)
+for _command in (*read_commands.COMMANDS, play.play):
+    main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers
 

@@ -1,13 +1,18 @@
 """Complete user names on the command line.
 
-The user is waiting, so each router is queried once, with a short deadline. After any error, nothing is completed.
+The user is waiting, so each router and then one master are queried once, with a short deadline. After any error,
+nothing is completed.
 """
 
 import contextlib
+from typing import TYPE_CHECKING
 
 import click
 
 from tinysns.cli import client_config
+
+if TYPE_CHECKING:  # the real import would slow down --help
+    import grpc
 
 _ANSWER_SECONDS = 0.2
 _MAX_NAMES = 200
@@ -15,33 +20,65 @@ _MAX_NAMES = 200
 
 def users(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """Return the user names that start with `incomplete`. Click calls this as `shell_complete`."""
-    try:
+    import grpc
+
+    from tinysns.rpc.tls import MASTER
+
+    with contextlib.suppress(client_config.SettingsMissing, grpc.RpcError):
         endpoints = client_config.endpoints(ctx.params.get("routers") or ())
-    except client_config.SettingsMissing:
+        if master := _find_master(endpoints):
+            with _channel(master, MASTER, endpoints) as channel:
+                return _names(channel, incomplete)
+    return []
+
+
+def _find_master(endpoints: client_config.Endpoints) -> str:
+    """Return the address of a master; empty if no router names one."""
+    import grpc
+
+    from tinysns.rpc.tls import ROUTER
+    from tinysns.wire.v1.router_pb2 import Route, RouteRequest
+
+    with contextlib.ExitStack() as stack:
+        answers = []
+        for router in endpoints.routers:
+            channel = stack.enter_context(_channel(router, ROUTER, endpoints))
+            call = channel.unary_unary("/tinysns.v1.Router/GetRoute", RouteRequest.SerializeToString, Route.FromString)
+            answers.append(call.future(RouteRequest(), timeout=_ANSWER_SECONDS))
+        for answer in answers:
+            with contextlib.suppress(grpc.RpcError):  # try the next router
+                return answer.result().primary
+    return ""
+
+
+def _names(master: "grpc.Channel", prefix: str) -> list[str]:
+    """Raise grpc.RpcError."""
+    import grpc
+
+    from tinysns.wire.csce438.sns_pb2 import MapReply, Request
+    from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
+
+    if not prefix.isascii():  # no name is, and it may not even be UTF-8
         return []
-    return [name for name in _all_users(endpoints) if name.startswith(incomplete)][:_MAX_NAMES]
+    try:
+        page = master.unary_unary("/tinysns.v1.Sns/GetUsers", UsersRequest.SerializeToString, UserPage.FromString)
+        return list(page(UsersRequest(prefix=prefix, limit=_MAX_NAMES), timeout=_ANSWER_SECONDS).users)
+    except grpc.RpcError as e:
+        if e.code() is not grpc.StatusCode.UNIMPLEMENTED:
+            raise
+    # A master of release 0.2.0 has no pages, and its List needs a user.
+    graph = master.unary_unary("/csce438.SNSService/GetFollowerInfo", Request.SerializeToString, MapReply.FromString)
+    names = graph(Request(), timeout=_ANSWER_SECONDS).info
+    return sorted(name for name in names if name.startswith(prefix))[:_MAX_NAMES]
 
 
-def _all_users(endpoints: client_config.Endpoints) -> list[str]:
+def _channel(address: str, role: str, endpoints: client_config.Endpoints) -> "grpc.Channel":
     import grpc
 
     from tinysns.rpc.channels import target
-    from tinysns.rpc.tls import ROUTER, client_credentials, named
-    from tinysns.wire.csce438.sns_pb2 import MapReply, Request
+    from tinysns.rpc.tls import client_credentials, named
 
-    with contextlib.ExitStack() as stack:
-        answers, options = [], (("grpc.enable_http_proxy", 0), named(ROUTER))
-        for router in endpoints.routers:
-            if endpoints.ca:
-                channel = grpc.secure_channel(target(router), client_credentials(endpoints.ca), options)
-            else:
-                channel = grpc.insecure_channel(target(router), options)
-            stack.enter_context(channel)
-            call = channel.unary_unary(
-                "/csce438.SNSService/GetFollowerInfo", Request.SerializeToString, MapReply.FromString
-            )
-            answers.append(call.future(Request(), timeout=_ANSWER_SECONDS))
-        for answer in answers:
-            with contextlib.suppress(grpc.RpcError):  # try the next router
-                return sorted(answer.result().info)
-    return []
+    options = (("grpc.enable_http_proxy", 0), named(role))
+    if endpoints.ca:
+        return grpc.secure_channel(target(address), client_credentials(endpoints.ca), options)
+    return grpc.insecure_channel(target(address), options)

@@ -5,7 +5,7 @@ import contextlib
 import sys
 from collections.abc import Coroutine
 
-from tinysns.cli import running
+from tinysns.cli import paging, running
 from tinysns.cli.client_config import Endpoints
 from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.name_cache import Names
@@ -109,7 +109,7 @@ class Shell:
                 await self._invalid_command(course_texts.INVALID_COMMAND)
 
     async def _list(self) -> None:
-        listing = await self._client.list(self._user)
+        listing = await paging.listing(self._client, self._user)
         self._names.learn(listing)
         await self._screen.show(f"{course_texts.COMPLETED}\n{course_texts.listing(listing)}")
 

@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Self, TypeVar
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import get_app_or_none, run_in_terminal
+from prompt_toolkit.buffer import Buffer
 from prompt_toolkit.completion import CompleteEvent, Completer, Completion
 from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -82,6 +83,7 @@ class Terminal:
             complete_style=CompleteStyle.READLINE_LIKE,
             key_bindings=_completion_keys(),
         )
+        self._commands.default_buffer.on_text_changed += self._fetch_names
         self._pasted = deque[str]()
         self._working: asyncio.Task[Any] | None = None  # Ctrl-C cancels this while no line is being edited
         self._interrupted = False  # Ctrl-C arrived between two prompts, with no task to cancel
@@ -143,6 +145,12 @@ class Terminal:
             self._pasted.extend(text.split("\n"))
         return self._pasted.popleft()
 
+    def _fetch_names(self, line: Buffer) -> None:
+        """Fetch names while the user types one, because Tab cannot wait for them."""
+        verb, name = _words(line.document)
+        if verb in _VERBS_WITH_NAME and name is not None:
+            self._names.refresh(name)
+
     def _interrupt(self) -> None:
         """Handle SIGINT. A line that was just accepted stays accepted."""
         app = get_app_or_none()
@@ -177,11 +185,17 @@ class _Completer(Completer):
         self._names = names
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
-        verb, space, name = document.text_before_cursor.lstrip().partition(" ")
-        begun = name.lstrip() if space else verb.upper()
-        for candidate in self._names.after(verb.upper()) if space else _VERBS:
+        verb, name = _words(document)
+        begun = verb if name is None else name
+        for candidate in _VERBS if name is None else self._names.after(verb, name):
             if candidate.startswith(begun):
                 yield Completion(candidate, start_position=-len(begun))
+
+
+def _words(document: Document) -> tuple[str, str | None]:
+    """Return the command before the cursor, in upper case, and the name after it; None if no space follows yet."""
+    verb, space, name = document.text_before_cursor.lstrip().partition(" ")
+    return verb.upper(), name.lstrip() if space else None
 
 
 class _FileHistory(FileHistory):
