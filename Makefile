@@ -19,7 +19,7 @@ export LC_ALL := C.UTF-8
 endif
 
 .PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-test wheel wire lab deploy deploy-profile \
-  chaos chaos-hour evaluation figures bench bench-loopback lint format clean
+  chaos chaos-hour evaluation figures bench bench-loopback bench-crowd lint format clean
 
 help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -103,6 +103,9 @@ bench: setup  ## benchmark the lab's cluster and write the results to build/benc
 
 bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m chaos.bench.loopback $(BENCH)
+
+bench-crowd: setup  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
+	$(VENV)/python -m chaos.bench.crowd $(BENCH)
 
 lint: setup-test  ## run all linters
 	scripts/run_lint

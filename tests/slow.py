@@ -13,6 +13,7 @@ SLOW = (
     "native",
     "play",
     "replication",
+    "chaos/test_bench_crowd.py::test_a_tiny_run_goes_on_after_a_failed_row",
     "chaos/test_kill.py",
     "chaos/test_local.py",
     "chaos/test_not_excused.py",

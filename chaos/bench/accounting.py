@@ -53,10 +53,10 @@ class Span:
         return {name: found.cpu_ns / 1e6 / max(1, count) for name, found in self.used.items()}
 
 
-def resident_bytes(pid: int) -> int:
-    """Return the resident memory of a process. Raises OSError if it has ended."""
+def resident_bytes(pid: int, *, peak: bool = False) -> int:
+    """Return the resident memory of a process, or its peak. Raises OSError if it has ended."""
     fields = _fields(Path(f"/proc/{pid}/status"))
-    return fields.get("VmRSS:", 0) * 1024
+    return fields.get("VmHWM:" if peak else "VmRSS:", 0) * 1024
 
 
 def usage(pid: int) -> Usage:

@@ -92,34 +92,37 @@ class Deployed(BenchCluster):
 
 
 class Local(BenchCluster):
-    """A cluster on this machine. It keeps its data and addresses when it is stopped."""
+    """A cluster on this machine. It keeps its data and addresses when it is stopped. `master`: the file to run."""
 
-    def __init__(self, checkout: Checkout, folder: Path) -> None:
-        self._cluster = LocalCluster(
+    def __init__(
+        self, checkout: Checkout, folder: Path, hosts: int = 4, master: str = freezable_master.__file__
+    ) -> None:
+        self.local = LocalCluster(
             folder,
+            hosts,
             settings={"slave": {"silence_seconds": _SILENCE_SECONDS}},
-            run_master=(freezable_master.__file__,),
+            run_master=(master,),
             python=checkout.python,
             adapt=checkout.adapt,
         )
-        super().__init__(inventory_of(self._cluster))
+        super().__init__(inventory_of(self.local))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        with self._cluster:
-            self._cluster.start()
+        with self.local:
+            self.local.start()
             self.wait_healthy()
             yield
 
     def pids(self) -> dict[str, int]:
         masters = sorted(self.wait_healthy().masters, key=lambda master: not master.leads)  # a stable sort
         names = ["leader", *(f"standby {n}" for n in range(1, len(masters)))]
-        slaves = {f"slave {name}": self._cluster.pid(name) for name in self._cluster.names}
+        slaves = {f"slave {name}": self.local.pid(name) for name in self.local.names}
         found = {name: master.pid for name, master in zip(names, masters, strict=True)}
-        return found | slaves | {"router": self._cluster.pid("router")}
+        return found | slaves | {"router": self.local.pid("router")}
 
     def logs(self) -> dict[str, Path]:
-        return {name: self._cluster.folder / f"{name}.log" for name in self._cluster.names}
+        return {name: self.local.folder / f"{name}.log" for name in self.local.names}
 
     def kill_leader(self, leader: MasterState) -> tuple[int, int]:
         asked_ns = time.monotonic_ns()

@@ -1,0 +1,1 @@
+"""The benchmark of a crowd: many readers and a large state, on this machine. `make bench-crowd` runs it."""
