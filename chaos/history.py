@@ -290,7 +290,7 @@ class Tail:
                 if not text.endswith(b"\n"):
                     return
                 self._read_bytes += len(text)
-                renamed = text.replace(b'"trouble"', b'"problem"')  # commit 4a76d1e writes the first name
+                renamed = text.replace(b'"trouble"', b'"problem"')  # release 0.1.0 writes the first name
                 yield msgspec.json.decode(renamed, type=kind)
 
 

@@ -36,7 +36,7 @@ def test_this_release_can_read_what_is_written_for_it(tmp_path: Path) -> None:
 
 
 def test_an_older_release_gets_what_it_knows() -> None:
-    checkout = Checkout("theirs", Path(), "4a76d1e", OLDER)
+    checkout = Checkout("theirs", Path(), "0.1.0", OLDER)
     members = [{"name": "h1", "node": 1, "tls": "a:1"}]
     table = {"name": "h1", "members": members, "tls": {"listen": "b:1"}}
     assert checkout.adapt("master", table) == {"name": "h1", "members": [{"name": "h1", "node": 1}]}

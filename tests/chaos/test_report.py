@@ -109,7 +109,7 @@ def test_the_exit_status_is_the_verdict(tmp_path: Path, spoil: bool, status: int
     assert CliRunner().invoke(cli, ["report", str(folder)]).exit_code == status
 
 
-def test_problems_in_a_run_directory_of_4a76d1e_are_reported(tmp_path: Path) -> None:
+def test_problems_in_a_run_directory_of_release_0_1_0_are_reported(tmp_path: Path) -> None:
     write_run(tmp_path)
     fault = {"window": 2, "kind": "kill", "target": "slave", "asked_ns": 5, "trouble": "the slave is not back"}
     append(tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}, {"t": 9, "e": "trouble", "sentence": "h2 hangs"}])

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from tinysns import __version__
-from tinysns.cli import client_config, options, play, read_commands, running, tokens
+from tinysns.cli import client_config, deleting, options, play, read_commands, running, tokens
 from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
@@ -340,7 +340,7 @@ def completion(shell: str) -> None:
     click.echo(written_for(main, {}, "sns", "_SNS_COMPLETE").source())
 
 
-for _command in (*read_commands.COMMANDS, play.play):
+for _command in (*read_commands.COMMANDS, deleting.delete, play.play):
     main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers

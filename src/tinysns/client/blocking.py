@@ -144,6 +144,9 @@ class BlockingClient:
     ) -> UserPage:
         return self._wait(self._client.following_page(user, cursor, limit=limit, prefix=prefix, count=count))
 
+    def delete_post(self, author: str, position: int) -> bool:
+        return self._wait(self._client.delete_post(author, position))
+
     def list(self, user: str) -> Listing:
         return self._wait(self._client.list(user))
 

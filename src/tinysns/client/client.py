@@ -21,11 +21,11 @@ from typing import Self
 from weakref import WeakSet
 
 from tinysns.client import calls, results
-from tinysns.client.errors import Definite, Unreachable
+from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Outbox
-from tinysns.client.pages import A, Method, Pages, Q
+from tinysns.client.pages import A, Method, Pages, Q, definite_errors
 from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.retrying import read
 from tinysns.client.routes import Route, Routes
@@ -35,6 +35,7 @@ from tinysns.client.waits import Wait, Waiting, Waits
 from tinysns.domain.names import Refused, check_name
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc.call_id import random_session
+from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import sns_pb2
@@ -48,6 +49,7 @@ class Client(Pages):
     `token`: token of a registered name (`Session.register`); needs `ca`.
     `on_wait`: called when a call or timeline has waited for `Limits.notice_seconds`, and again (`over`) when none
     waits. Each outage causes one such pair of calls. They run on the event loop, and must not block or raise.
+    `to_master`: opens the channels to masters instead, for example with an operator's certificate.
     Raise BadAddress (a ValueError) for an invalid address, and OSError (such as ssl.SSLError) if `ca` cannot be used.
     """
 
@@ -59,12 +61,14 @@ class Client(Pages):
         token: str = "",
         limits: Limits | None = None,
         on_wait: Callable[[Wait], None] | None = None,
+        to_master: Opener | None = None,
     ) -> None:
         if not routers:
             raise ValueError("a client needs the address of at least one router")
         self._limits = limits or Limits()
         self._tasks = Tasks(self._crashed)
-        self._masters = Masters(self._tasks, self._limits.try_seconds, opener_for_clients(ca, MASTER, token))
+        to_master = to_master or opener_for_clients(ca, MASTER, token)
+        self._masters = Masters(self._tasks, self._limits.try_seconds, to_master)
         to_router = opener_for_clients(ca, ROUTER)
         self._routes = Routes(routers, self._tasks, self._masters.set_route, to_router)
         self._waits = Waits(on_wait, self._limits.notice_seconds)
@@ -213,6 +217,22 @@ class Client(Pages):
         """
         _check_name(user)
         return results.decode_listing(await self._read("a list", calls.list_users, sns_pb2.ListRequest(user=user)))
+
+    async def delete_post(self, author: str, position: int) -> bool:
+        """Delete a post. Return False if there is none at this position, perhaps because an earlier try deleted it.
+
+        Readers that have the post keep it. All masters must be running. You can safely repeat the call.
+        Raise Indefinite at the deadline, UpgradeNeeded, and Definite for an unknown author or a missing token.
+        """
+        _check_name(author)
+        if not 0 <= position < 1 << 64:
+            raise Definite(f"{position} is not a position; use that of a post")
+        request = sns_pb2.DeletePostRequest(author=author, position=position)
+        try:
+            with definite_errors("delete posts"):
+                return (await self._read("a deletion", calls.delete_post, request)).found
+        except Unreachable as e:
+            raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
 
     async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
         self._check_entered()

@@ -87,6 +87,14 @@ class Register:
 Write = Login | Follow | Unfollow | Post | Register
 
 
+@dataclass(frozen=True, slots=True)
+class Deletion:
+    """Delete a post. This is no Write: it can be repeated, so it needs no session."""
+
+    author: str
+    position: int
+
+
 def check_write(write: Write) -> None:
     """Raise Refused unless all fields of the write are valid."""
     match write:

@@ -129,6 +129,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             router_problems=self._router_links.problems,
             short_of_space=replica.is_short,
             retention_posts=settings.retention_posts,
+            deletes_posts=True,
         )
 
     async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:

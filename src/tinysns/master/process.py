@@ -11,6 +11,7 @@ import logging
 import raftnode
 
 from tinysns.master import founding
+from tinysns.master.deletions import Deletions
 from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
 from tinysns.master.master_service import MasterService
@@ -106,6 +107,8 @@ class Master:
             self._router_links,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
+        deletions = Deletions(replica, services.reads, settings.hold_seconds)
+        server.handlers.add_generic_rpc_handlers((deletions.handlers(),))
         plain = [settings.listen] if settings.plaintext else []
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())

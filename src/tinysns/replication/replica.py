@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.writes import Answer, Command, Effect, Post
+from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
@@ -25,7 +25,7 @@ from tinysns.replication.problems import Problems
 from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.storage.entries import encode_command
+from tinysns.storage.entries import encode_command, encode_deletion
 from tinysns.storage.state import StateMachine
 
 log = logging.getLogger(__name__)
@@ -61,7 +61,7 @@ class Replica:
         self._applier = Applier(node, state, self._applied, crash, self._locked)
         self._compactor = Compactor(settings, node, state, self._applier)
         self._problems = Problems(settings, lambda: node.status().leader, self._reconsider)
-        self._survey = Survey(settings, node, state, self._problems, self._note_space)
+        self.survey = Survey(settings, node, state, self._problems, self._note_space)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -153,6 +153,15 @@ class Replica:
         """How long this member has been the leader; infinite if it is not."""
         return self._loop.time() - self._leads_since if self.view.leads else math.inf
 
+    def propose_deletion(self, deletion: Deletion) -> None:
+        """Put a deletion into the log, without waiting for it. Raise NotServing or Overloaded."""
+        if refusal := self.problem:
+            raise NotServing(refusal)
+        try:
+            self._node.propose([encode_deletion(deletion)])
+        except raftnode.Overloaded as e:
+            raise Overloaded(f"{self._settings.name}: {e}") from None
+
     def status(self) -> raftnode.Status:
         """Return the log indexes and counters of the native member."""
         return self._node.status()
@@ -183,7 +192,7 @@ class Replica:
     async def run(self) -> None:
         """Run for ever: write checkpoints and compact the log, or fetch a snapshot if this member is too far behind."""
         tasks = Tasks(self._crash)
-        tasks.start("survey", self._survey.run())
+        tasks.start("survey", self.survey.run())
         try:
             while True:
                 with contextlib.suppress(TimeoutError):
@@ -346,7 +355,7 @@ class Replica:
         problems = self._problems
         before, self._space = self._space, (problems.is_short, problems.disk, problems.no_space)
         if problems.is_short != before[0]:
-            self._survey.hurry()
+            self.survey.hurry()
         if problems.no_space and not self.no_space:
             log.warning("refusing posts: %s", problems.no_space)
         elif self.no_space and not problems.no_space:

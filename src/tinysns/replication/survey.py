@@ -1,11 +1,12 @@
-"""Ask the other masters for their status, for the two decisions that depend on all of them.
+"""Ask the other masters for their status, for the decisions that depend on all of them.
 
 Posts are refused while the masters with room are no quorum. Every master stores every post, so more posts would end
 masters that the cluster needs, even for reads. While the others are a quorum, a short master only leaves the work to
 them.
 
 A new retention limit applies to the existing posts once every member reports that limit. Release 0.2.0 reports none. So
-it never gets an expiry (storage/retention.py), which it would skip.
+it never gets an expiry (storage/retention.py), which it would skip. Deletions are checked in the same way
+(master/deletions.py).
 """
 
 import asyncio
@@ -80,6 +81,16 @@ class Survey:
     def _leads(self) -> bool:
         return self._node.status().role == raftnode.LEADER
 
+    async def ask_members(self) -> dict[str, pb.MasterStatus | None]:
+        """Return the status of all other members by their names; None for those that do not answer."""
+        return self._by_member(await self._ask())
+
+    def _by_member(self, found: dict[Member, pb.MasterStatus]) -> dict[str, pb.MasterStatus | None]:
+        names = {member.node: member.name for member in self._peers}
+        statuses = {status.node: status for status in found.values()}
+        others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node}
+        return {names.get(node, f"member {node}"): statuses.get(node) for node in sorted(others)}
+
     async def _ask(self) -> dict[Member, pb.MasterStatus]:
         """Return the status of each peer that answers."""
         replies = await asyncio.gather(*(_status(self._open_channel, peer) for peer in self._peers))
@@ -107,10 +118,8 @@ class Survey:
 
     def _all_agree(self, found: dict[Member, pb.MasterStatus]) -> bool:
         keep_posts = self._settings.retention_posts
-        agree = {status.node for status in found.values() if status.retention_posts == keep_posts}
-        missing = {node for nodes in self._node.members() for node in nodes} - agree - {self._settings.node}
-        names = {member.node: member.name for member in self._peers}
-        waits_for = ", ".join(names.get(node, f"member {node}") for node in sorted(missing))
+        missing = [name for name, s in self._by_member(found).items() if not s or s.retention_posts != keep_posts]
+        waits_for = ", ".join(missing)
         if waits_for and waits_for != self._waits_for:
             log.info("master_retention_posts (%d) applies to existing posts once it runs on %s", keep_posts, waits_for)
         self._waits_for = waits_for

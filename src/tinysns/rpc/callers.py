@@ -33,7 +33,7 @@ MAX_REQUEST_BYTES = 1024
 _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
-    (ANYBODY, "tinysns.v1.Sns", "Write Timeline Timelines GetPosts GetUsers List"),
+    (ANYBODY, "tinysns.v1.Sns", "Write Timeline Timelines GetPosts GetUsers List DeletePost"),
     (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),

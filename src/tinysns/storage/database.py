@@ -109,6 +109,8 @@ class Database:
         database.executemany(f"INSERT INTO follows VALUES (?, ?, ?, {FOREVER})", changes.begun)
         database.executemany("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended)
         _insert_posts(database, changes.posts)
+        if changes.deleted:
+            database.executemany("DELETE FROM posts WHERE author = ? AND position = ?", changes.deleted)
         retention = ledger.retention
         self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
         if changes.tokens:

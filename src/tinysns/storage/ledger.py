@@ -19,6 +19,7 @@ from tinysns.domain.positions import MAX_NUMBER, position_at
 from tinysns.domain.writes import (
     Answer,
     Command,
+    Deletion,
     Effect,
     Follow,
     Login,
@@ -30,7 +31,7 @@ from tinysns.domain.writes import (
     user_of,
 )
 from tinysns.storage.facts import Facts, NothingStored, Stored
-from tinysns.storage.retention import Retention
+from tinysns.storage.retention import Expiry, Retention
 from tinysns.storage.sessions import Sessions
 
 _FORGET_AT_MOST = 64
@@ -38,7 +39,7 @@ _FORGET_AT_MOST = 64
 
 @dataclass(slots=True)
 class Changes:
-    """The rows to write after some entries. Write `begun` before `ended`; the order of the others does not matter."""
+    """The rows to write after some entries. Write `begun` before `ended`, and `posts` before `deleted`."""
 
     users: list[tuple[str, int]] = field(default_factory=list)
     """(name, since)"""
@@ -50,6 +51,8 @@ class Changes:
     """the SHA-256 of each name's new token; empty if the name was released"""
     posts: list[tuple[str, int, int, str]] = field(default_factory=list)
     """(author, position, time_unix_ns, text)"""
+    deleted: list[tuple[str, int]] = field(default_factory=list)
+    """(author, position) of posts"""
     sessions: set[int] = field(default_factory=set)
     """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
@@ -109,6 +112,13 @@ class Ledger:
         if any(effect.command.since for effect in effects):
             changes.forget(self.sessions.make_room())
         return effects
+
+    def remove(self, removal: Expiry | Deletion, entry_index: int, changes: Changes) -> None:
+        """Remove posts of earlier entries. If a later post could be meant, the result would depend on the batches."""
+        if isinstance(removal, Expiry):
+            self.retention.expire(removal, entry_index)
+        elif removal.position < position_at(entry_index, 0):
+            changes.deleted.append((removal.author, removal.position))
 
     def forget_expired(self, entry_index: int, changes: Changes) -> None:
         """Drop up to _FORGET_AT_MOST sessions that are expired at this index."""

@@ -96,6 +96,12 @@ class Reader:
         with self._views.view() as view:
             return pages.start_of_newest(view, user, count)
 
+    def has_post(self, author: str, position: int) -> bool:
+        with self._views.view() as view:
+            query = "SELECT 1 FROM posts WHERE author = ? AND position = ?"
+            is_kept = view.gone_position() < position < FOREVER
+            return is_kept and view.database.execute(query, (author, position)).fetchone() is not None
+
     def following(self, user: str) -> tuple[int, set[str]]:
         """Return the applied index, and the authors that the user follows at that index."""
         with self._views.view() as view:

@@ -297,8 +297,8 @@ class StateMachine:
     def _execute_entry(self, index: int, data: bytes, changes: Changes) -> list[Effect]:
         entry = decode_entry(data)
         effects = self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
-        for expiry in entry.expiries:
-            self._ledger.retention.expire(expiry, index)
+        for removal in entry.removals:
+            self._ledger.remove(removal, index, changes)
         if entry.unreadable:
             self._log_unreadable(index)
         return effects

@@ -13,3 +13,11 @@ class Expiry(_message.Message):
     gone_position: int
     mark_position: int
     def __init__(self, keep_posts: _Optional[int] = ..., gone_position: _Optional[int] = ..., mark_position: _Optional[int] = ...) -> None: ...
+
+class Deletion(_message.Message):
+    __slots__ = ("author", "position")
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    author: str
+    position: int
+    def __init__(self, author: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...

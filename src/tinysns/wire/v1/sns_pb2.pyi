@@ -250,6 +250,20 @@ class ListReply(_message.Message):
     following: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, users: _Optional[_Iterable[str]] = ..., followers: _Optional[_Iterable[str]] = ..., following: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class DeletePostRequest(_message.Message):
+    __slots__ = ("author", "position")
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    author: str
+    position: int
+    def __init__(self, author: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
+
+class DeletePostReply(_message.Message):
+    __slots__ = ("found",)
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    found: bool
+    def __init__(self, found: _Optional[bool] = ...) -> None: ...
+
 class HasTimelineRequest(_message.Message):
     __slots__ = ("user",)
     USER_FIELD_NUMBER: _ClassVar[int]

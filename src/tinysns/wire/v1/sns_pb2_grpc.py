@@ -64,6 +64,11 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
                 _registered_method=True)
+        self.DeletePost = channel.unary_unary(
+                '/tinysns.v1.Sns/DeletePost',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
+                _registered_method=True)
         self.HasTimeline = channel.unary_unary(
                 '/tinysns.v1.Sns/HasTimeline',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.SerializeToString,
@@ -124,6 +129,14 @@ class SnsServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def DeletePost(self, request, context):
+        """Deletes a post. It needs the author's token, if there is one, or an operator's certificate. You can repeat the call.
+        All masters must be running, with release 0.3.0 or later.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def HasTimeline(self, request, context):
         """Returns whether a user has a timeline open on this master. Routers that allow a single login then
         refuse another one.
@@ -164,6 +177,11 @@ def add_SnsServicer_to_server(servicer, server):
                     servicer.List,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.SerializeToString,
+            ),
+            'DeletePost': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeletePost,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.SerializeToString,
             ),
             'HasTimeline': grpc.unary_unary_rpc_method_handler(
                     servicer.HasTimeline,
@@ -333,6 +351,33 @@ class Sns:
             '/tinysns.v1.Sns/List',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def DeletePost(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/DeletePost',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,31 @@
+"""`sns delete`: delete a post as its author, or as an operator."""
+
+import click
+
+from tinysns.cli import client_config, options, running
+
+
+@click.command()
+@options.user
+@click.argument("position", type=click.IntRange(0, options.UINT64))
+@click.option("--operator", is_flag=True, help="Delete without USER's token. Needs root on a host of the service.")
+@options.router
+def delete(user: str, position: int, operator: bool, routers: tuple[str, ...]) -> None:
+    """Delete the post of USER at POSITION. `sns posts USER --json` shows the positions.
+
+    All masters must be running.
+    """
+    from tinysns.cli.members_table import to_masters
+    from tinysns.client import Client
+
+    endpoints = client_config.endpoints(routers)
+    to_master = to_masters() if operator else None
+
+    async def work() -> bool:
+        as_operator = Client(endpoints.routers, ca=endpoints.ca, to_master=to_master) if to_master else None
+        async with as_operator or running.client_of(endpoints, user) as client:
+            return await client.delete_post(user, position)
+
+    if not running.run(work()):
+        running.fail(f"{user} has no post at position {position}; see `sns posts {user} --json`", running.EXIT_REFUSED)
+    click.echo(f"deleted the post of {user} at position {position}")

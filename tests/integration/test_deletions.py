@@ -1,0 +1,94 @@
+"""Authors and operators delete posts, on all masters, and only while all masters can."""
+
+import asyncio
+import os
+import sys
+
+import pytest
+
+from tests.client.double import Cluster
+from tests.integration.judging import digests_agree
+from tests.integration.older_master import OLDER, OLDER_MASTER
+from tinysns.client import Client, Definite, Indefinite, Limits, UpgradeNeeded
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+
+CLUSTER = {"hosts": 3, "run_master": OLDER_MASTER}
+
+
+async def posted(client: Client, author: str, reader: str) -> int:
+    """Let the reader get the posts a, b and c. Return the position of b."""
+    session = client.session()
+    for user in (author, reader):
+        await session.login(user)
+    await session.follow(reader, author)
+    return await session.post(author, ["a", "b", "c"]) + 1
+
+
+async def texts(client: Client, reader: str, master: str = "") -> list[str]:
+    return [post.text for post in await client.history(reader, only=[master] if master else ())]
+
+
+async def test_a_deleted_post_is_gone_on_all_masters_even_after_a_restart(service: LocalCluster, tag: str) -> None:
+    ann, bob = tag + "ann", tag + "bob"
+    async with service.client() as client:
+        position = await posted(client, ann, bob)
+        assert not await client.delete_post(bob, position), "it is the post of another author"
+        assert await client.delete_post(ann, position)
+        assert [post.text for post in (await client.author_page(ann)).posts] == ["c", "a"]
+        service.kill_master(await service.leader())
+        for master in service.client_masters.values():
+            assert await texts(client, bob, master) == ["a", "c"]
+        for missing in (position, 0, (1 << 64) - 1):
+            assert not await client.delete_post(ann, missing)
+        with pytest.raises(Definite, match="nobody"):
+            await client.delete_post("nobody", position)
+    await digests_agree(service)
+
+
+async def test_a_registered_author_needs_the_token_and_an_operator_does_not(service: LocalCluster, tag: str) -> None:
+    ann, bob = tag + "ann", tag + "bob"
+    routers, options = service.client_routers, {"ca": service.ca, "limits": HOWEVER_SLOW}
+    async with service.client() as anyone:
+        position = await posted(anyone, ann, bob)
+        await anyone.session().register(ann, "secret")
+        with pytest.raises(Definite, match="registered"):
+            await anyone.delete_post(ann, position)
+        async with Client(routers, token="secret", **options) as author:
+            assert await author.delete_post(ann, position)
+        async with Client([service.router], to_master=service.to_master, limits=HOWEVER_SLOW) as operator:
+            assert await operator.delete_post(ann, position + 1)
+        assert await texts(anyone, bob) == ["a"]
+
+
+async def test_no_deletion_enters_the_log_while_a_master_is_older_or_down(service: LocalCluster, tag: str) -> None:
+    ann, bob = tag + "ann", tag + "bob"
+    leader = await service.leader()
+    standby = next(name for name in reversed(service.names) if name != leader)
+    async with service.client() as client, service.client(Limits(deadline_seconds=1.0, connect_seconds=60)) as hasty:
+        position = await posted(client, ann, bob)
+        (service.folder / standby / OLDER).touch()
+        with pytest.raises(UpgradeNeeded, match=standby):
+            await client.delete_post(ann, position)
+        (service.folder / standby / OLDER).unlink()
+        service.stop_slave(standby)
+        with pytest.raises(Indefinite, match="try again"):
+            await hasty.delete_post(ann, position)
+        assert await texts(client, bob) == ["a", "b", "c"]
+        deleting = asyncio.ensure_future(client.delete_post(ann, position))
+        service.revive(standby)
+        assert await deleting
+
+
+async def test_the_command_deletes_a_post_once(service: LocalCluster, tag: str) -> None:
+    async with service.client() as client:
+        position = await posted(client, tag + "ann", tag + "bob")
+    for status in (0, 1):
+        command = (sys.executable, "-m", "tinysns.cli", "delete", tag + "ann", str(position))
+        sns = await asyncio.create_subprocess_exec(*command, env=os.environ | {"SNS_ROUTERS": service.router})
+        assert await sns.wait() == status
+
+
+async def test_servers_without_the_call_need_an_upgrade() -> None:
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=HOWEVER_SLOW) as client:
+        with pytest.raises(UpgradeNeeded, match="delete posts"):
+            await client.delete_post("ann", 1)
