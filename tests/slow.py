@@ -24,10 +24,6 @@ SLOW = (
     "test_package.py",
     "test_programs.py",
     "test_slow.py::test_the_quick_tests_are_collected_without_the_member",
-    # They import the member only through replication/interface.py.
-    "course",
-    "router/test_course_routes.py",
-    "service",
     # They run Ansible, a browser, or many processes.
     "ansible",
     "slave",

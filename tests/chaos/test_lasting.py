@@ -13,6 +13,7 @@ from chaos.faults.lasting import Lasting, Place, undo_all
 from chaos.inventory import InventoryHost
 from chaos.remotes import RemoteError
 from tests.chaos.here import Here, cluster
+from tests.namespaces import unshare
 
 NAME = "sns-chaos-mark-standby"
 
@@ -108,8 +109,8 @@ def test_the_fault_that_the_docs_show_how_to_write_does_what_it_says() -> None:
     fault: Lasting = names["Route"](Target.STANDBY)
     place = lasting._place(Here(), fault.choose(cluster(), 0.5))
     steps = (fault.undo(place), fault.do(place), fault.proof(place), fault.undo(place), fault.undo(place))
-    subprocess.run(("unshare", "--net", "sh", "-euc", "\n".join(steps)), check=True)  # a host has it, this machine not
-    gone = subprocess.run(("unshare", "--net", "sh", "-euc", fault.proof(place)), check=False)
+    subprocess.run((*unshare("--net"), "sh", "-euc", "\n".join(steps)), check=True)  # only a host gets the route
+    gone = subprocess.run((*unshare("--net"), "sh", "-euc", fault.proof(place)), check=False)
     assert gone.returncode
 
 

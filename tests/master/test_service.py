@@ -17,7 +17,7 @@ from tests.waiting import until
 from tinysns.master import snapshot_sender
 from tinysns.master.master_service import LEAST_LEADING_SECONDS, MasterService
 from tinysns.master.snapshot_sender import MOST_READERS
-from tinysns.replication.interface import View
+from tinysns.replication.replica import View
 from tinysns.service.counters import Counters
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb

@@ -13,6 +13,7 @@ import pytest
 from grpc_health.v1 import health_pb2
 
 from tests import waiting
+from tests.namespaces import unshare
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
 from tinysns.rpc import server as rpc_server
@@ -119,9 +120,11 @@ async def test_a_stopped_client_that_watches_health_keeps_changes_from_nobody() 
 
 
 async def test_a_client_stays_connected_exactly_as_long_as_its_host_answers() -> None:
+    unshared = unshare("--net")
+
     async def outcome(state: str) -> str:
         alone = f"ip link set lo up && exec {sys.executable} {Path(__file__).with_name('vanishing.py')} {state}"
-        process = await asyncio.create_subprocess_exec("unshare", "--net", "bash", "-c", alone, stdout=subprocess.PIPE)
+        process = await asyncio.create_subprocess_exec(*unshared, "bash", "-c", alone, stdout=subprocess.PIPE)
         return (await process.communicate())[0].decode()
 
     assert await asyncio.gather(*map(outcome, ("running", "stopped", "flooded"))) == ["kept\nnoticed\n"] * 3

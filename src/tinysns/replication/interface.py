@@ -2,25 +2,9 @@
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
-import raftnode
-
 from tinysns.domain.writes import Answer, Command, Effect
-
-
-@dataclass(frozen=True, slots=True)
-class View:
-    """The leadership as this member knows it. `leader` is 0 while it knows no leader."""
-
-    role: int = raftnode.FOLLOWER
-    leader: int = 0
-    term: int = 0
-
-    @property
-    def leads(self) -> bool:
-        return self.role == raftnode.LEADER
 
 
 class NotServing(Exception):

@@ -12,6 +12,7 @@ import logging
 import math
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 
 import raftnode
 
@@ -19,7 +20,7 @@ from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
-from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack, View
+from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
 from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
 from tinysns.replication.survey import Survey
@@ -38,6 +39,19 @@ LOG_ELECTION_SECONDS = 0.03
 # slower than the log. The native member has a separate limit of 64 MiB for uncommitted commands.
 MOST_PENDING_BYTES = 80 * 1024 * 1024
 _MEMBER = re.compile(r"#(\d+)")  # "#2" in a note of the native member stands for the name of member 2
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """The leadership as this member knows it. `leader` is 0 while it knows no leader."""
+
+    role: int = raftnode.FOLLOWER
+    leader: int = 0
+    term: int = 0
+
+    @property
+    def leads(self) -> bool:
+        return self.role == raftnode.LEADER
 
 
 class Replica:
