@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, HardState, Message, SnapshotMetadata};
 
-use crate::rollback::DiskPosition;
+use crate::rollback::{DiskPosition, Proofs};
 
 /// Identifies a member, from 1. An id is never used for another member.
 pub type NodeId = u64;
@@ -215,7 +215,13 @@ pub enum Action {
     Compacted,
     /// This peer has lost data that it had confirmed (rollback.rs). Refuse its links, and send it the reason.
     Refuse { peer: NodeId },
-    /// This peer sent a message that no correct member sends. Close the link.
+    /// Store these proofs (rollback.rs) with the next write of the log, for `Opening::proofs`. Unless `write_follows`,
+    /// write them alone, without an fsync.
+    Remember { proofs: Proofs, write_follows: bool },
+    /// This leader has committed another entry at an index that this member has applied (history.rs). End the process,
+    /// and never start it with this data again. The member returns no other action from here on.
+    Diverged { leader: NodeId, index: u64 },
+    /// This peer sent a message that must not be accepted. Close the link.
     DropLink { peer: NodeId, why: &'static str },
     /// True: close all links and accept none, so that this member looks dead to the others. False: accept links again.
     Isolate(bool),

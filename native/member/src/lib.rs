@@ -10,6 +10,7 @@
 //!     failover.rs, succession.rs              a lost leader: who campaigns, and when
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     snapshots.rs, memberships.rs            compaction, copies of the state, changes of members
+//!     rollback.rs, history.rs                 disks that have lost data
 //!   turn.rs                                   exchanges all of it with raft-rs, in the order that safety needs
 //!     store.rs, log_writes.rs                 the log as raft reads it, and what waits until a write is durable
 //!       |  Action
@@ -22,6 +23,7 @@
 
 mod event;
 mod failover;
+mod history;
 mod limits;
 mod log_writes;
 mod member;
@@ -39,8 +41,9 @@ pub use event::{
     Action, Change, Committed, Compaction, Disk, Event, Frame, Item, LogEnd, NodeId, Now, Role, Status, Ticket, View,
     Write,
 };
+pub use history::LACKS_AN_APPLIED_ENTRY;
 pub use limits::Limits;
 pub use member::{Member, Opening};
-pub use rollback::DiskPosition;
+pub use rollback::{DiskPosition, Proof, Proofs};
 pub use store::{Archive, Records, Unusable};
 pub use timing::Timing;

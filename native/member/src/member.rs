@@ -13,7 +13,7 @@ use crate::log_writes::LogWrites;
 use crate::memberships::{proposal, Memberships};
 use crate::proposals::{Pending, Queue};
 use crate::reads::Reads;
-use crate::rollback::{DiskPosition, Proofs};
+use crate::rollback::{DiskPosition, Proofs, Witness};
 use crate::snapshots::Fetching;
 use crate::store::{Archive, Records, Store, Unusable};
 use crate::timing::Timing;
@@ -32,6 +32,8 @@ pub struct Opening {
     pub applied: u64,
     /// The index at which the state began that was copied from another member; 0 if it began empty.
     pub installed: u64,
+    /// Those of any earlier `Action::Remember`, the newer the better.
+    pub proofs: Proofs,
     pub timing: Timing,
     pub limits: Limits,
 }
@@ -68,7 +70,7 @@ pub struct Member {
     /// All configured members, in the order of succession.
     pub(crate) order: Vec<NodeId>,
     pub(crate) links: BTreeMap<NodeId, Link>,
-    proofs: Proofs,
+    pub(crate) witness: Witness,
     start: DiskPosition,
     pub(crate) view: View,
     pub(crate) log_writes: LogWrites,
@@ -84,6 +86,10 @@ pub struct Member {
     pub(crate) raft_applied: u64,
     /// The last entry that the state had at the start, or received from another member. Only later ones are handed out.
     pub(crate) state_index: u64,
+    /// The last entry that the state had applied from this log at the start; 0 if it was copied from another member.
+    pub(crate) applied_from_log: u64,
+    /// `Action::Diverged`, once history.rs has found that.
+    pub(crate) diverged: Option<Action>,
     pub(crate) fetching: Option<Fetching>,
     /// Snapshots that are not durable. This member starts no election meanwhile: raft-rs would look for the entries
     /// before the snapshot, which are gone, and end the process.
@@ -104,7 +110,7 @@ pub struct Member {
 impl Member {
     /// Err: this member must not vote.
     pub fn open(opening: Opening, now: Now) -> Result<Member, Unusable> {
-        let Opening { me, incarnation, order, records, archive, applied, installed, timing, limits } = opening;
+        let Opening { me, incarnation, order, records, archive, applied, installed, proofs, timing, limits } = opening;
         timing.validate().map_err(Unusable)?;
         let state_index = state_index(&records, applied, installed)?;
         let store = Store::new(records, archive, limits.cache_bytes);
@@ -130,7 +136,7 @@ impl Member {
             memberships,
             order,
             links: BTreeMap::new(),
-            proofs: Proofs::default(),
+            witness: Witness::new(proofs),
             start,
             view: View::default(),
             log_writes,
@@ -140,6 +146,8 @@ impl Member {
             last_round: Duration::ZERO,
             raft_applied,
             state_index,
+            applied_from_log: if applied > installed { applied } else { 0 },
+            diverged: None,
             fetching: None,
             restoring: 0,
             compacting: false,
@@ -162,8 +170,13 @@ impl Member {
         for event in events {
             self.take_in(event);
         }
+        if let Some(diverged) = &self.diverged {
+            return vec![diverged.clone()];
+        }
+        let ticks = now.monotonic >= self.next_tick;
         self.pass_time();
         self.turn();
+        self.remember_proofs(ticks);
         std::mem::take(&mut self.out)
     }
 
@@ -255,7 +268,7 @@ impl Member {
         if self.links.contains_key(&peer) {
             self.link_lost(peer);
         }
-        if start.is_some_and(|start| self.proofs.refute(peer, incarnation, start)) {
+        if start.is_some_and(|start| self.witness.refutes(peer, incarnation, start)) {
             return self.out.push(Action::Refuse { peer });
         }
         self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
@@ -312,18 +325,19 @@ impl Member {
     }
 
     /// Err: the link carries messages that its peer must not send. Apart from that, raft-rs trusts its peers. It ends
-    /// the process at a message that contradicts this log.
+    /// the process at some messages that contradict this log.
     fn receive_message(&mut self, from: NodeId, message: Message) -> Result<(), &'static str> {
         if (message.from, message.to) != (from, self.me) {
             return Err("it sends messages of another member");
         }
         let link = self.links.get_mut(&from).expect("frames arrive over links");
-        self.proofs.note(link.incarnation, &message);
+        self.witness.note(link.incarnation, &message);
         match message.get_msg_type() {
             MessageType::MsgRequestVote => link.candidate_in = message.term,
             MessageType::MsgAppendResponse => link.lazy = message.priority == LAZY,
             _ => {}
         }
+        self.check_history(&message)?;
         match message.get_msg_type() {
             // A follower would pass these on to the leader, in the name of the sender. The sender repeats a read
             // itself.

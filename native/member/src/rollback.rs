@@ -1,16 +1,30 @@
 //! Finds members that have lost data without noticing: an older copy of their disk was restored, or their log lost its
 //! end.
 //!
-//! A member sends votes and acknowledgements only when they are durable (ARCHITECTURE.md, rule 2). So each of them
-//! proves a position of its disk, and a healthy disk never goes back: its term only grows, and within a term an
-//! acknowledged entry is never replaced. Each member remembers the furthest position of every peer. A peer that starts
-//! at an earlier position has lost data that others count on, and must not vote (rule 14).
+//! Some messages of a peer prove a position of its disk. Each member remembers the furthest one of every peer, also
+//! across restarts. A peer that starts at an earlier position has lost data that others count on, and must not vote
+//! (ARCHITECTURE.md, rule 14). history.rs covers the case that the peer has voted before it meets this member.
+//!
+//! # A member that lost no data is never refused
+//!
+//! 1. A proof is true when it is sent. Votes and acknowledgements are durable by then (rule 2), and a heartbeat names
+//!    only durable entries. No crash or power cut of the peer undoes them.
+//! 2. A proof stays true. The term on a disk only grows, and within a term no confirmed entry is replaced. A later
+//!    term may shorten the log, so positions are ordered by term first.
+//! 3. A proof is compared only with a later start. `start` is where the disk was when an incarnation began, and that
+//!    incarnation itself proves more.
+//! 4. A proof is a fact about the disk of the peer, whatever happens to this one. If a crash loses the newest proofs,
+//!    or an older release runs without updating them, earlier ones remain. They refuse fewer peers, never more.
+//!
+//! By 4, proofs need no fsync. They join the next write of the log. If none comes until the next tick, the driver writes
+//! them without an fsync, which is enough for a killed process.
 
 use std::collections::BTreeMap;
 
 use raft::eraftpb::{Message, MessageType};
 
-use crate::event::NodeId;
+use crate::event::{Action, NodeId};
+use crate::member::Member;
 
 /// The position of a log on disk, ordered by term first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,11 +34,27 @@ pub struct DiskPosition {
     pub index: u64,
 }
 
-/// The furthest position that each peer has proved, and the incarnation that did. Kept in memory only.
-#[derive(Default)]
-pub(crate) struct Proofs(BTreeMap<NodeId, (DiskPosition, u64)>);
+/// A position of a peer's disk, and the incarnation of the peer that proved it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Proof {
+    pub position: DiskPosition,
+    pub incarnation: u64,
+}
 
-impl Proofs {
+/// The furthest proof of each peer.
+pub type Proofs = BTreeMap<NodeId, Proof>;
+
+pub(crate) struct Witness {
+    proofs: Proofs,
+    /// The driver lacks the newest proofs.
+    changed: bool,
+}
+
+impl Witness {
+    pub fn new(proofs: Proofs) -> Witness {
+        Witness { proofs, changed: false }
+    }
+
     /// This incarnation of a peer has sent a message.
     pub fn note(&mut self, incarnation: u64, message: &Message) {
         let index = match message.get_msg_type() {
@@ -34,14 +64,31 @@ impl Proofs {
             _ => return,
         };
         let position = DiskPosition { term: message.term, index };
-        let (furthest, from) = self.0.entry(message.from).or_default();
-        if position > *furthest {
-            (*furthest, *from) = (position, incarnation);
+        let furthest = self.proofs.entry(message.from).or_default();
+        if position > furthest.position {
+            (*furthest, self.changed) = (Proof { position, incarnation }, true);
         }
     }
 
     /// Whether a peer that starts at this position has lost data that an earlier incarnation had.
-    pub fn refute(&self, peer: NodeId, incarnation: u64, start: DiskPosition) -> bool {
-        self.0.get(&peer).is_some_and(|(furthest, from)| *from < incarnation && start < *furthest)
+    pub fn refutes(&self, peer: NodeId, incarnation: u64, start: DiskPosition) -> bool {
+        self.proofs.get(&peer).is_some_and(|proof| proof.incarnation < incarnation && start < proof.position)
+    }
+}
+
+impl Member {
+    /// The proofs, if they have changed since the last `Action::Remember`. The driver stores them before it stops.
+    pub fn take_new_proofs(&mut self) -> Option<Proofs> {
+        std::mem::take(&mut self.witness.changed).then(|| self.witness.proofs.clone())
+    }
+
+    /// Hands out new proofs ahead of the writes of this turn, or alone at a tick.
+    pub(crate) fn remember_proofs(&mut self, ticks: bool) {
+        let write_follows = self.out.iter().any(|action| matches!(action, Action::Write(_)));
+        if write_follows || ticks {
+            if let Some(proofs) = self.take_new_proofs() {
+                self.out.insert(0, Action::Remember { proofs, write_follows });
+            }
+        }
     }
 }

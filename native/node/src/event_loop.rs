@@ -18,9 +18,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mio::{Events, Poll, Token};
-use tinysns_member::{Action, Event, Member, Now, Write};
+use tinysns_member::{Action, Event, Member, NodeId, Now, Proofs, Write};
 
 use crate::clock::{self, AwakeTime};
+use crate::disk::fail_stop;
+use crate::disk::log::Log;
 use crate::disk::log_thread::Job;
 use crate::disk::watch::DiskWatch;
 use crate::inbox::Inbox;
@@ -40,6 +42,7 @@ pub struct EventLoop {
     pub poll: Poll,
     pub member: Member,
     pub links: Links,
+    pub log: Arc<Log>,
     pub jobs: Sender<Job>,
     pub disk: DiskWatch,
     pub inbox: Arc<Inbox>,
@@ -70,6 +73,9 @@ impl EventLoop {
         running.this.links.knock(&mut running.turn);
         let mut events = Events::with_capacity(EVENTS);
         while running.turn(&mut events) {}
+        if let Some(proofs) = running.this.member.take_new_proofs() {
+            running.remember(proofs, false);
+        }
     }
 }
 
@@ -178,6 +184,8 @@ impl Running {
             Action::FetchState { index } => Made::Output(Output::StateWanted { index }),
             Action::Compacted => return self.job(Job::Purge),
             Action::Refuse { peer } => return self.this.links.refuse_peer(peer, &mut self.turn),
+            Action::Remember { proofs, write_follows } => return self.remember(proofs, write_follows),
+            Action::Diverged { leader, index } => self.diverged(leader, index),
             Action::DropLink { peer, why } => return self.this.links.drop_link(peer, why, &mut self.turn),
             Action::Isolate(isolated) => return self.this.links.isolate(isolated, &mut self.turn),
             Action::Note(elected) => {
@@ -201,6 +209,23 @@ impl Running {
         }
         self.this.disk.handed_over(write.order, self.turn.awake);
         self.job(Job::Write(Box::new(write)));
+    }
+
+    fn remember(&self, proofs: Proofs, write_follows: bool) {
+        self.this.log.note_proofs(proofs);
+        if !write_follows {
+            self.job(Job::Remember(self.this.links.heard().clone()));
+        }
+    }
+
+    fn diverged(&self, leader: NodeId, index: u64) -> ! {
+        let sentence = format!(
+            "the leader, member #{leader}, lacks entry {index}, which this master has applied. Another master has lost \
+             data, and acknowledged posts may exist only here. First save them with `sudo sns backup FILE` on this \
+             host, and read \"Disks put back from a copy\" in docs/backups.md"
+        );
+        self.this.log.mark_diverged(&sentence);
+        fail_stop(&sentence)
     }
 
     fn job(&self, job: Job) {

@@ -98,6 +98,7 @@ impl Node {
             ),
             poll,
             member,
+            log: log.clone(),
             jobs,
             disk: DiskWatch::new(log.notes.clone(), space.clone(), settings.reserve_bytes, settings.timing.disk_stall),
             inbox: inbox.clone(),
@@ -223,6 +224,7 @@ impl Archive for Reading {
 }
 
 fn open_member(settings: &Settings, log: &Arc<Log>) -> Result<Member, StartError> {
+    log.check_not_diverged()?;
     let records = log.records()?;
     log.check_entries(&records)?;
     let opening = Opening {
@@ -233,6 +235,7 @@ fn open_member(settings: &Settings, log: &Arc<Log>) -> Result<Member, StartError
         archive: Box::new(Reading(log.clone())),
         applied: settings.applied,
         installed: settings.installed,
+        proofs: log.proofs(),
         timing: settings.timing,
         limits: settings.limits,
     };

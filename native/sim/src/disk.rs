@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
-use tinysns_member::{Archive, Records, Unusable, Write};
+use tinysns_member::{Archive, Proofs, Records, Unusable, Write};
 
 use crate::entry::bytes_of;
 
@@ -18,6 +18,7 @@ pub struct Log {
     pub point: SnapshotMetadata,
     /// The position before the first entry.
     pub base: SnapshotMetadata,
+    pub proofs: Proofs,
     entries: VecDeque<Entry>,
 }
 

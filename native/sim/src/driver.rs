@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Action, Committed, Event, Frame, NodeId, Write};
+use tinysns_member::{Action, Committed, Event, Frame, NodeId, Write, LACKS_AN_APPLIED_ENTRY};
 
 use crate::agenda::{Happening, Pid};
 use crate::host::Todo;
@@ -51,6 +51,9 @@ impl World {
             actions.truncate(count as usize % (actions.len() + 1));
         }
         actions.into_iter().for_each(|action| self.execute(node, action));
+        if self.hosts[&node].process.is_none() {
+            return; // it has diverged
+        }
         if dies_after.is_some() {
             let down = self.rng.about(self.plan.fault_lasts);
             return self.kill(node, Some(down));
@@ -100,6 +103,22 @@ impl World {
                 assert!(lost_data, "A member that lost no data is never refused.\n  n{node} refuses n{peer}");
                 self.kill(peer, None);
             }
+            Action::Remember { proofs, write_follows } => {
+                self.process(node).log_thread.new_proofs = Some(proofs);
+                if !write_follows {
+                    self.begin_write(node);
+                }
+            }
+            Action::Diverged { leader, index } => {
+                let lost_data = self.hosts.values().any(|host| host.lost_data);
+                assert!(lost_data, "No member stops unless a disk lost data.\n  n{node}, entry {index} of n{leader}");
+                self.kill(node, None);
+            }
+            Action::DropLink { peer, why: LACKS_AN_APPLIED_ENTRY } if self.may_lack_entries(peer) => {
+                if let Some((conn, end)) = self.network.link(node, peer) {
+                    self.end_link(conn, end);
+                }
+            }
             Action::DropLink { peer, why } => {
                 panic!("A message of a correct member is never refused.\n  n{node} drops the link of n{peer}: {why}")
             }
@@ -110,6 +129,11 @@ impl World {
             }
             _ => {} // for people, and to free disk space
         }
+    }
+
+    /// Whether this member may have led without a committed entry: it was deposed, or a disk has lost data.
+    fn may_lack_entries(&self, node: NodeId) -> bool {
+        self.checker.was_deposed(node) || self.hosts.values().any(|host| host.lost_data)
     }
 
     fn send(&mut self, from: NodeId, to: NodeId, frame: Frame) {
@@ -156,7 +180,11 @@ impl World {
         let (now, stall_after) = (self.now, self.plan.timing.disk_stall);
         let process = self.process(node);
         let (pid, log_thread) = (process.pid, &mut process.log_thread);
-        if !log_thread.batch.is_empty() || log_thread.queue.is_empty() {
+        if !log_thread.batch.is_empty() {
+            return;
+        }
+        log_thread.cached_proofs = log_thread.new_proofs.take().or(log_thread.cached_proofs.take());
+        if log_thread.queue.is_empty() {
             return;
         }
         log_thread.batch = log_thread.queue.drain(..).collect();
@@ -180,6 +208,9 @@ impl World {
         }
         let (took, stalled) = (now - log_thread.since, std::mem::take(&mut log_thread.stalled));
         let writes = std::mem::take(&mut log_thread.batch);
+        if let Some(proofs) = log_thread.cached_proofs.take() {
+            self.hosts[&node].disk.log().proofs = proofs;
+        }
         writes.iter().for_each(|write| self.make_durable(node, write));
         let mut events = Vec::new();
         if self.bug != Some(Bug::AckBeforeFsync) {

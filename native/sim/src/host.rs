@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tinysns_member::{
-    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Opening, Ticket, Unusable, View, Write,
+    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Opening, Proofs, Ticket, Unusable, View, Write,
 };
 
 use crate::agenda::Pid;
@@ -61,6 +61,9 @@ pub struct LogThread {
     pub batches: u64,
     /// The batch has taken longer than `Timing::disk_stall`.
     pub stalled: bool,
+    /// Proofs that wait for the thread, and those that it has written without an fsync since.
+    pub new_proofs: Option<Proofs>,
+    pub cached_proofs: Option<Proofs>,
 }
 
 /// A read that was not answered yet.
@@ -153,6 +156,7 @@ impl Host {
             archive: Box::new(self.disk.clone()),
             applied: self.checkpoint.position,
             installed: self.installed,
+            proofs: log.proofs.clone(),
             timing: plan.timing,
             limits: plan.limits,
         };
@@ -219,12 +223,15 @@ impl Host {
     }
 
     /// Ends the process. Returns the writes that were under way and become durable all the same: any number of the
-    /// first ones. `power`: the state falls back to its checkpoint.
+    /// first ones. `power`: the state falls back to its checkpoint, and proofs without an fsync are lost.
     pub fn crash(&mut self, power: bool) -> Option<Vec<Write>> {
         let process = self.process.take()?;
         let mut batch = process.log_thread.batch;
         batch.truncate(self.rng.between(0, batch.len() as u64) as usize);
         if !power {
+            if let Some(proofs) = process.log_thread.cached_proofs {
+                self.disk.log().proofs = proofs; // the next process syncs them
+            }
             self.checkpoint = process.state;
         }
         Some(batch)

@@ -30,11 +30,13 @@ pub enum Bug {
     /// A failed fsync ends the process. The next one reads data from the page cache that is not on the disk,
     /// until a power cut.
     PageCacheTrusted,
+    /// A member keeps what its peers have confirmed in memory only.
+    ProofsForgotten,
 }
 
 impl Bug {
     /// All bugs, with their names on the command line.
-    pub const ALL: [(&'static str, Bug); 8] = [
+    pub const ALL: [(&'static str, Bug); 9] = [
         ("ack-before-fsync", Bug::AckBeforeFsync),
         ("vote-forgotten", Bug::VoteForgotten),
         ("read-without-quorum", Bug::ReadWithoutQuorum),
@@ -43,6 +45,7 @@ impl Bug {
         ("commit-before-quorum", Bug::CommitBeforeQuorum),
         ("lost-tail", Bug::LostTail),
         ("page-cache-trusted", Bug::PageCacheTrusted),
+        ("proofs-forgotten", Bug::ProofsForgotten),
     ];
 
     pub fn named(name: &str) -> Option<Bug> {
@@ -64,6 +67,9 @@ impl Bug {
         if bug == Some(Bug::VoteForgotten) && host.pids > 0 {
             let mut log = host.disk.log();
             (log.hard.vote, log.hard.term) = (0, log.term(log.last()).unwrap_or(0));
+        }
+        if bug == Some(Bug::ProofsForgotten) {
+            host.disk.log().proofs.clear();
         }
     }
 

@@ -11,6 +11,8 @@ use crate::world::World;
 
 /// Events before the faults end.
 const EVENTS: u64 = 15_000;
+/// The share of runs that end with a disk that is put back from a copy.
+const OLD_COPIES: f64 = 0.3;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
@@ -56,6 +58,9 @@ pub fn run(seed: u64, options: &Options, trace: bool) -> Report {
             world.happen();
         }
         world.settle();
+        if world.rng.chance(OLD_COPIES) {
+            world.put_back_an_old_copy();
+        }
     }));
     Report {
         violation: outcome.err().map(|_| PANIC.with(RefCell::take)),

@@ -9,20 +9,18 @@
 //! Records and entries change in one atomic batch. Their names and the group id must stay, so that logs of
 //! release 0.1.0 open.
 //!
-//! The newest `life` of each peer (link/greeting.rs) is outside of the group. A snapshot replaces the group's log, and
-//! must not remove it.
+//! peers.rs keeps two more records, about the other members.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
 use raft_engine::{Command, Config, Engine, Error, LogBatch, MessageExt, ReadableSize, RecoveryMode};
 use rustix::fs::{fadvise, Advice};
-use tinysns_member::{Archive, NodeId, Records, Unusable, Write};
+use tinysns_member::{Archive, NodeId, Proofs, Records, Unusable, Write};
 
 use super::file_system::NotedFiles;
 use super::io_notes::IoNotes;
@@ -31,13 +29,9 @@ use crate::settings::StartError;
 /// The only raft group.
 const GROUP: u64 = 1;
 
-/// Not a raft group. Holds the newest `life` of each peer.
-const PEERS: u64 = 2;
-
 /// Makes raft-engine return from a write only once it is durable.
 const SYNC: bool = true;
 
-const HEARD: &[u8] = b"heard";
 const HARD: &[u8] = b"hard";
 const POINT: &[u8] = b"point";
 const BASE: &[u8] = b"base";
@@ -45,6 +39,10 @@ const BASE: &[u8] = b"base";
 /// A process that cannot read an entry leaves this file in the log's folder, and ends. The next start then reads all
 /// entries, to report which one is damaged.
 const UNREADABLE: &str = "unreadable";
+
+/// A process whose leader lacks an applied entry leaves this file, with a sentence for people, and ends. No process
+/// starts from this log again.
+const DIVERGED: &str = "diverged";
 
 /// Tells raft-engine which field of an entry is its index.
 struct Indexed;
@@ -63,6 +61,8 @@ pub struct Log {
     /// None once it is closed.
     engine: RwLock<Option<Engine<NotedFiles>>>,
     pub notes: Arc<IoNotes>,
+    /// Proofs that join the next batch (peers.rs).
+    pub(super) new_proofs: Mutex<Option<Proofs>>,
 }
 
 impl Log {
@@ -80,9 +80,13 @@ impl Log {
             recovery_threads: 2,
             ..Config::default()
         };
+        if path.join(UNREADABLE).exists() {
+            drop_cached_copies(path)?; // first, because the engine writes its newest files again from what it reads
+        }
         let engine = Engine::open_with_file_system(config, files.clone()).map_err(|error| not_opened(path, error))?;
         files.log_is_open.store(true, Relaxed);
-        Ok(Log { path: path.to_owned(), engine: RwLock::new(Some(engine)), notes: files.notes.clone() })
+        let engine = RwLock::new(Some(engine));
+        Ok(Log { path: path.to_owned(), engine, notes: files.notes.clone(), new_proofs: Mutex::default() })
     }
 
     /// Creates the log of a new group. With voters, it begins as if a state had been applied up to `index` in term 1.
@@ -143,16 +147,26 @@ impl Log {
         if !mark.exists() {
             return Ok(());
         }
-        let refused = |error| no_access(&self.path, &error);
-        for file in fs::read_dir(&self.path).map_err(refused)?.flatten() {
-            // checks the disk, and not the copy in the kernel's cache, which may be the damaged one
-            let _ = File::open(file.path()).map(|file| fadvise(file, 0, None, Advice::DontNeed));
-        }
         for index in records.base.index + 1..=records.last {
             self.fetch(index, index + 1, 0)
                 .map_err(|error| self.unusable(&format!("entry {index} cannot be read"), error))?;
         }
-        fs::remove_file(mark).map_err(refused)
+        fs::remove_file(mark).map_err(|error| no_access(&self.path, &error))
+    }
+
+    /// Refuses this log from the next start on, for this reason.
+    pub fn mark_diverged(&self, sentence: &str) {
+        let write = |mut mark: File| mark.write_all(sentence.as_bytes()).and_then(|()| mark.sync_all());
+        let _ = File::create(self.path.join(DIVERGED)).and_then(write); // without it, the next process stops again
+    }
+
+    /// Refuses a log that `mark_diverged` has marked.
+    pub fn check_not_diverged(&self) -> Result<(), StartError> {
+        match fs::read_to_string(self.path.join(DIVERGED)) {
+            Ok(sentence) if !sentence.is_empty() => Err(Unusable(sentence).into()),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(no_access(&self.path, &error)),
+            _ => Ok(()),
+        }
     }
 
     fn fetch(&self, low: u64, high: u64, max_bytes: usize) -> raft_engine::Result<Vec<Entry>> {
@@ -196,21 +210,7 @@ impl Log {
         for write in writes {
             add(&mut batch, write)?;
         }
-        self.with(|engine| engine.write(&mut batch, SYNC)).map(drop)
-    }
-
-    /// The newest `life` of each peer that ever had a link.
-    pub fn heard(&self) -> BTreeMap<NodeId, u64> {
-        let record = self.with(|engine| Ok(engine.get(PEERS, HEARD))).ok().flatten().unwrap_or_default();
-        let number = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("there are eight"));
-        record.chunks_exact(16).map(|pair| (number(&pair[..8]), number(&pair[8..]))).collect()
-    }
-
-    /// Stores the newest `life` of each peer. It is durable when this returns.
-    pub fn remember(&self, heard: &BTreeMap<NodeId, u64>) -> raft_engine::Result<()> {
-        let pairs = heard.iter().flat_map(|(node, life)| [node.to_le_bytes(), life.to_le_bytes()]);
-        let mut batch = LogBatch::default();
-        batch.put(PEERS, HEARD.to_vec(), pairs.flatten().collect())?;
+        self.add_new_proofs(&mut batch)?;
         self.with(|engine| engine.write(&mut batch, SYNC)).map(drop)
     }
 
@@ -230,7 +230,10 @@ impl Log {
         *self.engine.write().expect("no thread panics with it") = None;
     }
 
-    fn with<T>(&self, ask: impl FnOnce(&Engine<NotedFiles>) -> raft_engine::Result<T>) -> raft_engine::Result<T> {
+    pub(super) fn with<T>(
+        &self,
+        ask: impl FnOnce(&Engine<NotedFiles>) -> raft_engine::Result<T>,
+    ) -> raft_engine::Result<T> {
         match &*self.engine.read().expect("no thread panics with it") {
             Some(engine) => ask(engine),
             None => Err(Error::Other("it is closed".into())),
@@ -245,6 +248,14 @@ impl Archive for Log {
             Unusable(self.unusable(&format!("entries from {low} on cannot be read"), error).to_string())
         })
     }
+}
+
+/// Makes the next reads come from the disk. The copy in the kernel's cache may be the damaged one.
+fn drop_cached_copies(folder: &Path) -> Result<(), StartError> {
+    for file in fs::read_dir(folder).map_err(|error| no_access(folder, &error))?.flatten() {
+        let _ = File::open(file.path()).map(|file| fadvise(file, 0, None, Advice::DontNeed));
+    }
+    Ok(())
 }
 
 /// The compaction point and the hard state of a new group.

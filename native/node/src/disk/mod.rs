@@ -4,6 +4,7 @@ pub mod file_system;
 pub mod io_notes;
 pub mod log;
 pub mod log_thread;
+mod peers;
 pub mod space;
 pub mod stall;
 pub mod watch;

@@ -9,7 +9,8 @@ use std::time::Duration;
 use mio::{Poll, Token, Waker};
 use raft::eraftpb::{ConfState, HardState, SnapshotMetadata};
 use raft_engine::env::{FileSystem, Handle, Permission};
-use tinysns_member::{Archive, Compaction, Unusable, Write};
+use rustix::fs::{fadvise, Advice};
+use tinysns_member::{Archive, Compaction, DiskPosition, Proof, Proofs, Unusable, Write};
 
 use super::file_system::NotedFiles;
 use super::log::Log;
@@ -92,7 +93,7 @@ fn a_log_that_was_used_is_never_founded_again() {
 }
 
 #[test]
-fn what_was_note_log_index_peers_outlives_a_restart_and_a_new_log() {
+fn what_was_heard_of_peers_outlives_a_restart_and_a_new_log() {
     let folder = Folder::new();
     let log = log_in(&folder);
     log.found(&[1, 2, 3]).expect("it is new");
@@ -254,6 +255,53 @@ fn a_flipped_bit_in_an_entry_is_found_when_it_is_read_and_explained_by_each_star
     start().map(drop).expect("no start reads all entries");
 }
 
+/// The bytes that this thread has read from disks, and not from the kernel's cache.
+fn read_from_disk() -> u64 {
+    let figures = std::fs::read_to_string("/proc/thread-self/io").unwrap_or_default();
+    figures.lines().find_map(|line| line.strip_prefix("read_bytes: ")?.parse().ok()).unwrap_or(0)
+}
+
+/// The start writes the newest file again. From the cache, it would write a damaged copy over the good one.
+#[test]
+fn after_an_unreadable_entry_the_newest_file_is_read_from_the_disk_before_it_is_written_again() {
+    let folder = Folder::new();
+    let file = written(&folder, 100);
+    let opened = std::fs::File::open(&file).expect("it is there");
+    opened.sync_all().expect("it can be synced");
+    fadvise(&opened, 0, None, Advice::DontNeed).expect("it is a file");
+    let before = read_from_disk();
+    let bytes = end_of(&file) as u64; // this puts it into the cache
+    if read_from_disk() < before + bytes {
+        return eprintln!("skipped: this file system has no disk, or does not count reads");
+    }
+    std::fs::write(folder.path().join("log/unreadable"), "").expect("there is room");
+    let before = read_from_disk();
+    log_in(&folder);
+    assert!(read_from_disk() >= before + bytes);
+}
+
+#[test]
+fn proofs_take_no_fsync_of_their_own_and_survive_a_restart_and_a_snapshot() {
+    let proofs = |index| Proofs::from([(2, Proof { position: DiskPosition { term: 3, index }, incarnation: 4 })]);
+    let folder = Folder::new();
+    let log = log_in(&folder);
+    log.found(&[1, 2, 3]).expect("it is new");
+    assert_eq!(log.proofs(), Proofs::new());
+    let (heard, before) = ([(2, 7)].into(), log.notes.fsyncs());
+    log.remember(&heard).expect("there is room");
+    log.note_proofs(proofs(5));
+    log.write(&[Write { entries: entries(2..=2, 9), ..Write::default() }]).expect("there is room");
+    assert_eq!((log.proofs(), log.notes.fsyncs() - before), (proofs(5), 2));
+    log.note_proofs(proofs(6));
+    log.remember(&heard).expect("there is room");
+    assert_eq!(log.notes.fsyncs() - before, 2);
+    drop(log);
+    let restore = Write { hard: Some(HardState::default()), restore: Some(position(100)), ..Write::default() };
+    log_in(&folder).write(&[restore]).expect("there is room");
+    let log = log_in(&folder);
+    assert_eq!((log.proofs(), log.heard()), (proofs(6), heard));
+}
+
 #[test]
 fn what_the_system_refuses_is_no_damage() {
     let folder = Folder::new();
@@ -284,7 +332,7 @@ fn entries_can_be_read_while_they_are_moved_to_another_file() {
     log.found(&[1, 2, 3]).expect("it is new");
     log.write(&[Write { entries: entries(2..=9, 100), ..Write::default() }]).expect("there is room");
     let noise = |number: u64| (number.wrapping_mul(0x9e37_79b9_7f4a_7c15), number.wrapping_mul(0xbf58_476d_1ce4_e5b9));
-    let much = (0..20_000).map(noise).collect();
+    let much = |from: u64| (from..from + 20_000).map(noise).collect();
     let (written, read) = (AtomicU64::new(0), AtomicU64::new(0));
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| loop {
@@ -306,8 +354,8 @@ fn entries_can_be_read_while_they_are_moved_to_another_file() {
             let before = position(10 * round - 1);
             let compact = Some(Compaction { point: before.clone(), base: before });
             log.write(&[Write { compact, ..Write::default() }]).expect("there is room");
-            for _ in 0..8 {
-                log.remember(&much).expect("there is room");
+            for from in 0..8 {
+                log.remember(&much(from)).expect("there is room");
                 log.purge().expect("it can be done");
             }
         }

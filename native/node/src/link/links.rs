@@ -109,6 +109,11 @@ impl Links {
         }
     }
 
+    /// The newest `life` of each peer that ever had a link.
+    pub fn heard(&self) -> &BTreeMap<NodeId, u64> {
+        &self.identity.heard
+    }
+
     /// Adds a frame to the output of the peer's link. Without a link it is lost.
     pub fn send(&mut self, to: NodeId, frame: &Frame) {
         if let Some(connection) = self.linked.get(&to).and_then(|token| self.connections.get_mut(token)) {

@@ -119,6 +119,11 @@ impl Checker {
         self.state.position
     }
 
+    /// Whether this member has led a term that is not the newest one with a leader.
+    pub fn was_deposed(&self, node: NodeId) -> bool {
+        self.leaders.values().rev().skip(1).any(|(leader, _)| *leader == node)
+    }
+
     /// The number of terms that had a leader.
     pub fn terms_led(&self) -> u64 {
         self.leaders.len() as u64

@@ -1,6 +1,7 @@
 //! A member that has lost durable data must not vote. Its own state notices that, or its peers do.
 
-use tinysns_member::NodeId;
+use raft::eraftpb::{Entry, Message, MessageType};
+use tinysns_member::{Event, Frame, NodeId};
 use tinysns_sim::agenda::Happening;
 use tinysns_sim::plan::{Fault, Plan};
 use tinysns_sim::world::World;
@@ -73,4 +74,99 @@ fn a_log_that_lost_entries_which_its_state_has_is_not_opened() {
     host.disk.log().lose_tail(lost as usize);
     let why = host.start(order, now, &plan).expect_err("it must not vote");
     assert!(why.to_string().contains("lost its end"), "{why}");
+}
+
+#[test]
+fn an_older_copy_is_refused_by_a_leader_that_was_killed_after_its_only_write() {
+    let mut group = World::idle(3);
+    let copy = group.host(3).copy_disk();
+    group.kill(2, None);
+    let session = group.write(1, 1);
+    group.until(ms(100), |group| group.checker.executed(session) == 1);
+    group.pass(group.plan.timing.tick + ms(10));
+    group.kill(1, Some(ms(1)));
+    group.kill(3, None);
+    group.host(3).restore_disk(copy);
+    group.agenda.at(group.now + ms(1), Happening::Start { node: 2 });
+    is_refused(group, 3, 0);
+}
+
+/// Member 3 has applied an entry at the returned index. It has restarted, and its disk has a smaller commit index.
+fn restarted_after_a_write() -> (World, u64) {
+    let mut group = World::idle(3);
+    group.write(1, 1);
+    group.pass(ms(300));
+    let index = group.status(3).last;
+    group.kill(3, None);
+    group.kill(1, None);
+    group.agenda.at(group.now, Happening::Start { node: 3 });
+    group.until(ms(400), |group| group.network.link(3, 2).is_some());
+    group.pass(ms(5));
+    assert_eq!((group.status(3).commit, group.status(3).handed_out), (index - 1, index));
+    group.host(2).lost_data = true;
+    (group, index)
+}
+
+/// Member 2 leads a later term, with an entry of its own at this index.
+fn another_entry_at(index: u64, commit: u64, group: &World) -> Message {
+    let (term, log_term) = (group.term() + 1, group.hosts[&3].disk.log().term(index - 1).unwrap_or(1));
+    let mut message = Message { from: 2, to: 3, term, index: index - 1, log_term, commit, ..Message::default() };
+    message.set_msg_type(MessageType::MsgAppend);
+    message.entries.push(Entry { index, term, ..Entry::default() });
+    message
+}
+
+/// Member 3 receives this message, and keeps its entries. Returns whether it has stopped.
+fn stops_at(message: Message, group: &mut World) -> bool {
+    let last = |group: &World| {
+        let log = group.hosts[&3].disk.log();
+        (log.last(), log.term(log.last()))
+    };
+    let before = last(group);
+    group.step(3, vec![Event::Frame { from: 2, frame: Frame::Raft(message) }]);
+    assert_eq!(group.network.link(3, 2), None);
+    group.pass(ms(10));
+    assert_eq!(last(group), before);
+    !group.running().contains(&3)
+}
+
+#[test]
+fn a_member_stops_rather_than_replace_an_entry_that_it_has_applied() {
+    let (mut group, index) = restarted_after_a_write();
+    assert!(stops_at(another_entry_at(index, index, &group), &mut group));
+}
+
+#[test]
+fn a_member_stops_at_a_snapshot_that_contradicts_an_entry_that_it_has_applied() {
+    let (mut group, index) = restarted_after_a_write();
+    let mut message = Message { from: 2, to: 3, term: group.term() + 1, ..Message::default() };
+    message.set_msg_type(MessageType::MsgSnapshot);
+    let start = message.mut_snapshot().mut_metadata();
+    (start.index, start.term, start.mut_conf_state().voters) = (index, group.term() + 1, vec![1, 2, 3]);
+    assert!(stops_at(message, &mut group));
+}
+
+#[test]
+fn a_member_stops_at_another_entry_below_its_commit_index_even_if_it_has_compacted_its_own() {
+    for compacted in [false, true] {
+        let mut group = World::idle(3);
+        for _ in 0..3 {
+            group.write(1, 1);
+            group.pass(ms(300));
+        }
+        if compacted {
+            group.compact_now(&[3], 0);
+        }
+        let index = group.status(3).commit - 2;
+        assert_eq!(group.status(3).first > index + 1, compacted);
+        group.host(2).lost_data = true;
+        assert!(stops_at(another_entry_at(index, index, &group), &mut group));
+    }
+}
+
+/// A deposed leader can send this, although no disk has lost data.
+#[test]
+fn a_member_only_closes_the_link_if_the_leader_has_not_committed_the_other_entry() {
+    let (mut group, index) = restarted_after_a_write();
+    assert!(!stops_at(another_entry_at(index, index - 1, &group), &mut group));
 }

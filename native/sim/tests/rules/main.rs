@@ -6,7 +6,7 @@
 //! | 2, durable before sent | `check/sent.rs`; bugs `AckBeforeFsync`, `VoteForgotten`; `elections` (own votes) |
 //! | 3, log order | `check/committed.rs`; bugs `CommitBeforeQuorum`, `Overtaking` |
 //! | 4 and 5, snapshots | `snapshots` |
-//! | 6 and 14, lost data | `lost_data`; bugs `LostTail`, `PageCacheTrusted` |
+//! | 6 and 14, lost data | `lost_data`, `old_copy.rs`; bugs `LostTail`, `PageCacheTrusted`, `ProofsForgotten` |
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
 //! | 12, bad disks | `disks` |

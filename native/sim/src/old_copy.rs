@@ -1,0 +1,50 @@
+//! The last act of some runs: a disk is put back from a copy, while all members that know better restart.
+//!
+//! It is not among the random faults, because the members promise less here. An old copy that meets only members that
+//! were away does harm (docs/backups.md). So the group is healthy before, and such a member returns last.
+
+use std::time::Duration;
+
+use crate::agenda::Happening;
+use crate::world::World;
+
+pub const REFUSED_AFTER_RESTARTS: &str = "An old copy of a disk is refused, also by members that have restarted.";
+
+const WITHIN: Duration = Duration::from_secs(5);
+/// Time for a heartbeat, which is the proof of a leader, and for the tick at which proofs are written.
+const PROVED_AFTER: Duration = Duration::from_millis(250);
+
+impl World {
+    /// The group must have settled. It settles again, with a new member instead of the one with the old copy.
+    pub fn put_back_an_old_copy(&mut self) {
+        let mut nodes = self.running();
+        self.rng.shuffle(&mut nodes);
+        let (victim, away, writer) = (nodes[0], nodes[1], nodes[2]);
+        self.trace.line(self.now, || format!("fault: the disk of n{victim} is copied, n{away} is away"));
+        let copy = self.host(victim).copy_disk();
+        self.kill(away, None);
+        // a power cut can lose the proofs of the last write
+        let power = self.rng.chance(0.5);
+        for _ in 0..1 + u8::from(power) {
+            let session = self.write(writer, 1);
+            self.until(WITHIN, |world| world.checker.executed(session) == 1);
+            self.pass(PROVED_AFTER);
+        }
+        let restarted = self.running();
+        for node in &restarted {
+            if power {
+                self.cut_power(*node, None);
+            } else {
+                self.kill(*node, None);
+            }
+        }
+        self.host(victim).restore_disk(copy);
+        restarted.into_iter().for_each(|node| self.agenda.at(self.now, Happening::Start { node }));
+        let runs = |world: &World| world.running().contains(&victim).then(|| format!("n{victim} takes part"));
+        self.within(WITHIN, REFUSED_AFTER_RESTARTS, runs);
+        self.agenda.at(self.now, Happening::Start { node: away });
+        self.begin_replacement(victim);
+        self.complete_replacement();
+        self.settle();
+    }
+}
