@@ -46,6 +46,7 @@ class ResultFile:
 @click.option("--bench", type=_EXISTING, help="Use this summary.json of `make bench` instead of measuring.")
 @click.option("--loopback", type=_EXISTING, help="Use this summary.json of `make bench-loopback` instead of measuring.")
 @click.option("--hour", type=_EXISTING, help="Add this run directory of `make chaos-hour`.")
+@click.option("--crowd", type=_EXISTING, help="Add this crowd.json of `make bench-crowd`.")
 @output_option("docs/figures.md", "Write the page to this file.", dir_okay=False)
 def figures(inventory: Path, output: Path, **given: Path | None) -> None:
     """Measure the deployed lab and a local cluster, and write the page of figures.
@@ -90,7 +91,7 @@ def _measure(part: str, command: str) -> Path:
 def _read(part: str, path: Path) -> ResultFile:
     """Read a result from its file or its folder. Raises CannotRun."""
     is_chaos_run = part in ("faults", "hour")
-    name = "report.json" if is_chaos_run else "summary.json"
+    name = "report.json" if is_chaos_run else "crowd.json" if part == "crowd" else "summary.json"
     file = path / name if path.is_dir() else path
     try:
         content = json.loads(file.read_text())

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import click
 
-from chaos.bench import checkout
+from chaos.bench import checkout, scratch
 from chaos.bench.baselines import BASELINES
 from chaos.bench.bench_context import QUICK, Bench, BenchContext, Effort, Lost
 from chaos.bench.busy import busy
@@ -123,8 +123,7 @@ def bench(
     """
     effort = _effort(quick, kills, rounds, minutes)
     folder = output.resolve() / "loopback"
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(parents=True)
+    scratch.start_empty(folder)
     checkouts = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
     sessions, machine = [_session(found, folder, effort) for found in checkouts], Sink(click.echo)
     try:

@@ -14,7 +14,8 @@ from tests.chaos.making import append, write_run
 def write_page(folder: Path) -> Result:
     build(folder)
     write_summary(folder, (), [Measure("posts_per_second", "posts/s", [1000, 2000, 3000])])
-    given = [f"--{part}={folder}" for part in ("faults", "bench", "loopback", "hour")]
+    (folder / "crowd.json").write_text('{"table": "| crowd | 1 s |"}')
+    given = [f"--{part}={folder}" for part in ("faults", "bench", "loopback", "hour", "crowd")]
     return CliRunner().invoke(figures, [*given, f"--output={folder}/figures.md"])
 
 
@@ -25,6 +26,7 @@ def test_finished_results_become_the_page(tmp_path: Path) -> None:
     page = (tmp_path / "figures.md").read_text()
     assert page.count("| posts/s | 2,000 | 3,000 | 3,000 | 3 |\n") == 2
     assert page.count("| `kill` | leader | 5.0 | 5.0 | 5.0 | 1 |\n") == 2
+    assert "\n| crowd | 1 s |\n" in page
     assert "Measured on 2026-01-01, with 2 faults" in page
 
 

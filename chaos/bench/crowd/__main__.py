@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from chaos.bench import checkout
+from chaos.bench import checkout, scratch
 from chaos.bench.crowd import graph
 from chaos.bench.crowd.scenarios import SCENARIOS, Setup, Steps
 from chaos.bench.crowd.table import QUICK, Figure, Sizes, markdown
@@ -87,7 +87,7 @@ def bench(
         setups.append(Setup(found, folder / found.label, sizes, graphs))
     if prepare:
         return
-    shutil.rmtree(folder, ignore_errors=True)
+    scratch.start_empty(folder)
     columns: dict[str, list[Figure]] = {_heading(setup): [] for setup in setups}
     began = time.monotonic()
     try:
@@ -98,8 +98,9 @@ def bench(
                     columns[_heading(setup)].append(figure)
     finally:  # also after Ctrl-C
         results = {heading: [asdict(figure) for figure in figures] for heading, figures in columns.items()}
-        (output / "crowd.json").write_text(json.dumps({"sizes": asdict(sizes), "results": results}, indent=1))
-        click.echo(f"\n{markdown(columns, sizes)}\n\nwritten: {output / 'crowd.json'}")
+        table = markdown(columns, sizes)
+        (output / "crowd.json").write_text(json.dumps({"sizes": asdict(sizes), "results": results, "table": table}))
+        click.echo(f"\n{table}\n\nwritten: {output / 'crowd.json'}")
     if any(figure.value is None for figures in columns.values() for figure in figures):
         click.echo(f"bench-crowd: a row has failed; see the logs in {folder}", err=True)
         sys.exit(FAILED)

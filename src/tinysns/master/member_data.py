@@ -1,6 +1,6 @@
 """Open the data of an existing member, and refuse data that must not vote.
 
-Two marks in the data folder report a problem to the next start. The native member leaves another one for the log
+Two marks in the data folder report a problem to the next start. The native member leaves two more for the log
 (native/node/src/disk/log.rs).
 
 If the data folder was replaced by an older copy, the member has lost votes and acknowledgements. Its peers remember
