@@ -5,7 +5,7 @@ loads nothing.
 """
 
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -34,27 +34,23 @@ class NothingStored:
         return None
 
 
-class Facts(Generic[K, V]):
-    """A mapping in front of `look_up`. The value of a missing key is None."""
+class Facts(dict[K, V | None]):
+    """A cache in front of `look_up`. The value of a fact that does not exist is None.
+
+    It is a dict, because every post reads it. Use only `[]` and `in`: other methods do not look facts up.
+    """
 
     def __init__(self, look_up: Callable[[K], V | None]) -> None:
         self._look_up = look_up
-        self._known: dict[K, V | None] = {}
 
-    def __getitem__(self, key: K) -> V | None:
-        try:
-            return self._known[key]
-        except KeyError:
-            value = self._known[key] = self._look_up(key)
-            return value
+    def __missing__(self, key: K) -> V | None:
+        value = self[key] = self._look_up(key)
+        return value
 
-    def __setitem__(self, key: K, value: V | None) -> None:
-        self._known[key] = value
-
-    def __contains__(self, key: K) -> bool:
+    def __contains__(self, key: Any) -> bool:
         return self[key] is not None
 
     def committed(self) -> None:
         """Limit the memory. Call this only when `look_up` finds all changes."""
-        if len(self._known) > _CACHED_FACTS:
-            self._known.clear()
+        if len(self) > _CACHED_FACTS:
+            self.clear()

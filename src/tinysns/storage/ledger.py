@@ -102,7 +102,8 @@ class Ledger:
                     outcome = Outcome.DENIED
                     if self._may(command.write, proof):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
-                    if outcome is Outcome.DONE and isinstance(command.write, Post):
+                    is_limited = command.keep_posts or self.retention.limit_posts
+                    if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
                         self.retention.count(size, position + size - 1, command.keep_posts)
                     answer = Answer(outcome, position)
                     self.sessions.remember(command.session, command.number, entry_index, answer, proof)
@@ -140,7 +141,7 @@ class Ledger:
     def _execute(self, write: Write, position: int, time_unix_ns: int, changes: Changes) -> Outcome:
         match write:
             case Post(author, texts):
-                if author not in self.users:
+                if self.users[author] is None:
                     return Outcome.UNKNOWN_USER
                 changes.posts.extend((author, position + i, time_unix_ns, text) for i, text in enumerate(texts))
                 return Outcome.DONE
