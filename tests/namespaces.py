@@ -1,5 +1,6 @@
 """Namespaces in which a test can change the network or mount, without root."""
 
+import os
 import subprocess
 
 import pytest
@@ -13,5 +14,5 @@ def unshare(kind: str) -> tuple[str, ...]:
     for command in (("unshare", kind), ("unshare", "--map-root-user", kind)):
         tried = subprocess.run((*command, "true"), capture_output=True, text=True, check=False)
         if tried.returncode == 0:
-            return command
+            return (*command, "env", f"PATH={os.environ['PATH']}:/usr/sbin:/sbin")  # where nft is
     pytest.skip(f"{tried.stderr.strip()}; allow user namespaces, or run this test as root")

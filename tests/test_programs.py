@@ -36,7 +36,10 @@ def test_what_a_program_imports_of_this_project_exists(path: Path) -> None:
     [
         ("-m", "tinysns.cli", "completion", "bash"),
         ("-c", "from chaos.cli import main; main()", "faults"),
-        (str(TESTS.parent / "lab" / "hosts"), "status"),
+        pytest.param(
+            (str(TESTS.parent / "lab" / "hosts"), "status"),
+            marks=pytest.mark.skipif(os.geteuid() != 0, reason="lab/hosts needs root"),
+        ),
     ],
     ids=("sns", "sns-chaos", "lab"),
 )
