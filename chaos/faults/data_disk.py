@@ -6,7 +6,7 @@ from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
 from chaos.inventory import InventoryHost
 
-_SLOWER = "sns-chaos-slower"  # a systemd unit on the host
+_SLOWER, _FILLER = "sns-chaos-slower", "sns-chaos-filler"  # systemd units on the host
 _MOST_INODES = 300_000  # a host can create this many in a few seconds
 _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
@@ -45,9 +45,12 @@ class DiskFull(_OfDisk):
     kind = "disk-full"
 
     def do(self, place: Place) -> str:
+        # The master frees space on a full disk, so the fault keeps filling it.
         return f"""{_LEFT}
 fallocate -l "$left" "$mount/.sns-chaos-1" || true
-dd if=/dev/zero of="$mount/.sns-chaos-2" bs=64K status=none 2>/dev/null || true"""
+dd if=/dev/zero of="$mount/.sns-chaos-2" bs=64K status=none 2>/dev/null || true
+systemd-run --quiet --collect --unit={_FILLER} sh -c '
+  while sleep 0.2; do cat /dev/zero >> "$0/.sns-chaos-2"; done 2>/dev/null' "$mount\""""
 
     def proof(self, place: Place) -> str:
         return f"""{_LEFT}
@@ -55,7 +58,8 @@ echo "$left bytes are left on $mount"
 test "$left" -lt 1000000"""
 
     def undo(self, place: Place) -> str:
-        return 'rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2"'
+        return f"""systemctl stop {_FILLER} 2>/dev/null || true
+rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2\""""
 
 
 class DiskStall(_OfDisk):
