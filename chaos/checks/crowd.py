@@ -6,15 +6,15 @@ correct crowd costs as much as one reader for each process.
 A reader waits for a post from its author's first attempt until the reader has that post, or a later one.
 """
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 
 import numpy
 from numpy.typing import NDArray
 
 from chaos.checks.delivery import Delivered, check_delivery
 from chaos.checks.percentiles import summarise
-from chaos.history import CrowdHistory, Histories, ReaderHistory
+from chaos.history import CrowdHistory, Histories, ReaderHistory, Result, WriterHistory
 
 _RECEIPT = numpy.dtype([("reader", "<u2"), ("post", "<u4"), ("at_ms", "<u4")])  # as history.RECEIPT
 _NS_PER_MS = 1e6
@@ -30,7 +30,25 @@ class CrowdWait:
 
 def check_crowd(seen: Histories) -> Delivered:
     """Compare the answers that the crowd's author received with the posts that each reader received."""
-    return check_delivery(seen.crowd_authors, [reader for part in seen.crowd for reader in _different_readers(part)])
+    authors = [_confirmed_by_readers(author, seen.crowd) for author in seen.crowd_authors]
+    found = check_delivery(authors, [reader for part in seen.crowd for reader in _different_readers(part)])
+    return replace(found, acknowledged=sum(len(author.acknowledged) for author in seen.crowd_authors))
+
+
+def _confirmed_by_readers(author: WriterHistory, crowd: Sequence[CrowdHistory]) -> WriterHistory:
+    """Count a post without an answer as acknowledged if any reader received it, so that no other may skip it.
+
+    Readers stop at the last acknowledged post, so later ones stay unknown.
+    """
+    last = max((write.position for write in author.acknowledged), default=0)
+    received = {post.text: post for part in crowd for post in part.posts if post.position < last}
+    writes = (
+        replace(write, result=Result.OK, position=post.position, answered_ns=max(post.at_ns, write.answered_ns))
+        if write.result is Result.UNKNOWN and (post := received.get(write.text))
+        else write
+        for write in author.writes
+    )
+    return replace(author, writes=tuple(writes))
 
 
 def _different_readers(part: CrowdHistory) -> Iterator[ReaderHistory]:

@@ -66,6 +66,15 @@ def test_one_wrong_reader_fails_the_run(tmp_path: Path, received: Received, wron
     assert f"reader {READERS} of readers-2 " in verdict.reasons[0]
 
 
+@pytest.mark.parametrize(("received", "word"), [(ALL, Word.PASS), ([ALL[0], *ALL[2:]], Word.FAIL)])
+def test_no_reader_may_skip_an_unanswered_post_that_others_received(
+    tmp_path: Path, received: Received, word: Word
+) -> None:
+    write_crowd(tmp_path, {0: received}.get)
+    append(tmp_path / "history/author-1.jsonl", [{"t": 400 * MS, "e": "unknown", "n": 2}])  # the last answer counts
+    assert check(tmp_path).word is word
+
+
 def test_the_median_and_the_last_reader_are_measured_for_each_fault(tmp_path: Path) -> None:
     write_crowd(tmp_path, late_after_the_first_fault)
     verdict = check(tmp_path)
