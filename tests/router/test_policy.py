@@ -108,7 +108,8 @@ async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_
         for _ in range(999):
             await anext(await stack.enter_async_context(contextlib.aclosing(routing.routes())))
         last = await anext(routes)
-        assert (last.clients, last.heartbeat_ms) == (1_000, 1_000 * 1_000 // pace.CLIENTS_PER_SECOND)
+        assert last.clients == 1_000
+        assert 20_000 <= last.heartbeat_ms <= 21_000
 
 
 async def test_a_crowd_gets_a_death_at_once_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:

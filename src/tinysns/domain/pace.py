@@ -1,5 +1,7 @@
 """The budget for traffic that grows with the number of clients: quick for ten clients, rare for ten thousand."""
 
+import math
+
 CLIENTS_PER_SECOND = 50
 """A server sends so many heartbeats. Its clients together open as many connections that can wait."""
 
@@ -14,9 +16,13 @@ MAX_CROWD_SECONDS = 30.0
 """The next process can be killed after this time, and clients should have their spare links by then."""
 
 
-def heartbeat_seconds(watchers: int, shortest_seconds: float) -> float:
-    """Return the interval of heartbeats for a server that sends them to so many clients."""
-    return max(shortest_seconds, watchers / CLIENTS_PER_SECOND)
+def heartbeat_seconds(watchers: int, shortest_seconds: float, now: float) -> float:
+    """Return the time until the next heartbeat, for a server that sends them to so many clients.
+
+    In a crowd, it ends at a whole second of the server's clock. Waking a process costs more than a heartbeat does.
+    """
+    seconds = max(shortest_seconds, watchers / CLIENTS_PER_SECOND)
+    return math.ceil(now + seconds) - now if watchers > CLIENTS_PER_SECOND else seconds
 
 
 def crowd_seconds(clients: int) -> float:

@@ -139,7 +139,7 @@ class Routing:
                     if route is not None:
                         last, stay = route, route.primary
                     if heartbeats:
-                        seconds = pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS)
+                        seconds = self._heartbeat_seconds()
                         if timer is not None:
                             timer.cancel()
                         timer, is_due = loop.call_later(seconds, on_due), False
@@ -181,6 +181,10 @@ class Routing:
             if now - due > self.settings.silence_seconds / 2:
                 self.table.forgive(now)
             self.table.expire(now)
+
+    def _heartbeat_seconds(self) -> float:
+        now = asyncio.get_running_loop().time()
+        return pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS, now)
 
     def _changed(self) -> None:
         """Send the new route. A crowd gets it at once only if a master has died: its clients may not know yet.

@@ -35,6 +35,8 @@ SMALL_WINDOWS: Options = (("grpc.http2.bdp_probe", 0),)
 # For channels that carry thousands of calls. Also turns off gRPC's retries: we do not use them, and they take 6 KiB for
 # each call.
 MANY_CALLS: Options = (*SMALL_WINDOWS, ("grpc.enable_retries", 0))
+# For clients. They have a watchdog, and the pings of thousands would cost a server more than its heartbeats.
+RARE_PINGS: Options = (("grpc.keepalive_time_ms", 120_000),)
 
 
 def target(address: str) -> str:
@@ -51,7 +53,7 @@ def open_channel(
 
     Without `credentials` (rpc/tls.py), it does not use TLS.
     """
-    options = (*_OPTIONS, *options)
+    options = tuple(dict((*_OPTIONS, *options)).items())  # gRPC would use the first of two values
     if credentials is None:
         return grpc.aio.insecure_channel(target(address), options=options)
     return grpc.aio.secure_channel(target(address), credentials, options=options)

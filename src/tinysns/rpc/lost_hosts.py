@@ -18,6 +18,7 @@ from contextlib import suppress
 from tinysns.rpc.channels import Options
 
 _NEVER_MS = (1 << 31) - 1
+_PING_MS = 3_600_000  # without any pings, gRPC would set no TCP_USER_TIMEOUT
 _KERNEL_DEFAULT = 0
 _LOST_PROBES = 2
 _CHECKS_PER_TIMEOUT = 4
@@ -27,9 +28,9 @@ _TCP_INFO = struct.Struct("=3xB20xI16xI180xI")
 
 
 def ping_options(seconds: float) -> Options:
-    """Return server options that send a ping after `seconds` of silence, and wait for its reply without a limit."""
+    """Return server options that let the kernel probe silent connections, which costs far less than pings."""
     return (
-        ("grpc.keepalive_time_ms", int(1000 * seconds)),
+        ("grpc.keepalive_time_ms", _PING_MS),
         ("grpc.keepalive_timeout_ms", int(1000 * seconds)),  # the first TCP_USER_TIMEOUT of a connection (gRFC A18)
         ("grpc.http2.ping_timeout_ms", _NEVER_MS),
     )
@@ -63,7 +64,7 @@ def _check(descriptor: int, ports: Collection[int], seconds: float) -> None:
 
 
 def _keep_alive(connection: socket.socket, seconds: float) -> None:
-    """Let the kernel probe a silent connection: gRPC sends no second ping to a client that is stopped."""
+    """Let the kernel probe a silent connection."""
     if not connection.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE):
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, max(1, int(1.5 * seconds)))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, max(1, int(0.5 * seconds)))

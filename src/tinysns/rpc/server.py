@@ -27,7 +27,7 @@ MAX_RECEIVED_BYTES = 1024 * 1024
 MOST_CONNECTIONS = 20_000
 # Shortest permitted interval between a client's keepalive pings, even without open calls.
 LEAST_PING_SECONDS = 5.0
-# A client is disconnected if its host acknowledges no data for this long. The server sends pings at the same interval.
+# A client is disconnected if its host acknowledges no data for this long.
 VANISHED_SECONDS = 20.0
 _KEEPALIVE_SECONDS = 10.0
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import grpc
 
-from tinysns.rpc.channels import Opener, Options, open_channel
+from tinysns.rpc.channels import RARE_PINGS, Opener, Options, open_channel
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Member, Tls
 
@@ -54,7 +54,7 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
     if ca is None:
         if token:
             raise ValueError("a token goes over TLS only: pass the CA certificate of the service")
-        return open_channel
+        return partial(open_channel, options=RARE_PINGS)
     believed = client_credentials(ca)
 
     def open_believing(address: str) -> grpc.aio.Channel:
@@ -65,7 +65,7 @@ def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Ope
         credentials = believed
         if token:
             credentials = grpc.composite_channel_credentials(believed, grpc.access_token_call_credentials(token))
-        return _opener(role, credentials, ())(address)
+        return _opener(role, credentials, RARE_PINGS)(address)
 
     return open_believing
 

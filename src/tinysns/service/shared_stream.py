@@ -96,8 +96,8 @@ class SharedStream:
         del self._open.pop(number).task
 
     def _plan_heartbeat(self) -> None:
-        seconds = pace.heartbeat_seconds(len(self._beating), pace.MASTER_HEARTBEAT_SECONDS)
-        self._heartbeat_at = self._loop.time() + seconds
+        now = self._loop.time()
+        self._heartbeat_at = now + pace.heartbeat_seconds(len(self._beating), pace.MASTER_HEARTBEAT_SECONDS, now)
 
     async def _beat(self) -> None:
         """Send heartbeats while timelines are open, also while they wait for their turn to open."""
