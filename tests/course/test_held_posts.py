@@ -143,3 +143,19 @@ async def test_a_process_that_ends_reports_what_it_has_not_stored(
         await typing(posts, text)
     await shared.tasks.stop()
     assert "2 posts of ann may be missing: the process has stopped" in caplog.text
+
+
+async def test_posts_wait_while_the_disks_are_full(
+    service: Service, shared: Room, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(held_posts, "NO_SPACE_PAUSE_SECONDS", 0)
+    service.outcome = Outcome.NO_SPACE
+    service.answers.set()
+    posts = HeldPosts("ann", shared)
+    await posts.add("one")
+    for _ in range(10):
+        await asyncio.sleep(0)
+    service.outcome = Outcome.DONE
+    service.writes.clear()
+    await posts.stored()
+    assert service.stored == ["one"]

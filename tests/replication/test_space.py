@@ -12,7 +12,7 @@ import pytest
 
 from tests.replication.cluster import Cluster, running, until
 from tests.storage.making import Log
-from tinysns.domain.writes import Follow, Login, Outcome, Post
+from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import make_room
 from tinysns.replication import applier, room, survey
 from tinysns.replication.interface import NotServing
@@ -102,12 +102,16 @@ async def test_without_a_quorum_with_room_all_serve_but_refuse_posts(tmp_path: P
         for node, member in cluster.members.items():
             assert not member.replica.problem
             assert (await member.write(10 + node, 1, Login("bob"))).outcome is Outcome.WELCOME_BACK
-            with pytest.raises(NotServing, match="Full disks"):
-                await member.write(10 + node, 2, Post("ann", ("x",)))
+            assert (await member.write(10 + node, 2, Post("ann", ("x",)))).outcome is Outcome.NO_SPACE
+            assert (await member.write(10 + node, 3, Unfollow("bob", "bob"))).outcome is Outcome.INVALID_TARGET
             await asyncio.wait_for(member.replica.read_barrier(), 60)
             assert texts(member.state) == ["0"]
+        assert (await member.write(5, 4, Post("ann", ("0",)))).outcome is Outcome.DONE, "a retry of the stored post"
         free["h1"] = 1000 * MIB
         await until(everywhere(cluster, lambda m: not m.replica.no_space), "all accept posts")
+        assert (await member.write(11, 2, Post("ann", ("x",)))).outcome is Outcome.NO_SPACE, "a late copy"
+        assert (await member.write(11, 4, Post("ann", ("1",)))).outcome is Outcome.DONE
+        assert texts(member.state) == ["0", "1"]
 
 
 async def test_a_limit_frees_full_disks_once_all_members_have_it(

@@ -6,7 +6,7 @@ would then take effect twice. The two terms come from jepsen-io/maelstrom.
 
 from typing import ClassVar
 
-from tinysns.domain.writes import Follow, Login, Outcome, Post, Register, Unfollow, Write, user_of
+from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Login, Outcome, Post, Register, Unfollow, Write, user_of
 from tinysns.rpc.failures import denied
 
 
@@ -75,5 +75,6 @@ def refusal(write: Write, outcome: Outcome) -> Refusal | None:
         Outcome.NOT_FOLLOWING: f"{user!r} does not follow {target!r}",
         Outcome.INVALID_TARGET: f"{user!r} cannot unfollow {target!r}: every user follows itself",
         Outcome.DENIED: str(denied(user_of(write))),
+        Outcome.NO_SPACE: NO_SPACE_SENTENCE,
     }
     return Refusal(outcome, sentences[outcome]) if outcome in sentences else None

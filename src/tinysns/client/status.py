@@ -164,6 +164,8 @@ class ClusterStatus:
                 yield f"the master {m.name or m.address} does not answer: {m.unreachable}"
             elif not m.serving:
                 yield f"the master {m.name} does not serve: {m.problem or 'reason unknown'}"
+            elif m.problem:
+                yield f"the master {m.name} refuses posts: {m.problem}"
             for sentence in m.router_problems:
                 yield f"the master {m.name} cannot report to a router: {sentence}"
         for s, m in zip(self.slaves, self.masters, strict=True):

@@ -21,6 +21,7 @@ log = logging.getLogger(__name__)
 MAX_HELD_POSTS = 256
 MAX_HELD_BYTES = MAX_BATCH_BYTES  # held posts become one write
 MOST_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
+NO_SPACE_PAUSE_SECONDS = 5.0
 
 
 class Room:
@@ -110,7 +111,7 @@ class HeldPosts:
             texts, self._waiting = self._waiting[:count], self._waiting[count:]
             try:
                 self._session = self._session or self._room.new_session()
-                outcome = (await self._session.write(Post(self._user, tuple(texts)))).outcome
+                outcome = await _write_when_there_is_space(self._session, Post(self._user, tuple(texts)))
                 if outcome is not Outcome.DONE:
                     raise denied(self._user) if outcome is Outcome.DENIED else unknown_user(self._user)
             except asyncio.CancelledError:
@@ -124,3 +125,12 @@ class HeldPosts:
                     texts, self._waiting = texts + self._waiting, []
             self._hold(-len(texts), -sum(len(text.encode()) for text in texts))
             self._stored.set()
+
+
+async def _write_when_there_is_space(session: WriteSession, post: Post) -> Outcome:
+    """Repeat a post that was refused for lack of disk space, because a course client never sends it again."""
+    while True:
+        outcome = (await session.write(post)).outcome
+        if outcome is not Outcome.NO_SPACE:
+            return outcome
+        await asyncio.sleep(NO_SPACE_PAUSE_SECONDS)

@@ -51,6 +51,10 @@ class Outcome(IntEnum):
     SESSION_EXPIRED = 8
     INVALID = 9
     DENIED = 10
+    NO_SPACE = 11  # never stored: see `stand_in`
+
+
+NO_SPACE_SENTENCE = "the service has no disk space for posts; try later, or ask its operator to run `sns status`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +119,15 @@ def check_write(write: Write) -> None:
 def user_of(write: Write) -> str:
     """Return the user who writes."""
     return write.author if isinstance(write, Post) else write.user
+
+
+def stand_in(post: Post) -> Write:
+    """Return the write that enters the log in place of a post for which there is no space.
+
+    It changes nothing, but uses up the number. So the refusal is definite, even if another master still holds the post.
+    Its outcome is INVALID_TARGET, which no post can have. Masters report that as NO_SPACE. Every release can apply it.
+    """
+    return Unfollow(post.author, post.author)
 
 
 class Command(NamedTuple):

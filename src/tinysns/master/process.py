@@ -16,7 +16,7 @@ from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
 from tinysns.master.master_service import MasterService
 from tinysns.master.member_changes import Members
-from tinysns.master.member_data import mark_damage, open_member, shortage
+from tinysns.master.member_data import make_room, mark_damage, open_member, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
 from tinysns.rpc.server import Server
@@ -79,6 +79,7 @@ class Master:
     async def _wait_for_room(self) -> bool:
         """Wait while the disk is full, before opening files there. Return False if the process was asked to stop."""
         logged = ""
+        await asyncio.to_thread(make_room, self._settings.data)
         while (problem := shortage(self._settings.data)) and not self._process.stopping.is_set():
             if problem != logged:
                 log.error("%s", problem)

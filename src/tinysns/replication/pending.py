@@ -20,16 +20,19 @@ class Pending:
 
     def __init__(self) -> None:
         self._encoded: dict[Name, bytes] = {}
+        self._posts: set[Name] = set()  # those that were submitted as posts
         self.size_bytes = 0
         self._waiters: dict[Name, list[asyncio.Future[Answer]]] = {}
 
     def __contains__(self, name: Name) -> bool:
         return name in self._encoded
 
-    def add(self, name: Name, encoded: bytes) -> None:
+    def add(self, name: Name, encoded: bytes, *, is_post: bool = False) -> None:
         """Add a command. Call `wait` to get its answer."""
         self._encoded[name] = encoded
         self.size_bytes += len(encoded)
+        if is_post:
+            self._posts.add(name)
 
     def wait(self, name: Name) -> "asyncio.Future[Answer]":
         """Return a future for the answer to a pending command."""
@@ -56,7 +59,9 @@ class Pending:
             lost = range(answer.expected, number)
             if lost and all((session, n) in self._encoded for n in lost):
                 return False
-        self.size_bytes -= len(self._encoded.pop(name, b""))
+        if answer.outcome is Outcome.INVALID_TARGET and name in self._posts:  # see domain.writes.stand_in
+            answer = Answer(Outcome.NO_SPACE, answer.position)
+        self._remove(name)
         for waiter in self._waiters.pop(name, ()):
             if not waiter.done():
                 waiter.set_result(answer)
@@ -68,7 +73,7 @@ class Pending:
         Some may be settled already, because they reached the log through another master.
         """
         for name in names:
-            self.size_bytes -= len(self._encoded.pop(name, b""))
+            self._remove(name)
             self._fail(name, error)
 
     def fail_waiters(self, error: Exception) -> None:
@@ -78,6 +83,10 @@ class Pending:
         """
         for name in list(self._waiters):
             self._fail(name, error)
+
+    def _remove(self, name: Name) -> None:
+        self.size_bytes -= len(self._encoded.pop(name, b""))
+        self._posts.discard(name)
 
     def _fail(self, name: Name, error: Exception) -> None:
         for waiter in self._waiters.pop(name, ()):

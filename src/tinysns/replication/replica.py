@@ -17,7 +17,7 @@ from dataclasses import dataclass
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post
+from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
@@ -104,10 +104,11 @@ class Replica:
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
-        if self.no_space and isinstance(command.write, Post):
-            raise NotServing(self.no_space)
         name = command.session, command.number
         if name not in self._pending:
+            is_post = isinstance(command.write, Post)
+            if self.no_space and isinstance(command.write, Post):
+                command = command._replace(write=stand_in(command.write))
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
             since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
             encoded = encode_command(command._replace(since=since, keep_posts=self._settings.retention_posts))
@@ -115,7 +116,7 @@ class Replica:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
                 refused.set_exception(Overloaded(f"{self._settings.name}: too many writes are pending"))
                 return refused
-            self._pending.add(name, encoded)
+            self._pending.add(name, encoded, is_post=is_post)
             self._new.append(name)
             self._propose_soon()
         return self._pending.wait(name)
@@ -126,7 +127,7 @@ class Replica:
         await self._reads.wait()
 
     async def serving(self, *, writes: bool = False) -> None:
-        while self._refusal or (writes and (self._problems.disk or self.no_space)):
+        while self._refusal or (writes and self.problem):
             if self._problems.stopping:
                 raise NotServing(self._refusal)
             await self.next_change()

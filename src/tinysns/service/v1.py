@@ -12,7 +12,7 @@ import grpc
 
 from tinysns.codec import command_from_wire
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import SESSION_WINDOW, Answer, Outcome
+from tinysns.domain.writes import NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
@@ -279,8 +279,11 @@ def _to_wire(number: int, answer: Answer) -> sns_pb2.Answer:
         outcome=answer.outcome.name,
         position=answer.position,
         expected=answer.expected,
-        detail=_NO_ROOM if answer.outcome is Outcome.INVALID else "",
+        detail=_DETAILS.get(answer.outcome, ""),
     )
 
 
-_NO_ROOM = "the log entry had no room for this write; send it again"
+_DETAILS = {
+    Outcome.INVALID: "the log entry had no room for this write; send it again",
+    Outcome.NO_SPACE: NO_SPACE_SENTENCE,
+}

@@ -20,6 +20,7 @@ class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SESSION_EXPIRED: _ClassVar[Outcome]
     INVALID: _ClassVar[Outcome]
     DENIED: _ClassVar[Outcome]
+    NO_SPACE: _ClassVar[Outcome]
 OUTCOME_UNSPECIFIED: Outcome
 DONE: Outcome
 WELCOME_BACK: Outcome
@@ -31,6 +32,7 @@ GAP: Outcome
 SESSION_EXPIRED: Outcome
 INVALID: Outcome
 DENIED: Outcome
+NO_SPACE: Outcome
 
 class Command(_message.Message):
     __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "since", "proof", "keep_posts")
