@@ -47,7 +47,10 @@ SLOW = (
     "cli/test_shell.py::test_many_posts_are_acknowledged_before_the_end",
     "client/test_faults.py",
     "course/test_on_masters.py::test_a_slow_reader_is_bounded_and_catches_up",
+    "course/test_on_routers.py::test_a_client_that_does_not_read_stops_its_master_and_nobody_else",
     "course/test_on_routers.py::test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost",
+    "course/test_timelines.py::test_a_client_that_ends_its_side_without_a_post_reads_on",
+    "service/test_crowd.py::test_after_a_kill_the_openings_are_at_most_twice_the_readers",
     "service/test_timelines.py::test_random_reconnects_on_random_members_while_posting_and_following",
     "service/test_timelines.py::test_a_slow_reader_is_bounded_and_catches_up",
     "storage/test_copies.py::test_a_copy_made_while_entries_are_applied_is_one_state_of_the_log",
@@ -55,6 +58,7 @@ SLOW = (
     "storage/test_model.py::test_batches_and_restarts_change_nothing",
     "storage/test_retention.py::test_the_newest_are_kept_by_all_alike",
     "storage/test_retention.py::test_the_sweeper_keeps_up_with_many_small_authors",
+    "storage/test_sessions.py::test_no_write_is_executed_twice_and_definite_failures_are_true",
     "storage/test_sessions.py::test_members_drop_the_same_sessions_whatever_their_batches",
     # They wait for timeouts.
     "cli/test_commands.py::test_the_hint_about_the_lab_appears_only_without_a_better_reason",
