@@ -218,7 +218,7 @@ pub enum Action {
     /// Store these proofs (rollback.rs) with the next write of the log, for `Opening::proofs`. Unless `write_follows`,
     /// write them alone, without an fsync.
     Remember { proofs: Proofs, write_follows: bool },
-    /// This leader has committed another entry at an index that this member has applied (history.rs). End the process,
+    /// The log of this leader contradicts that of this member at this index (history.rs). End the process,
     /// and never start it with this data again. The member returns no other action from here on.
     Diverged { leader: NodeId, index: u64 },
     /// This peer sent a message that must not be accepted. Close the link.

@@ -267,6 +267,7 @@ impl Member {
     pub(crate) fn send(&mut self, mut message: Message) {
         match message.get_msg_type() {
             MessageType::MsgRequestVote => self.failover.asked_for_votes(&message),
+            MessageType::MsgAppend => self.add_fingerprint(&mut message),
             // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
             MessageType::MsgHeartbeat => message.index = self.raft.raft.raft_log.persisted,
             MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,

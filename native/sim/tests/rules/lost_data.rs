@@ -1,7 +1,7 @@
 //! A member that has lost durable data must not vote. Its own state notices that, or its peers do.
 
 use raft::eraftpb::{Entry, Message, MessageType};
-use tinysns_member::{Event, Frame, NodeId};
+use tinysns_member::{Event, Frame, NodeId, Write};
 use tinysns_sim::agenda::Happening;
 use tinysns_sim::plan::{Fault, Plan};
 use tinysns_sim::world::World;
@@ -164,9 +164,45 @@ fn a_member_stops_at_another_entry_below_its_commit_index_even_if_it_has_compact
     }
 }
 
+/// The leader is real, and the log of member 3 is from another history, in which the same term had other entries.
+#[test]
+fn a_member_stops_at_another_entry_of_the_same_index_and_term() {
+    let mut group = World::idle(3);
+    group.write(1, 1);
+    group.pass(ms(300));
+    group.kill(3, Some(ms(10)));
+    let mut log = group.hosts[&3].disk.log();
+    let other = Entry { data: Default::default(), ..log.entry(log.last()).expect("it was written").clone() };
+    log.execute(&Write { entries: vec![other], ..Write::default() });
+    drop(log);
+    group.host(2).lost_data = true;
+    group.pass(ms(1000));
+    assert_eq!((group.running(), group.hosts[&3].pids), (vec![1, 2], 2));
+}
+
 /// A deposed leader can send this, although no disk has lost data.
 #[test]
 fn a_member_only_closes_the_link_if_the_leader_has_not_committed_the_other_entry() {
     let (mut group, index) = restarted_after_a_write();
     assert!(!stops_at(another_entry_at(index, index - 1, &group), &mut group));
+}
+
+/// A crash came after the copy of the state was installed, and before the log recorded it.
+#[test]
+fn entries_below_a_copied_state_may_be_replaced() {
+    let mut group = World::idle(3);
+    for peer in [2, 3] {
+        group.network.cut(1, peer);
+    }
+    group.write(1, 1);
+    group.pass(ms(20));
+    let never_committed = group.status(1).last;
+    group.kill(1, None);
+    group.write(2, 1);
+    group.until(ms(3000), |group| group.hosts[&2].checkpoint.position >= never_committed);
+    let state = group.host(2).checkpoint.clone();
+    let host = group.host(1);
+    assert_eq!(host.disk.log().last(), never_committed);
+    (host.installed, host.checkpoint) = (state.position, state);
+    group.settle();
 }
