@@ -7,6 +7,7 @@ import json
 import subprocess
 import sys
 import tarfile
+import zipfile
 from pathlib import Path
 from types import ModuleType
 
@@ -80,6 +81,21 @@ def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> Non
         assert done.returncode == 1
         assert sentence in done.stderr
     assert not list(tmp_path.rglob("*.tar"))
+
+
+def test_a_wheel_for_another_machine_type_must_have_the_same_sources(builder: ModuleType, tmp_path: Path) -> None:
+    def add_wheel(version: str, comment: bytes) -> None:
+        with zipfile.ZipFile(tmp_path / f"tinysns-{version}-cp311-abi3-linux_riscv64.whl", "w") as wheel:
+            wheel.writestr("raftnode.abi3.so", version)
+            wheel.comment = comment
+
+    add_wheel("1", b"")
+    add_wheel("3", b"native sources 0123456789ab")
+    with pytest.raises(builder.BuildError, match="make wheel"):
+        builder.member(tmp_path, "riscv64")
+    add_wheel("2", builder.wheel_comment())
+    (tmp_path / "tinysns-4-cp311-abi3-linux_riscv64.whl").write_text("an interrupted copy")
+    assert builder.member(tmp_path, "riscv64") == b"2"
 
 
 def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
