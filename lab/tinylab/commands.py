@@ -26,6 +26,7 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
     hosts get the default suite (image.py).
     """
     preflight.check_tools()
+    _check_state_folder(lab)
     _create_state_folder(lab)
     started = time.monotonic()
     if not network.exists(lab):
@@ -52,6 +53,7 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
 
 def down(lab: Lab) -> None:
     """Remove the hosts, their data and the switch. The built root file system stays."""
+    _check_state_folder(lab)
     started = time.monotonic()
     _remove_hosts(lab)
     print(f"lab: down after {time.monotonic() - started:.1f} s")
@@ -125,6 +127,17 @@ def boot(lab: Lab, name: str) -> None:
     machine.start(lab, host)
     _wait_for_answer(lab, host)
     print(f"lab: {name} answers after {time.monotonic() - started:.1f} s")
+
+
+def _check_state_folder(lab: Lab) -> None:
+    """Raise LabError if the folder belongs to no lab, and has files that the lab would overwrite or delete."""
+    key = lab.private_key.with_suffix(".pub")  # the first file that `up` creates
+    has_our_key = key.is_file() and key.read_text().endswith(f" {lab.prefix}\n")
+    if has_our_key or (lab.state / "dial.py").exists() or image.is_built(lab.state / "base"):
+        return
+    for pattern in ("hosts", "pki", "pki@*", "base*", "connections", "id_ed25519*", "ssh_config", "known_hosts"):
+        if found := next(lab.state.glob(pattern), None):
+            raise LabError(f"{found} does not belong to a lab; set LAB_STATE to a folder of its own")
 
 
 def _create_state_folder(lab: Lab) -> None:
