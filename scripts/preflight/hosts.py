@@ -4,11 +4,10 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
+from preflight.folders import Look, foreign
 from preflight.settings import PORTS
 
 Settings = Mapping[str, object]
-Look = Mapping[str, str]
-"""Names and values as roles/cluster/templates/look.sh.j2 prints them."""
 
 _FOUND_BY = {
     "address": "master_port",
@@ -22,7 +21,7 @@ The slave's port is missing. Only operators use it, so it may change one host at
 SCHEMA = Path(__file__).resolve().parents[2] / "src" / "tinysns" / "storage" / "schema.py"
 
 MIN_PYTHON = (3, 11)
-MIN_DATA_MB = 256  # a data disk smaller than this is full within minutes
+MIN_FREE_MB = 256  # for a new member; with less, its disk is full within minutes
 
 
 def read_look(output: str) -> Look:
@@ -82,23 +81,22 @@ def _host(settings: Settings, look: Look) -> Iterator[str]:
         )
     if look["closed"]:
         yield f"the service's user cannot enter {look['closed']}: run `chmod o+x {look['closed']}` there."
-    yield from _foreign(settings, look, "tinysns_config")
-
-
-def _foreign(settings: Settings, look: Look, name: str) -> Iterator[str]:
-    """Check that the folder contains nothing else, because destroy.yml removes it with its contents."""
-    if other := look.get(f"{name}_holds", ""):
-        yield f"{name} is {settings[name]}, which contains other files ({other}); it must be a folder of its own."
+    yield from foreign(settings, look, "tinysns_config")
+    yield from foreign(settings, look, "tinysns_data")
 
 
 def _master(settings: Settings, look: Look, masters: list[str]) -> Iterator[str]:
     data, user = settings["tinysns_data"], settings["tinysns_user"]
-    yield from _foreign(settings, look, "tinysns_data")
+    yield from foreign(settings, look, "tinysns_runtime")
     parent = str(data).rpartition("/")[0]
-    if not look["data_mb"]:
+    if not look["free_mb"]:
         yield f"{parent} is missing: mount a disk for the data there, or create the folder."
-    elif int(look["data_mb"]) < MIN_DATA_MB:
-        yield f"{parent} has {look['data_mb']} MB, and the service needs {MIN_DATA_MB}: mount a larger disk there."
+    elif not look["founded"] and not look["stranded"] and int(look["free_mb"]) < MIN_FREE_MB:
+        # Only for a new member: a deploy is the way out for a cluster whose disks are full.
+        yield (
+            f"{parent} has {look['free_mb']} MB free, and the service needs {MIN_FREE_MB}: make room, or mount a larger"
+            " disk there."
+        )
     members = [member.partition("=")[0] for member in look["members"].split(",") if member]
     if members and set(members) != set(masters):
         yield (
@@ -184,9 +182,11 @@ def _moved(settings: Mapping[str, Settings], looks: Mapping[str, Look]) -> Itera
 def _founding(masters: list[str], looks: Mapping[str, Look], replaced: Collection[str]) -> Iterator[str]:
     """Check that all masters create the cluster together, and only once.
 
-    If a master has no data and others do, it has lost its disk.
+    If a master has no data and others do, it has lost its disk. The same is true if any master has the slave's unit,
+    which `members` shows. Every release installs it after all masters have their data, and removes it before the data.
     """
     lost = [host for host, look in looks.items() if not look["founded"]]
+    is_installed = any(look["members"] for look in looks.values())
     looks = {host: look for host, look in looks.items() if host not in replaced}
     states = {host: look["founded"] or "empty" for host, look in looks.items()}
     empty = [host for host, state in states.items() if state == "empty"]
@@ -205,14 +205,21 @@ def _founding(masters: list[str], looks: Mapping[str, Look], replaced: Collectio
     elif empty and "founded" in states.values() and 2 * len(lost) >= len(masters):
         yield (
             f"{', '.join(lost)} have lost their data, and replace.yml needs more than half of the masters with theirs."
-            " Restore a backup, or the data of a remaining host, into a new cluster: see docs/backups.md. To delete all"
-            " data instead, run ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes"
+            " If their disks are not mounted, mount them. Otherwise, restore a backup, or the data of a remaining host,"
+            " into a new cluster: see docs/backups.md. To delete all data instead, run ansible-playbook"
+            " playbooks/destroy.yml -e destroy_confirm=yes"
         )
     elif empty and "founded" in states.values():
         yield (
             f"{', '.join(empty)}: the data folder is empty, but other masters have data. A master that has lost its"
             " votes cannot rejoin. Mount its disk again, or run ansible-playbook playbooks/replace.yml"
             f" -e replace_host={empty[0]}; --limit 'all:!{':!'.join(empty)}' deploys to the others."
+        )
+    elif empty and is_installed:
+        yield (
+            f"{', '.join(empty)}: the data folder is empty, but these hosts belong to a cluster. Mount the data disks,"
+            " and deploy again. If the data is lost for good, run ansible-playbook playbooks/destroy.yml"
+            " -e destroy_confirm=yes, deploy, and restore a backup."
         )
     elif set(states.values()) - {"founded"} and len(states) < len(masters):
         absent = [host for host in masters if host not in looks]

@@ -32,7 +32,8 @@ PORTS = (
     "master_tls_port",
 )
 PORTS_OF_METRICS = 3  # of the router, the master and the slave, in this order
-FOLDERS = ("tinysns_config", "tinysns_data", "release_root")
+_OWN_FOLDERS = ("tinysns_config", "tinysns_data")  # destroy.yml removes them with their contents
+FOLDERS = (*_OWN_FOLDERS, "release_root")
 OBSOLETE = ("base_min_python", "base_min_data_mb")  # roles/cluster/tasks/inventory.yml warns about them
 MAX_HOST_NAME = 64 - len(".operator")  # X.509 limits the common name of a certificate to 64 characters
 KILL_SPARE_SECONDS = 5  # in each kill window, all masters should be up for at least this long
@@ -56,6 +57,15 @@ def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> li
     for sentence, where in by_sentence.items():
         found.append(sentence if len(where) == len(hosts) else f"{', '.join(where)}: {sentence}")
     return found + list(_alike(hosts, specs))
+
+
+def destroy_problems(hosts: Mapping[str, Values]) -> list[str]:
+    """Check only the settings that name folders to delete. An earlier release may have accepted other mistakes."""
+    specs, found = specifications(), []
+    for values in hosts.values():
+        found += [_value(name, values[name], specs[name]) for name in (*FOLDERS, "tinysns_runtime")]
+        found += [_not_its_own(name, values[name]) for name in _OWN_FOLDERS if values[name] in _SYSTEM]
+    return [sentence for sentence in dict.fromkeys(found) if sentence]
 
 
 @functools.cache
@@ -226,10 +236,14 @@ def _together(values: Values) -> Iterator[str]:
     yield from _folders({name: str(values[name]) for name in (*FOLDERS, "tinysns_python")})
 
 
+def _not_its_own(name: str, path: object) -> str:
+    return f"{name} is {path}; it must be a folder of its own, such as /srv/data/tinysns."
+
+
 def _folders(paths: Mapping[str, str]) -> Iterator[str]:
-    for name in ("tinysns_config", "tinysns_data"):  # destroy.yml removes them with their contents
+    for name in _OWN_FOLDERS:
         if paths[name] in _SYSTEM or paths[name].count("/") < 2:
-            yield f"{name} is {paths[name]}; it must be a folder of its own, such as /srv/data/tinysns."
+            yield _not_its_own(name, paths[name])
     for name, path in paths.items():
         hidden = next((folder for folder in _HIDDEN if f"{path}/".startswith(f"{folder}/")), "")
         if name == "tinysns_data" and hidden == "/home":
@@ -238,7 +252,7 @@ def _folders(paths: Mapping[str, str]) -> Iterator[str]:
         elif hidden:
             yield f"{name} is {path}; nothing below {hidden} can be used: it is temporary, or hidden from units."
     for one in FOLDERS:
-        for other in ("tinysns_config", "tinysns_data"):
+        for other in _OWN_FOLDERS:
             if one != other and f"{paths[one]}/".startswith(f"{paths[other]}/"):
                 yield f"{one} is {paths[one]}; it must not be in {other}, {paths[other]}."
 

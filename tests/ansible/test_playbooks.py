@@ -319,3 +319,10 @@ def test_destroy_asks_first(tmp_path: Path) -> None:
     outcome = play("playbooks/destroy.yml", "-i", str(inventory(tmp_path)))
     assert outcome.status != 0
     assert "To confirm, add -e destroy_confirm=yes." in outcome.prose
+
+
+def test_destroy_checks_its_settings_before_any_host_is_asked(tmp_path: Path) -> None:
+    path = inventory(tmp_path, tinysns_runtime="")
+    outcome = play("playbooks/destroy.yml", "-i", str(path), "-e", "destroy_confirm=yes")
+    assert "tinysns_runtime is ''" in outcome.errors
+    assert outcome.hosts == {"localhost"}

@@ -18,10 +18,10 @@ ALL = "abcd"
 ADDRESSES = {host: f"192.0.2.{n}" for n, host in enumerate("abcde", 1)}
 MEMBERS = "a=1,b=2,c=3,d=4"
 FINE = {
-    "python": "3.11", "machine": "x86_64", "init": "systemd", "blocked": "", "data_mb": "2000",
+    "python": "3.11", "machine": "x86_64", "init": "systemd", "blocked": "", "free_mb": "2000",
     "addresses": "10.0.0.1 192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4", "closed": "", "taken": "",
     "members": "", "founded": "", "cluster": "", "owner": "", "stranded": "", "listens": "", "tls": "", "schema": "",
-    "runs": "inactive",
+    "runs": "inactive", "authorities": "", "tinysns_config_holds": "", "tinysns_data_holds": "",
 }  # fmt: skip
 """What look.sh.j2 prints of a fresh host."""
 FOUNDED = FINE | {"members": MEMBERS, "founded": "founded", "cluster": "c1", "owner": "tinysns"}
@@ -32,6 +32,8 @@ def preflight(
     settings: Mapping[str, object] | None = None,
     only: Mapping[str, Mapping[str, object]] | None = None,
     looks: Mapping[str, Mapping[str, str]] | None = None,
+    ca: Path | None = None,
+    purpose: str = "deploy",
 ) -> str:
     """What it says. `only`: settings of one host. `looks`: what was seen, if the hosts were looked at."""
     members = {"router": "a", "masters": ALL, "slaves": ALL} | dict(groups or {})
@@ -42,7 +44,9 @@ def preflight(
         lines += [[host, name, value] for name, value in given.items()]
     for host, look in (looks or {}).items():
         lines.append([host, "looked", "\r\n".join(("welcome", *(f"{name}={value}" for name, value in look.items())))])
-    return "\n".join(check(map(json.dumps, lines)))
+    if ca:
+        lines.append(["a", "ca", str(ca)])
+    return "\n".join(check(map(json.dumps, lines), purpose))
 
 
 @pytest.mark.parametrize(
@@ -145,8 +149,8 @@ def test_good_hosts(look: dict[str, str]) -> None:
         ({"python": ""}, "b: /usr/bin/python3 is missing, and the service needs 3.11 or newer: install one, and name"),
         ({"python": "3.9"}, "b: /usr/bin/python3 is 3.9, and the service needs 3.11 or newer: install one, and name"),
         ({"addresses": "10.0.0.2"}, "is 192.0.2.2, and the host's addresses are 10.0.0.2: set it to the one at which"),
-        ({"data_mb": ""}, "b: /srv/data is missing: mount a disk for the data there, or create the folder."),
-        ({"data_mb": "99"}, "b: /srv/data has 99 MB, and the service needs 256: mount a larger disk there."),
+        ({"free_mb": ""}, "b: /srv/data is missing: mount a disk for the data there, or create the folder."),
+        ({"tinysns_runtime_holds": "units"}, "b: tinysns_runtime is tinysns, which contains other files (units)"),
         ({"blocked": "192.0.2.1:3015 192.0.2.1:3013 192.0.2.9:3010"}, "a: b cannot reach its TCP ports 3013, 3015:"),
         ({"members": "a=1,b=2,c=3,x=4"}, "keep all posts, run playbooks/backup.yml and playbooks/destroy.yml with the"),
         ({"taken": "3010 (by nginx, pid 7)"}, "b: another program uses a port of the service: 3010 (by nginx, pid 7)"),
@@ -223,3 +227,89 @@ def test_at_most_a_minority_is_left_out() -> None:
     assert preflight({"left_out": "d"}, looks=dict.fromkeys("abc", FOUNDED)) == ""
     said = preflight({"left_out": "cd"}, looks=dict.fromkeys("ab", FOUNDED))
     assert said == "c, d cannot be reached, and the service needs more than half of its masters."
+
+
+def test_only_a_new_member_needs_free_space() -> None:
+    full = {"free_mb": "52"}
+    assert "b: /srv/data has 52 MB free" in preflight(looks=dict.fromkeys(ALL, FINE) | {"b": FINE | full})
+    assert preflight(looks=dict.fromkeys(ALL, FOUNDED | full)) == ""
+
+
+UNMOUNTED = FINE | {"members": MEMBERS}
+INVITED = FINE | {"founded": "invited", "cluster": "c1"}
+
+
+@pytest.mark.parametrize(
+    "looks",
+    [
+        dict.fromkeys(ALL, UNMOUNTED),
+        {"b": UNMOUNTED},
+        dict.fromkeys(ALL, FINE) | {"c": UNMOUNTED},
+        dict.fromkeys(ALL, INVITED | {"members": MEMBERS}) | {"d": UNMOUNTED},
+    ],
+    ids=["all hosts", "with --limit", "beside new machines", "during a restore"],
+)
+def test_no_cluster_is_created_while_data_disks_are_not_mounted(looks: dict[str, dict[str, str]]) -> None:
+    said = preflight(looks=looks)
+    assert "Mount the data disks" in said
+    assert "playbooks/destroy.yml" in said
+
+
+def test_an_interrupted_first_deploy_continues() -> None:
+    confirmed = FOUNDED | {"members": ""}
+    for first, rest in ((INVITED, FINE), (confirmed, INVITED), (FOUNDED, confirmed)):
+        assert preflight(looks=dict.fromkeys(ALL, rest) | {"a": first}) == ""
+
+
+RUNNING = FOUNDED | {"runs": "active", "authorities": "ours"}
+STOPPED = RUNNING | {"runs": "inactive"}
+
+
+@pytest.fixture
+def ca(tmp_path: Path) -> Path:
+    (tmp_path / "ca.pem").write_text("ours")
+    (tmp_path / "ca.key").touch()
+    return tmp_path
+
+
+def test_a_deploy_with_limit_gives_no_host_another_ca(ca: Path) -> None:
+    assert preflight(looks={"b": STOPPED}, ca=ca) == ""
+    for look in (STOPPED, FOUNDED):
+        said = preflight(looks={"b": look}, ca=ca / "missing")
+        assert "Copy the CA folder" in said
+        assert "stop.yml" not in said
+    assert "deploy without --limit" in preflight(looks={"b": STOPPED | {"authorities": "other"}}, ca=ca)
+
+
+@pytest.mark.parametrize("lost", ["ca.pem", "ca.key"])
+def test_a_lost_ca_is_replaced_only_while_all_masters_are_stopped(ca: Path, lost: str) -> None:
+    (ca / lost).unlink()
+    assert "Copy the CA folder" in preflight(looks=dict.fromkeys(ALL, STOPPED) | {"b": RUNNING}, ca=ca)
+    assert preflight(looks=dict.fromkeys(ALL, STOPPED), ca=ca) == ""
+    assert preflight({"left_out": "d"}, looks=dict.fromkeys("abc", STOPPED), ca=ca) == ""
+
+
+def test_one_host_with_another_ca_is_repaired_without_an_outage(ca: Path) -> None:
+    looks, other = dict.fromkeys(ALL, RUNNING), {"authorities": "other"}
+    assert "playbooks/stop.yml --limit b`" in preflight(looks=looks | {"b": RUNNING | other}, ca=ca)
+    assert preflight(looks=looks | {"b": STOPPED | other}, ca=ca) == ""
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("tinysns_data", "/var"), ("tinysns_config", "/etc/"), ("tinysns_runtime", ""), ("release_root", "/opt /usr")],
+)
+def test_destroy_checks_the_settings_that_name_folders(name: str, value: str) -> None:
+    assert preflight(settings={name: value}, purpose="destroy").startswith(f"{name} is")
+
+
+def test_destroy_accepts_what_only_an_earlier_release_would_deploy() -> None:
+    settings = {"tinysns_data": "/data", "base_url": "x", "slave_stuck_seconds": 1}
+    assert preflight(settings=settings, looks={"b": FOUNDED | {"python": ""}}, purpose="destroy") == ""
+
+
+@pytest.mark.parametrize("seen", [{"tinysns_data_holds": "dpkg"}, {"tinysns_config_holds": "x"}, {"stranded": "/a/b"}])
+def test_destroy_refuses_folders_that_are_not_those_of_the_service(seen: dict[str, str]) -> None:
+    said = preflight(looks=dict.fromkeys(ALL, FOUNDED) | {"b": FOUNDED | seen}, purpose="destroy")
+    assert said.startswith("b: ")
+    assert "Nothing was removed" in said

@@ -1,7 +1,9 @@
 # Runs scripts/preflight on the control machine, which prints one sentence for each problem.
 - name: Run the preflight checks
   ask:
-    command: "cd {{ (role_path ~ '/../../scripts') | quote }} && {{ ansible_playbook_python | quote }} -m preflight"
+    command: >-
+      cd {{ (role_path ~ '/../../scripts') | quote }} &&
+      {{ ansible_playbook_python | quote }} -m preflight {{ cluster_purpose | default('deploy') }}
     input: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
   register: cluster_check
   run_once: true

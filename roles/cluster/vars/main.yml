@@ -1,6 +1,14 @@
 # Computed from the settings and the inventory. Do not set these.
 release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # playbooks/build.yml sets release_built
 
+# Programs that tasks run on the hosts.
+cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"
+cluster_outdated_program: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/outdated.py') }}"
+
+cluster_units: >-
+  {{ 'tinysns-router' if inventory_hostname in groups['router'] else '' }}
+  {{ 'tinysns-slave' if inventory_hostname in groups['slaves'] else '' }}
+
 # The router, then the backup routers. These run in the slaves of the other hosts.
 tinysns_routers: "{{ tinysns_router_lines.split() }}"
 tinysns_router_lines: |

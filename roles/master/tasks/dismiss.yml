@@ -52,13 +52,14 @@
   delegate_to: "{{ replace_host }}"
   when: master_is_lost
 
-- name: Delete the data of the old member
-  ansible.builtin.file:
-    path: "{{ tinysns_data }}"
-    state: absent
-  run_once: true
-  delegate_to: "{{ replace_host }}"
-  when: master_is_lost
+- name: Delete the data of the old member  # not delegated, because tinysns_data can differ between hosts
+  ansible.builtin.shell:
+    cmd: |
+      {{ cluster_folder_functions }}
+      remove_folder data {{ tinysns_data }}
+  register: master_removed
+  changed_when: master_removed.stdout != ''
+  when: inventory_hostname == replace_host and master_is_lost
 
 - name: Remove the old member from the cluster
   ansible.builtin.command: "/usr/local/bin/sns members --dismiss {{ item }}"

@@ -16,15 +16,8 @@
     pki_state: found
   when: tinysns_mutual_tls | bool
 
-- name: Require the CA that the running masters trust
-  ansible.builtin.assert:
-    that: cluster_seen.runs != 'active' or not pki_trusted or pki_trusted | select('in', pki_file) | length > 0
-    fail_msg: >-
-      {{ inventory_hostname }}: its master trusts a CA that is not in {{ pki_ca.path }}. Copy the CA folder from the
-      machine that deployed the cluster, or set pki_folder. If it is lost, stop all masters, and the next deploy creates
-      a new CA: ansible-playbook playbooks/stop.yml
-    quiet: true
-  vars:
-    pki_file: "{{ lookup('ansible.builtin.file', pki_ca.path ~ '/ca.pem', errors='ignore') | default('', true) }}"
-    pki_trusted: "{{ cluster_seen.authorities.split() }}"
-  when: cluster_seen is defined and inventory_hostname in groups['masters'] and tinysns_mutual_tls | bool
+- name: Check that the hosts trust that CA
+  ansible.builtin.import_role:
+    name: cluster
+    tasks_from: check.yml
+  when: tinysns_mutual_tls | bool

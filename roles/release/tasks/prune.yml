@@ -1,11 +1,14 @@
 - name: Remove old releases  # except the one that rollback.yml needs
   ansible.builtin.shell:
     cmd: |
+      {{ cluster_folder_functions }}
       set -o pipefail
-      ls -1t --time=ctime -d {{ release_root }}/tinysns/*/ |
-      sed '\,^{{ release_path }}/$,d' | tail -n +{{ release_keep }} |
+      ls -1t --time=ctime -d {{ release_root }}/tinysns/* |
       while read -r release; do
-        grep -qsF "$release" {{ tinysns_config }}/previous.tar || { rm -r "$release" && echo "removed $release"; }
+        if [ "$release" != {{ release_path }} ] && is_marked release "$release"; then echo "$release"; fi
+      done | tail -n +{{ release_keep }} |
+      while read -r release; do
+        grep -qsF "$release/" {{ tinysns_config }}/previous.tar || remove_folder release "$release" || exit
       done
     executable: /bin/bash
   register: release_prune
