@@ -14,5 +14,8 @@
 - name: Verify
   ansible.builtin.import_playbook: playbooks/verify.yml
 
+- name: Check what the processes run
+  ansible.builtin.import_playbook: playbooks/current.yml
+
 - name: Clean up
   ansible.builtin.import_playbook: playbooks/tidy.yml

@@ -11,5 +11,10 @@
         name: pki
         rolespec_validate: false
 
+    - name: Mark the processes  # releases before 0.3.0 do not record their certificates
+      ansible.builtin.import_role:
+        name: cluster
+        tasks_from: mark_outdated.yml
+
 - name: Restart outdated processes
   ansible.builtin.import_playbook: renew.yml

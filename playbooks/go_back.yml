@@ -10,6 +10,16 @@
         name: release
         tasks_from: put_back.yml
 
+    - name: Reload the restored units
+      run_units: {}
+
+    # Releases before 0.3.0 do not record their settings. After a finished upgrade, all processes have the newer ones.
+    - name: Mark the processes
+      ansible.builtin.import_role:
+        name: cluster
+        tasks_from: mark_outdated.yml
+      when: cluster_seen.upgrading == '' and groups['upgrade_failed'] is not defined
+
 - name: Restart outdated processes
   ansible.builtin.import_playbook: renew.yml
 

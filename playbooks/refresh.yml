@@ -1,4 +1,5 @@
-# Restarts processes that are older than their files. Each master must serve before the next one restarts.
+# Restarts outdated processes: those that run another release or other files than the installed ones.
+# Each master must serve before the next one restarts.
 # A part of deploy.yml and replace.yml, after install.yml, and of renew.yml.
 - name: Restart the router if it is outdated
   hosts: router:&taking_part

@@ -1,4 +1,4 @@
-# Restarts processes that are older than their files, and installs nothing.
+# Restarts outdated processes, and installs nothing.
 # A part of restart.yml, certify.yml and go_back.yml. preflight.yml must have run.
 - name: Find outdated slaves and masters
   hosts: slaves:&taking_part
@@ -27,3 +27,6 @@
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
+
+- name: Check what the processes run
+  ansible.builtin.import_playbook: current.yml

@@ -101,5 +101,8 @@
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
+- name: Check what the processes run
+  ansible.builtin.import_playbook: current.yml
+
 - name: Clean up
   ansible.builtin.import_playbook: tidy.yml

@@ -1,5 +1,5 @@
 # Restarts all processes, one host at a time: the router, the standbys, and then the leader.
-# If it is interrupted, run it or deploy.yml again. Both restart the processes that are older than their files.
+# If it is interrupted, run it or deploy.yml again. Both restart the remaining processes.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
@@ -12,10 +12,10 @@
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Touch the unit files
-      ansible.builtin.command:
-        cmd: find /etc/systemd/system -name "tinysns-*.service" -exec touch {} +
-      changed_when: true
+    - name: Mark the processes
+      ansible.builtin.import_role:
+        name: cluster
+        tasks_from: mark_outdated.yml
 
 - name: Restart outdated processes
   ansible.builtin.import_playbook: renew.yml

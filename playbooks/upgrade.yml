@@ -131,6 +131,9 @@
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
+- name: Check what the processes run
+  ansible.builtin.import_playbook: current.yml
+
 - name: Finish the upgrade
   hosts: router:masters:&taking_part
   gather_facts: false

@@ -81,6 +81,33 @@ def test_a_firewall_is_also_found_in_an_existing_cluster(deployed: None, walled:
     assert f"{walled}: h1, h2, h4 cannot reach its TCP ports 3013, 3014, 3015, 3016, 3017:" in outcome.prose
 
 
+def test_no_cluster_is_created_on_hosts_whose_data_disks_are_not_mounted(deployed: None) -> None:
+    for host in HOSTS:
+        on_host(host, "sudo sh -ec 'systemctl stop tinysns-slave; mount --bind /srv/data /mnt; umount /srv/data'")
+    outcome = deploy()
+    for host in HOSTS:
+        on_host(host, "sudo sh -ec 'mount --bind /mnt /srv/data; umount /mnt; systemctl start tinysns-slave'")
+    assert "Mount the data disks" in outcome.errors
+    assert outcome.changed == {}
+
+
+def test_a_deploy_to_one_stopped_host_creates_no_ca(deployed: None, tmp_path: Path) -> None:
+    on_host("h2", "sudo systemctl stop tinysns-slave")
+    outcome = deploy("--limit", "h2", "-e", f"pki_folder={tmp_path}/pki")
+    on_host("h2", "sudo systemctl start tinysns-slave")
+    assert f"There is no CA in {tmp_path}/pki" in outcome.errors
+    assert outcome.changed == {}
+    assert not (tmp_path / "pki").exists()
+
+
+def test_destroy_changes_no_host_if_one_folder_has_no_marker(deployed: None) -> None:
+    on_host("h3", "sudo mkdir -p /srv/other && sudo touch /srv/other/thesis")
+    outcome = play("playbooks/destroy.yml", "-e", "destroy_confirm=yes tinysns_data=/srv/other")
+    assert "h3: tinysns_data is /srv/other, which has files (thesis)" in outcome.prose
+    assert outcome.changed == {}
+    on_host("h3", "sudo rm /srv/other/thesis && sudo rmdir /srv/other")
+
+
 def test_another_number_of_masters_is_refused_before_anything_is_changed(deployed: None) -> None:
     before = main_pids("tinysns-slave")
     outcome = deploy("-i", "inventory/lab-three.yml")
@@ -158,10 +185,16 @@ def test_a_lost_disk_is_not_founded_again_and_its_host_is_replaced_and_moves_und
 
 @pytest.fixture(scope="module")
 def unit_as_deployed(deployed: None) -> str:
-    """That of h3, which then was edited by hand; and a deploy of h2 was interrupted before the restart."""
+    """That of h3, which then was edited by hand, and not loaded.
+
+    The master of h2 has loaded other settings than the installed ones, which look older. Those of h4 only look newer.
+    """
     was = on_host("h3", f"cat {UNIT}")
     on_host("h3", f"sudo sed -i s/WatchdogSec=5/WatchdogSec=50/ {UNIT}")
-    on_host("h2", "sudo touch /etc/tinysns/slave.toml")  # written, and not read since
+    settings = f"{CONFIG}/master.toml"
+    on_host("h2", f"echo '# other' | sudo tee -a {settings} && sudo systemctl restart tinysns-slave")
+    on_host("h2", f"sudo sed -i '$d' {settings} && sudo touch -d 2001-01-01 {settings}")
+    on_host("h4", f"sudo touch -d tomorrow {settings}")
     return was
 
 
@@ -178,15 +211,15 @@ def test_a_dry_run_reports_the_edit_and_changes_nothing(unit_as_deployed: str) -
 def interrupted_upgrade() -> Iterator[None]:
     """Of an old release on all hosts; what it went on from was kept, and does not speak with the one of this tree."""
     left_behind = f"""
-        mkdir -p {RELEASES}/old {RELEASES}/kept/site/tinysns/storage
-        touch {RELEASES}/old/zz-complete {CONFIG}/upgrading
+        mkdir -p {RELEASES}/old {RELEASES}/notes {RELEASES}/kept/site/tinysns/storage
+        touch {RELEASES}/old/zz-complete {RELEASES}/kept/zz-complete {RELEASES}/notes/mine {CONFIG}/upgrading
         echo SCHEMA_VERSION = 0 > {RELEASES}/kept/site/tinysns/storage/schema.py
         echo PYTHONPATH={RELEASES}/kept/site > {CONFIG}/previous.tar"""
     for host in HOSTS:
         on_host(host, f"sudo sh -ec '{left_behind}'")
     yield
     for host in HOSTS:
-        on_host(host, f"sudo rm -r {RELEASES}/kept {CONFIG}/previous.tar")
+        on_host(host, f"sudo rm -r {RELEASES}/kept {RELEASES}/notes {CONFIG}/previous.tar")
 
 
 def test_an_edit_by_hand_is_repaired_what_was_interrupted_is_finished_and_nothing_else_changes(
@@ -195,16 +228,30 @@ def test_an_edit_by_hand_is_repaired_what_was_interrupted_is_finished_and_nothin
     before = main_pids("tinysns-slave")
     outcome = deploy("-e", "release_keep=1", "--diff").succeeded()
     over = dict.fromkeys(HOSTS, 2)  # the upgrade, and its release
-    assert outcome.changed == over | {"h3": 2 + 2, "h2": 2 + 1}  # the file, and the restarts
+    assert outcome.changed == over | {"h3": 2 + 1, "h2": 2 + 1}  # the file, and the restart
     assert "-WatchdogSec=50" in outcome.output
     assert on_host("h3", f"cat {UNIT}") == unit_as_deployed
     changed = [old != new for old, new in zip(before, main_pids("tinysns-slave"), strict=True)]
-    assert changed == [False, True, True, False]
+    assert changed == [False, True, False, False]
     for host in HOSTS:
         on_host(host, f"test ! -e {RELEASES}/old && test ! -e {CONFIG}/upgrading")
+        on_host(host, f"test -e {RELEASES}/kept && test -e {RELEASES}/notes/mine")
 
 
 def test_a_kept_release_is_not_gone_back_to_if_it_does_not_speak_with_this_one(interrupted_upgrade: None) -> None:
     refused = play("playbooks/rollback.yml")
     assert "h1 has nothing to go back to, and nothing was changed" in refused.prose
     assert refused.changed == {}
+
+
+def test_a_deploy_fails_if_a_process_runs_another_release(deployed: None) -> None:
+    folder = "/etc/systemd/system/tinysns-router.service.d"
+    override = f"""
+        ln -s $(grep -o "{RELEASES}/[^ ]*" /usr/local/bin/sns) /opt/pinned && mkdir {folder}
+        printf "[Service]\\nEnvironment=PYTHONPATH=/opt/pinned\\n" > {folder}/pin.conf"""
+    restart = "sudo systemctl daemon-reload && sudo systemctl restart tinysns-router"
+    on_host("h1", f"sudo sh -ec '{override}' && {restart}")
+    outcome = deploy("--limit", "h1")
+    on_host("h1", f"sudo rm -r {folder} /opt/pinned && {restart}")
+    assert outcome.status != 0
+    assert f"h1: the router runs /opt/pinned, not {RELEASES}/" in outcome.errors

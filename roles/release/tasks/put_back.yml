@@ -1,4 +1,4 @@
-# Restores the files that keep.yml has saved. refresh.yml then restarts the processes that are older than their files.
+# Restores the files that keep.yml has saved. refresh.yml then restarts the processes that have loaded other ones.
 # The members must be unchanged: a master does not start with an old node id or at an old address.
 - name: Look for a compatible previous release
   ask:
@@ -20,18 +20,7 @@
       replaced or has moved since. To install an older release, check it out and run playbooks/upgrade.yml there.
     quiet: true
 
-# The files keep their old times. `touch` marks the units that have started since the files were saved, so that only
-# these restart.
 - name: Restore the saved files
   ansible.builtin.shell:
-    cmd: |
-      set -e
-      tar --extract --absolute-names --file previous.tar
-      for unit in tinysns-slave tinysns-router; do
-        file=/etc/systemd/system/$unit.service
-        test -e $file || continue
-        started=$(systemctl show --value --timestamp=us+utc --property=ExecMainStartTimestamp $unit)
-        find previous.tar -not -newermt "$started" -exec touch $file \;
-      done
-    chdir: "{{ tinysns_config }}"
+    cmd: cd {{ tinysns_config }} && tar --extract --absolute-names --file previous.tar
   changed_when: true

@@ -2,4 +2,4 @@
   run_units:
     units: [tinysns-router]
     state: restarted
-  when: router_newer.stdout is search('toml|service|pem')
+  when: router_compared.stdout is search('outdated:')

@@ -1,4 +1,4 @@
-# Restarts a master that does not serve, if it is older than its files. Clients lose nothing, and the other masters can
+# Restarts a master that does not serve, if it is outdated. Clients lose nothing, and the other masters can
 # restart one by one only after it serves again.
 - name: Read the status of the masters
   ask:

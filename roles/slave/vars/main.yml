@@ -1,5 +1,5 @@
-# The slave or its master is older than its files (tasks/compare.yml).
-slave_outdated: "{{ slave_newer.stdout | default('') is search('toml|service|pem') }}"
+# The slave or its master runs another release or other files than the installed ones (tasks/compare.yml).
+slave_outdated: "{{ slave_compared.stdout | default('') is search('outdated:') }}"
 
 # The masters in the output of `sns status --json`, which tasks register as slave_status. Empty if the command fails.
 slave_answer: "{{ slave_status.stdout | default('') }}"

@@ -6,12 +6,16 @@ the permissions of a file.
 """
 
 import asyncio
+import contextlib
+import hashlib
+import json
 import logging
 import os
 import resource
 import signal
 import sys
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 
 import uvloop
 
@@ -57,6 +61,7 @@ class Process:
 def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     """Run `main` on a new event loop, and return the exit status."""
     set_up_logging(name)
+    _record_files(name)
     # The soft limit is often 1,024, for programs that use select().
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
@@ -84,6 +89,22 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
         log.critical("ending at once: %r", e, exc_info=e)
         return EXIT_CRASH
     return 0
+
+
+def _record_files(name: str) -> None:
+    """Record the hashes of the files that the systemd unit lists, for roles/cluster/files/outdated.py."""
+    if not (folder := os.environ.get("TINYSNS_RECORD_FOLDER")):
+        return
+    files = dict.fromkeys(os.environ.get("TINYSNS_RECORD_FILES", "").split(":"), "")
+    for path in files:
+        with contextlib.suppress(OSError):  # the code that needs the file reports it
+            files[path] = hashlib.sha256(Path(path).read_bytes()).hexdigest()
+    try:
+        draft = Path(folder, f"{name}.loaded.new")
+        draft.write_text(json.dumps({"pid": os.getpid(), "files": files}))
+        draft.replace(draft.with_suffix(""))
+    except OSError as e:  # only a deploy needs the record
+        log.warning("cannot record the loaded files in %s: %s; make room there", folder, e.strerror)
 
 
 def _cannot_start(name: str, why: str) -> int:

@@ -1,0 +1,13 @@
+# Checks that every process runs the installed release and files.
+# A part of deploy.yml, upgrade.yml, replace.yml and renew.yml, after their restarts and verify.yml.
+- name: Check what the processes run
+  hosts: router:masters:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Compare the processes with the installed files
+      ansible.builtin.import_role:
+        name: cluster
+        tasks_from: current.yml
+      when: not ansible_check_mode
