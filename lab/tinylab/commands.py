@@ -153,7 +153,7 @@ def _create_state_folder(lab: Lab) -> None:
 def _ensure_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
     """Give every host the root file system of its suite. Build those that are missing."""
     links = [disks.base(lab, host) for host in lab.hosts if lab.home(host).exists()]
-    in_use = {link.resolve() if link.is_symlink() else lab.base for link in links}  # hosts of 4a76d1e have no link
+    in_use = {link.resolve() if link.is_symlink() else lab.base for link in links}  # those of 0.1.0 have no link
     if outdated := [base for base in in_use if not image.is_built(base)]:
         for base in outdated:
             _check_replaceable(lab, base)

@@ -2,6 +2,7 @@
 
 import sqlite3
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -271,3 +272,14 @@ def test_the_file_can_be_read_with_the_shell_while_it_is_in_use(users: Log, mach
     shell = sqlite3.connect(f"{machine.database().as_uri()}?mode=ro", uri=True)
     assert shell.execute("SELECT author, text FROM posts").fetchall() == [("bob", "hello")]
     shell.close()
+
+
+def test_all_queries_inside_a_view_see_the_same_state(tmp_path: Path) -> None:
+    state = StateMachine.create(tmp_path, "test")
+    reader = Reader(state)
+    with reader.view():
+        state.apply([entry(1, Command(1, 1, Login("ann")))], 1)
+        assert reader.token_of("ann") == (0, None)
+    assert reader.token_of("ann") == (1, b"")
+    reader.close()
+    state.close()

@@ -74,7 +74,7 @@ class Reader:
 
     def view(self) -> AbstractContextManager[ReadView]:
         """Open a read transaction, for several queries here or in pages.py that must see the same state."""
-        return self._views.view()
+        return self._views.view(shared=True)
 
     def timeline(self, user: str, after_position: int, limit: int) -> Page:
         """Return the next posts after a cursor that the user sees, including those from follows that have ended.

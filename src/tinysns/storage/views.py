@@ -45,26 +45,32 @@ class Views:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._idle: LifoQueue[_Connection] = LifoQueue()
-        self._open: dict[int, ReadView] = {}  # by thread
+        self._shared: dict[int, ReadView] = {}  # by thread
 
     @contextmanager
-    def view(self) -> Iterator[ReadView]:
-        """Open a read transaction. Inside another one of the same thread, return that one. Raise sqlite3.Error."""
+    def view(self, *, shared: bool = False) -> Iterator[ReadView]:
+        """Open a read transaction. Raise sqlite3.Error.
+
+        `shared`: until it ends, return it for all further views of this thread.
+        """
         thread = threading.get_ident()
-        if thread in self._open:
-            yield self._open[thread]
+        if thread in self._shared:
+            yield self._shared[thread]
             return
         self._source.commit()
         connection, applied_index = self._begin()
         try:
-            view = self._open[thread] = ReadView(connection.database, applied_index)
+            view = ReadView(connection.database, applied_index)
+            if shared:
+                self._shared[thread] = view
             yield view
             connection.database.execute("COMMIT")
         except BaseException:  # after any error: a connection in a transaction must not return to the pool
             connection.database.close()
             raise
         finally:
-            del self._open[thread]
+            if shared:
+                del self._shared[thread]
         if connection.path == self._source.database():
             self._idle.put(connection)
         else:  # in the pool it could stay open, and the replaced file would keep its disk space
