@@ -69,8 +69,7 @@ setup-test:  ## install everything needed to test and lint
 	@scripts/setup test
 
 wheel: setup  ## build a wheel for this machine type in build/wheels
-	rm -rf build/lib*  # setuptools would put deleted modules into the wheel
-	$(VENV)/python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir build/wheels .
+	$(VENV)/python scripts/build_release --wheel
 
 wire: setup  ## compile proto/ into src/tinysns/wire
 	scripts/generate_wire

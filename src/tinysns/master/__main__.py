@@ -19,9 +19,9 @@ def _run(arguments: argparse.Namespace, founds: bool) -> int:
     from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
     try:
+        if not founds:  # `run` first records which settings this process loads
+            return run("master", lambda process: Master(load(arguments.config, MasterSettings), process).run())
         settings = load(arguments.config, MasterSettings)
-        if not founds:
-            return run("master", lambda process: Master(settings, process).run())
         if arguments.invite:
             founding.invite(settings, arguments.invite)
         elif arguments.confirm:

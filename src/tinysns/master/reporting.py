@@ -134,7 +134,7 @@ class RouterLink:
             return ""
         return (
             f"TLS handshake with the router {self._address} failed ({self._failure}): the certificates do not match;"
-            " run ansible-playbook playbooks/rotate_certificates.yml"
+            " run ansible-playbook deploy.yml, which prints the next step"
         )
 
     def _set_problem(self, problem: str) -> None:
