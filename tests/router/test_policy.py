@@ -112,7 +112,7 @@ async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_
         assert 20_000 <= last.heartbeat_ms <= 21_000
 
 
-async def test_a_crowd_gets_a_death_at_once_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_crowd_gets_a_hang_at_once_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
     monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)
     routing = new_routing(3)

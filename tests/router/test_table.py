@@ -113,6 +113,7 @@ def test_the_death_of_a_master_is_a_change_even_if_this_router_has_lost_it_first
     for host in (1, 2):
         router.receive(host, leader=1, term=5, lost="h3")
     assert router.changes > before
+    assert not router.table.hanging(), "its connections have closed"
 
 
 def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(router: Router) -> None:

@@ -56,7 +56,7 @@ class Routing:
         self._sent = Counter[str]()  # see `route`
         self._watching: set[asyncio.Event] = set()
         self._waker = Waker()
-        self._dead = set[str]()
+        self._hanging = set[str]()
         self._sending: asyncio.TimerHandle | None = None  # of a change that waits
         self._reported = asyncio.Event()
 
@@ -187,13 +187,13 @@ class Routing:
         return pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS, now)
 
     def _changed(self) -> None:
-        """Send the new route. A crowd gets it at once only if a master has died: its clients may not know yet.
+        """Send the new route. A crowd gets it at once only if a master hangs, because its clients do not know.
 
         A failover changes the route several times, and each message costs the crowd as much as its move.
         """
-        dead_before, self._dead = self._dead, set(self.table.dead())
+        before, self._hanging = self._hanging, self.table.hanging()
         seconds = pace.failover_seconds(pace.crowd_seconds(len(self._watching)))
-        if not seconds or self._dead - dead_before:
+        if not seconds or self._hanging - before:
             self._send_routes()
         elif self._sending is None:
             self._sending = asyncio.get_running_loop().call_later(seconds, self._send_routes)

@@ -26,6 +26,7 @@ class Row:
     report: pb.KnownMaster
     reported_at: float
     stream: int  # of its last report; the end of an older stream is ignored
+    has_ended: bool = False  # that stream
 
 
 class Table:
@@ -62,6 +63,7 @@ class Table:
         """Disconnect the master, unless it has reported on a newer stream."""
         row = self._rows.get(address)
         if row is not None and row.stream == stream:
+            row.has_ended = True
             self._disconnect((row,))
 
     def expire(self, at: float) -> None:
@@ -84,6 +86,10 @@ class Table:
     def dead(self) -> list[str]:
         """Return the addresses of the masters that most others have lost."""
         return self._dead
+
+    def hanging(self) -> set[str]:
+        """Return the dead masters that have not closed their connections, as a killed one does."""
+        return {address for address in self._dead if not self._rows[address].has_ended}
 
     def known(self) -> tuple[Row, ...]:
         """Return all masters that have reported, in the order of the settings."""
