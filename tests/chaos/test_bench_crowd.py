@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import tempfile
+from collections.abc import Iterator
 import sqlite3
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
@@ -98,7 +100,14 @@ async def test_a_crowd_notices_a_missing_post() -> None:
             await crowd.wait_for(2, SECONDS)
 
 
-def test_a_tiny_run_goes_on_after_a_failed_row(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def output() -> Iterator[Path]:
+    """A folder whose path is short enough for the sockets of the clusters below it."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield Path(folder)
+
+
+def test_a_tiny_run_goes_on_after_a_failed_row(output: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     call = command.Helper.call
 
     def fail_in_kill(helper: command.Helper, *arguments: object) -> object:
@@ -107,11 +116,11 @@ def test_a_tiny_run_goes_on_after_a_failed_row(tmp_path: Path, monkeypatch: pyte
         return call(helper, *arguments)
 
     monkeypatch.setattr(command.Helper, "call", fail_in_kill)
-    words = f"--quick --only kill --only many --wait-seconds 120 --row-seconds 800 --output {tmp_path}"
+    words = f"--quick --only kill --only many --wait-seconds 120 --row-seconds 800 --output {output}"
     result = CliRunner().invoke(command.bench, words.split(), catch_exceptions=False)
     assert result.exit_code == command.FAILED
     assert "after a kill of the leader | failed: a planted failure |" in result.output
-    ((*failed, many),) = json.loads((tmp_path / "crowd.json").read_text())["results"].values()
+    ((*failed, many),) = json.loads((output / "crowd.json").read_text())["results"].values()
     assert [(figure["row"], figure["value"]) for figure in failed] == [("idle", None), ("kill", None)]
     assert many["value"] == many["details"]["s"] / many["details"]["baseline s"], result.output
     assert many["details"]["elections"] >= 1

@@ -80,6 +80,7 @@ EXPECTED = {
     "leader": "name",
     "term": 12,
     "problems": [
+        "the master name refuses posts: problem",
         "the master name cannot report to a router: router_problems",
         "the slave name reports that its master is state: master_problem",
     ],
