@@ -46,9 +46,9 @@ class ResultFile:
 @click.option("--bench", type=_EXISTING, help="Use this summary.json of `make bench` instead of measuring.")
 @click.option("--loopback", type=_EXISTING, help="Use this summary.json of `make bench-loopback` instead of measuring.")
 @click.option("--hour", type=_EXISTING, help="Add this run directory of `make chaos-hour`.")
-@click.option("--crowd", type=_EXISTING, help="Add this crowd.json of `make bench-crowd`.")
+@click.option("--crowd", type=_EXISTING, multiple=True, help="Add this crowd.json of `make bench-crowd`. Repeatable.")
 @output_option("docs/figures.md", "Write the page to this file.", dir_okay=False)
-def figures(inventory: Path, output: Path, **given: Path | None) -> None:
+def figures(inventory: Path, output: Path, crowd: tuple[Path, ...], **given: Path | None) -> None:
     """Measure the deployed lab and a local cluster, and write the page of figures.
 
     This takes about eight minutes on an idle machine. The results stay in build/figures. If a part fails, pass the
@@ -62,7 +62,7 @@ def figures(inventory: Path, output: Path, **given: Path | None) -> None:
         if part not in results:
             results[part] = _read(part, _measure(part, command))
     try:
-        page = render_page("chaos.report", "figures.md.j2", **results)
+        page = render_page("chaos.report", "figures.md.j2", crowds=[_read("crowd", path) for path in crowd], **results)
     except jinja2.UndefinedError as e:
         raise CannotRun(f"a result is incomplete ({e}); measure it again") from e
     output.write_text(page, encoding="utf-8")

@@ -2,10 +2,9 @@
 
 import asyncio
 import json
-import tempfile
-from collections.abc import Iterator
 import sqlite3
-from collections.abc import AsyncIterator, Callable
+import tempfile
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from pathlib import Path

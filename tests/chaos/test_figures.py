@@ -14,7 +14,7 @@ from tests.chaos.making import append, write_run
 def write_page(folder: Path) -> Result:
     build(folder)
     write_summary(folder, (), [Measure("posts_per_second", "posts/s", [1000, 2000, 3000])])
-    (folder / "crowd.json").write_text('{"table": "| crowd | 1 s |"}')
+    (folder / "crowd.json").write_text('{"options": "--large", "table": "| crowd | 1 s |"}')
     given = [f"--{part}={folder}" for part in ("faults", "bench", "loopback", "hour", "crowd")]
     return CliRunner().invoke(figures, [*given, f"--output={folder}/figures.md"])
 

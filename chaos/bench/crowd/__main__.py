@@ -2,6 +2,7 @@
 
 import json
 import resource
+import shlex
 import shutil
 import sys
 import time
@@ -99,7 +100,8 @@ def bench(
     finally:  # also after Ctrl-C
         results = {heading: [asdict(figure) for figure in figures] for heading, figures in columns.items()}
         table = markdown(columns, sizes)
-        (output / "crowd.json").write_text(json.dumps({"sizes": asdict(sizes), "results": results, "table": table}))
+        summary = {"options": shlex.join(sys.argv[1:]), "sizes": asdict(sizes), "results": results, "table": table}
+        (output / "crowd.json").write_text(json.dumps(summary, indent=1))
         click.echo(f"\n{table}\n\nwritten: {output / 'crowd.json'}")
     if any(figure.value is None for figures in columns.values() for figure in figures):
         click.echo(f"bench-crowd: a row has failed; see the logs in {folder}", err=True)

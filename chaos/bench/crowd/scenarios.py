@@ -135,8 +135,8 @@ def _large(setup: Setup) -> Iterator[Figure]:
         small = costs.of_cluster(cluster, sizes.users, sizes.call_seconds / 2)
     with setup.running(sizes.large_users, hosts=3) as cluster:
         large = costs.of_cluster(cluster, sizes.large_users, sizes.call_seconds / 2)
-        ratios = {f"{name} x": large[name] / small[name] for name in small}
-        yield Figure("large_calls", max(ratios.values()), "x", ratios | {f"{n} ms": ms for n, ms in large.items()})
+        ratios = {name: large[name] / small[name] for name in small}
+        yield Figure("large_calls", max(ratios.values()), "x", ratios)
         yield Figure("large_memory", _master_mib(cluster), "MiB")
         with setup.cheap_readers(cluster, sizes.readers) as crowd:
             yield crowd.after_fault("large_kill", cluster, signal.SIGKILL)
