@@ -24,6 +24,7 @@ from tinysns.replication.replica import Replica
 from tinysns.service.call_limits import CallFailed
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
+from tinysns.service.opening import Start
 from tinysns.service.queries import Queries
 from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
@@ -194,10 +195,10 @@ class Follower:
 
     async def follow(self, member: Member, replica: Replica) -> None:
         reads = Queries(Reader(member.state), replica, Counters())
-        timelines = Timelines(self.world.hub(replica), reads, Counters())
+        timelines = Timelines(self.world.hub(replica), reads, Counters(), hold_seconds=600.0)
         try:
-            with timelines.timeline(AUDIENCE, self.got[-1][0] if self.got else 0) as timeline:
-                await timeline.open()
+            with timelines.timeline(AUDIENCE) as timeline:
+                await timeline.open(Start(self.got[-1][0] if self.got else 0))
                 async for group in timeline.groups():
                     self.got += [(post.position, post.text) for batch in group for post in batch.posts]
         except CallFailed as e:
