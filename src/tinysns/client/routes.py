@@ -116,6 +116,7 @@ class Routes:
         """Follow changes of the route, on one router after the other, until cancelled. Call `find` first."""
         backoff = Backoff(timing.ROUTER_PAUSES_SECONDS)
         router, channel, tried = self._answered, self._channel, set[str]()
+        self._channel = None
         while True:
             async with channel or self._to_router(router) as channel:
                 if await self._watch_one(channel, backoff.timeout_factor):
