@@ -1,4 +1,4 @@
-"""ARCHITECTURE.md has a table of all bounds: each is what the code says, and none is missing."""
+"""docs/bounds.md has a table of all bounds: each is what the code says, and none is missing."""
 
 import importlib
 import re
@@ -16,8 +16,7 @@ _BOUND = re.compile(r"^((?:MAX|MOST|LEAST)_[A-Z_]+)\b.* = ", re.MULTILINE)
 
 
 def listed() -> dict[str, str]:
-    _, _, section = (ROOT / "ARCHITECTURE.md").read_text().partition("## Bounds\n")
-    return dict(_ROW.findall(section.partition("\n## ")[0]))
+    return dict(_ROW.findall((ROOT / "docs/bounds.md").read_text()))
 
 
 def value_of(name: str) -> float:
@@ -48,7 +47,7 @@ def test_no_bound_is_missing_in_the_table() -> None:
         for constant in _BOUND.findall(path.read_text())
     }
     assert found
-    assert found <= listed().keys(), "these are not in the table of ARCHITECTURE.md"
+    assert found <= listed().keys(), "these are not in the table of docs/bounds.md"
 
 
 def test_units_have_the_descriptors_for_all_connections() -> None:
