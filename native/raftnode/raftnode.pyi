@@ -28,10 +28,10 @@ class CannotListen(Exception):
 class Overloaded(Exception):
     """Too many bytes of proposals are waiting, so these were refused. They have no effect. str() is a sentence."""
 
-def found(path: str, voters: Sequence[int], index: int = 1) -> None:
+def found(path: str, voters: Sequence[int], index: int = 1, learners: Sequence[int] = ()) -> None:
     """Creates the log of a member of a new group. It is durable when this returns.
 
-    `index`: the log index of the state with which all voters begin; 1 for an empty one. Can be repeated after an
+    `index`: the log index of the state with which all members begin; 1 for an empty one. Can be repeated after an
     interruption: does nothing if the log was created in the same way and never used. Raises Unusable for any other log
     that exists, and names its members. Raises NoAccess, InUse."""
 

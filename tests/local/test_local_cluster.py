@@ -64,6 +64,21 @@ async def test_the_next_cluster_in_a_folder_has_the_data_of_the_last_one(tmp_pat
         larger.start()
 
 
+async def test_a_reader_is_created_without_a_vote_and_returns_after_a_power_failure(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path, 1, readers=1) as cluster:
+        cluster.start()
+        await cluster.ready()
+        cluster.kill_host("h2")
+        assert len(processes(tmp_path)) == 3  # router, slave and master of h1
+        async with cluster.client() as client:
+            await client.session().login("ann")
+        cluster.revive_host("h2")
+        await cluster.leader()
+        status = await cluster.master_status("h2")
+        assert status is not None
+        assert (status.reader, list(status.voters), list(status.learners)) == (True, [1], [2])
+
+
 def test_a_folder_is_used_by_one_cluster_at_a_time(tmp_path: Path) -> None:
     first = LocalCluster(tmp_path, 1)
     with pytest.raises(CannotStart, match=f"process {os.getpid()} runs a cluster in {tmp_path}"):

@@ -34,13 +34,13 @@ use crate::threads::{self, Signals};
 use crate::wake::Watchdog;
 
 /// Creates the log of a member of a new group. It is durable when this returns. `index`: the log index of the state
-/// with which all voters begin; 1 for an empty one.
+/// with which all members begin; 1 for an empty one.
 ///
 /// Can be repeated: does nothing if the log was created in the same way and never used. Any other log that exists
 /// is `Unusable`.
-pub fn found(path: &Path, voters: &[NodeId], index: u64) -> Result<(), StartError> {
+pub fn found(path: &Path, voters: &[NodeId], learners: &[NodeId], index: u64) -> Result<(), StartError> {
     // small files are enough for one record, and the log can use files of any size
-    Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, index)
+    Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, learners, index)
 }
 
 const FOUNDING_FILE_MB: u64 = 16;

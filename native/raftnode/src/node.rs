@@ -35,9 +35,9 @@ impl From<NotStarted> for PyErr {
 struct NotStarted(StartError);
 
 #[pyfunction]
-#[pyo3(signature = (path, voters, index = 1))]
-pub fn found(py: Python<'_>, path: PathBuf, voters: Vec<u64>, index: u64) -> PyResult<()> {
-    Ok(py.detach(|| tinysns_node::found(&path, &voters, index)).map_err(NotStarted)?)
+#[pyo3(signature = (path, voters, index = 1, learners = Vec::new()))]
+pub fn found(py: Python<'_>, path: PathBuf, voters: Vec<u64>, index: u64, learners: Vec<u64>) -> PyResult<()> {
+    Ok(py.detach(|| tinysns_node::found(&path, &voters, &learners, index)).map_err(NotStarted)?)
 }
 
 #[pyclass(frozen, module = "raftnode")]

@@ -17,11 +17,12 @@ import sys
 from collections.abc import Iterator
 
 VARIABLE = "TINYSNS_LOCAL_CLUSTER"
+HOST_VARIABLE = "TINYSNS_LOCAL_HOST"  # the folder of the process's host
 
 
-def kill_all(folder: str) -> None:
-    """Return when no process of the cluster is left, nor any of their sockets."""
-    while found := list(_processes(folder)):  # a slave may have started a master in the meantime
+def kill_all(folder: str, variable: str = VARIABLE) -> None:
+    """Return when no process with this folder in this variable is left, nor any of their sockets."""
+    while found := list(_processes(folder, variable)):  # a slave may have started a master in the meantime
         for descriptor in found:
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(descriptor, signal.SIGKILL)
@@ -30,9 +31,9 @@ def kill_all(folder: str) -> None:
             os.close(descriptor)
 
 
-def _processes(folder: str) -> Iterator[int]:
-    """Return the pidfds of the cluster's processes."""
-    word = f"{VARIABLE}={folder}".encode()
+def _processes(folder: str, variable: str = VARIABLE) -> Iterator[int]:
+    """Return the pidfds of the processes with this folder in this variable."""
+    word = f"{variable}={folder}".encode()
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         with contextlib.suppress(OSError):  # it has ended, or belongs to another user
             with open(f"/proc/{pid}/environ", "rb") as environment:

@@ -18,6 +18,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -63,7 +64,8 @@ async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: 
 
 
 class LocalCluster:
-    """`hosts` hosts, named h1, h2 ...; the router belongs to h1, each of the others has a backup router.
+    """`hosts` voters and then `readers` readers, named h1, h2 ... The router belongs to h1, and each other voter has a
+    backup router. `router_port`: the router's port without TLS, which must be free; 0: any.
 
     `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
     ("h2/master"). Those for "router" are for backup routers, too. `run_master`, `run_slave`: what Python runs as such a
@@ -78,6 +80,8 @@ class LocalCluster:
         folder: Path,
         hosts: int = 4,
         *,
+        readers: int = 0,
+        router_port: int = 0,
         settings: Mapping[str, Table] | None = None,
         run_master: Sequence[str] = ("-m", "tinysns.master"),
         run_slave: Sequence[str] = ("-m", "tinysns.slave"),
@@ -93,17 +97,20 @@ class LocalCluster:
         self._environment = kept | {keeper.VARIABLE: str(self.folder)}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._keeper: subprocess.Popen[bytes] | None = None
-        self.hosts = {f"h{n}": _host(n, metrics) for n in range(1, hosts + 1)}
+        self.hosts = {f"h{n}": _host(n, n <= hosts, metrics) for n in range(1, hosts + readers + 1)}
+        if router_port:
+            self.hosts["h1"] = replace(self.hosts["h1"], router=f"127.0.0.1:{router_port}")
         self.names = list(self.hosts)
+        self.voters, self.readers = self.names[:hosts], self.names[hosts:]
         self.masters = {name: host.master for name, host in self.hosts.items()}
         self.slaves = {name: host.slave for name, host in self.hosts.items()}
-        self.backup_routers = {name: host.router for name, host in self.hosts.items() if name != "h1"}
+        self.backup_routers = {name: self.hosts[name].router for name in self.voters[1:]}
         self.router = self.hosts["h1"].router
         self.routers = (self.router, *self.backup_routers.values())
         # The addresses for the client library.
         self.ca = self.folder / "pki/ca.pem"
         self.client_masters = {name: host.tls_master for name, host in self.hosts.items()}
-        self.client_routers = tuple(host.tls_router for host in self.hosts.values())
+        self.client_routers = tuple(self.hosts[name].tls_router for name in self.voters)
         if len(f"{self.folder}/{self.names[-1]}/run/slave.sock") > _LONGEST_SOCKET_PATH:
             raise CannotStart(f"{self.folder} is too long a path for sockets; use a shorter one")
         files = settings_files(self.folder, [*self.hosts.values()], settings or {}, (*self._python, *run_master))
@@ -163,13 +170,14 @@ class LocalCluster:
             return
         run = ("-m", "tinysns.router", "router.toml") if name == "router" else (*self._run_slave, f"{name}/slave.toml")
         *program, settings = run
+        host = self.folder / ("h1" if name == "router" else name)
         with (self.folder / f"{name}.log").open("ab") as log:
             self._processes[name] = subprocess.Popen(
                 (*self._python, *program, self.folder / settings),
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env=self._environment,
+                env=self._environment | {keeper.HOST_VARIABLE: str(host)},
                 start_new_session=True,  # Ctrl-C is for the process that started it
             )
 
@@ -222,6 +230,17 @@ class LocalCluster:
         process = self._processes.pop(name)
         process.kill()
         process.wait()
+
+    def kill_host(self, name: str) -> None:
+        """Kill all processes of a host, as a power failure does. Return when none is left."""
+        for process in self._processes.keys() & _programs(name):
+            self.kill(process)
+        keeper.kill_all(str(self.folder / name), keeper.HOST_VARIABLE)
+
+    def revive_host(self, name: str) -> None:
+        """Start the processes of a host that do not run."""
+        for process in _programs(name):
+            self.revive(process)
 
     def stop_slave(self, name: str) -> int:
         """Send SIGTERM, as `systemctl stop` does, and return the exit status."""
@@ -302,7 +321,12 @@ def _last_line(text: str) -> str:
     return text.strip().rpartition("\n")[2] or "its log is empty"
 
 
-def _host(n: int, metrics: bool) -> LocalHost:
+def _programs(host: str) -> tuple[str, ...]:
+    """The processes that systemd would start on this host."""
+    return ("router", host) if host == "h1" else (host,)
+
+
+def _host(n: int, votes: bool, metrics: bool) -> LocalHost:
     kinds = (("master", "slave", "router") if n == 1 else ("master", "slave")) if metrics else ()
     addresses = [f"127.0.0.1:{port}" for port in free_ports(8 + len(kinds))]
-    return LocalHost(f"h{n}", n, dict(zip(kinds, addresses[8:], strict=True)), *addresses[:8])
+    return LocalHost(f"h{n}", n, votes, dict(zip(kinds, addresses[8:], strict=True)), *addresses[:8])

@@ -18,10 +18,11 @@ class LocalHost:
 
     name: str
     node: int
+    votes: bool  # False: a reader
     metrics: Mapping[str, str]  # by kind of process ("master"); empty: they serve none
     master: str
     slave: str
-    router: str  # the router on the first host, the backup router on the others
+    router: str  # the router on the first host, the backup router on the other voters
     peers: str
     inner_master: str
     inner_router: str
@@ -43,10 +44,12 @@ def settings_files(
             "inner": host.inner_master,
             "tls": host.tls_master,
         }
+        | ({} if host.votes else {"votes": False})
         for host in hosts
     ]
-    tls_routers = [host.tls_router for host in hosts]
-    everywhere = {"members": members, "routers": [host.router for host in hosts], "tls_routers": tls_routers}
+    voters = [host for host in hosts if host.votes]
+    tls_routers = [host.tls_router for host in voters]
+    everywhere = {"members": members, "routers": [host.router for host in voters], "tls_routers": tls_routers}
     files: dict[str, Table] = {}
 
     def write(host: LocalHost, kind: str, file: str, table: Table) -> None:
@@ -55,7 +58,7 @@ def settings_files(
 
     def tls(host: LocalHost, role: str, listen: str) -> Table:
         ca, own, key = certificate(folder, f"{host.name}.{role}")
-        inner_routers = [host.inner_router for host in hosts]
+        inner_routers = [host.inner_router for host in voters]
         return {"ca": ca, "certificate": own, "key": key, "listen": listen, "routers": inner_routers}
 
     for host in hosts:
@@ -67,7 +70,7 @@ def settings_files(
         slave |= {"master_command": [*master_command, place / "master.toml"]}
         if host is hosts[0]:
             write(host, "router", "router.toml", routing)
-        else:
+        elif host.votes:
             slave |= {"backup_router": routing | dict(given.get("router", {}))}
         write(host, "slave", f"{host.name}/slave.toml", slave)
         files[f"{host.name}/client.toml"] = {"routers": tls_routers, "ca": folder / "pki/ca.pem"}

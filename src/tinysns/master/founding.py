@@ -24,7 +24,7 @@ import raftnode
 
 from tinysns.master.member_data import check_not_rolled_back
 from tinysns.runtime.process import CannotStart
-from tinysns.runtime.settings import MasterSettings
+from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.storage import backups
 from tinysns.storage.disk import replace_durably
 from tinysns.storage.layout import database_in_force
@@ -64,7 +64,7 @@ def confirm(settings: MasterSettings) -> None:
         return
     if state != "invited":
         raise CannotStart(f"{settings.name} has no invitation in {settings.data}; run ansible-playbook deploy.yml")
-    _make(settings, cluster_id, [m.node for m in settings.members])
+    _make(settings, cluster_id, settings.members)
     (settings.data / "invitation.json").unlink()
 
 
@@ -79,11 +79,12 @@ def join(settings: MasterSettings, cluster_id: str) -> None:
     _make(settings, cluster_id, [])
 
 
-def _make(settings: MasterSettings, cluster_id: str, voters: Sequence[int]) -> None:
+def _make(settings: MasterSettings, cluster_id: str, founders: Sequence[Member]) -> None:
     """Create the log, the state, and then cluster.json, which marks both as complete. Raise CannotStart."""
+    voters, readers = [m.node for m in founders if m.votes], [m.node for m in founders if not m.votes]
     try:
         restored = _restored_index(settings.data, cluster_id)
-        raftnode.found(str(settings.data / "log"), voters, max(1, restored))
+        raftnode.found(str(settings.data / "log"), voters, max(1, restored), readers)
         _make_state(settings, cluster_id, restored)
     except (raftnode.Unusable, raftnode.InUse, StateError) as e:
         raise CannotStart(

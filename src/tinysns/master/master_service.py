@@ -130,6 +130,9 @@ class MasterService(master_pb2_grpc.MasterServicer):
             short_of_space=replica.is_short,
             retention_posts=settings.retention_posts,
             deletes_posts=True,
+            reader=not settings.me.votes,
+            listed=[pb.ListedMember(name=m.name, node=m.node, reader=not m.votes) for m in settings.members],
+            next_node=max(group.voters | group.learners, default=-1) + 1,
         )
 
     async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:

@@ -36,6 +36,8 @@ class Member(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     peers: str  # for the consensus links of other masters
     inner: str = ""  # for processes and operators with certificates; empty: no such port
     tls: str = ""  # for clients over TLS; empty: no such port
+    votes: bool = True  # False: a reader. This is the operator's intention; quorums follow the members in the log
+    public: str = ""  # the IP address for clients outside a NAT, with the same ports; empty: none
 
 
 class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -187,6 +189,8 @@ def _check_members(name: str, members: tuple[Member, ...]) -> None:
     names, nodes = [m.name for m in members], [m.node for m in members]
     if len(set(names)) < len(names) or len(set(nodes)) < len(nodes) or min(nodes, default=0) < 1:
         raise ValueError("members need different names and different node ids from 1 on")
+    if members and not any(m.votes for m in members):
+        raise ValueError("members need a voter, but all have votes = false")
     if name not in names:
         raise ValueError(f"members must hold {name!r}, the name of this host; they are {', '.join(names) or 'empty'}")
 

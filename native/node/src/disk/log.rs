@@ -90,18 +90,18 @@ impl Log {
     }
 
     /// Creates the log of a new group. With voters, it begins as if a state had been applied up to `index` in term 1.
-    /// All voters have the same state: an empty one at index 1, or a restored backup. Without voters, the log is empty,
+    /// All members have the same state: an empty one at index 1, or a restored backup. Without voters, the log is empty,
     /// and the member waits until a leader adds it.
     ///
     /// Can be repeated after an interruption: does nothing if the log was created in the same way and never used.
-    pub fn found_behind(&self, voters: &[NodeId], index: u64) -> Result<(), StartError> {
-        let mut distinct = voters.to_vec();
+    pub fn found_behind(&self, voters: &[NodeId], learners: &[NodeId], index: u64) -> Result<(), StartError> {
+        let mut distinct = [voters, learners].concat();
         distinct.sort_unstable();
         distinct.dedup();
-        if voters.contains(&0) || distinct.len() != voters.len() {
-            return Err(StartError::Invalid("voters must be distinct numbers from 1 on".into()));
+        if distinct.contains(&0) || distinct.len() != voters.len() + learners.len() {
+            return Err(StartError::Invalid("members must be distinct numbers from 1 on".into()));
         }
-        let (start, hard) = beginning(voters, index);
+        let (start, hard) = beginning(voters, learners, index);
         if self.is_founded() {
             let found = self.records()?;
             let unused = found.hard == hard && found.base == start && found.point == start && found.last == start.index;
@@ -114,7 +114,7 @@ impl Log {
     /// Creates the log of a group with an empty state.
     #[cfg(test)]
     pub fn found(&self, voters: &[NodeId]) -> Result<(), StartError> {
-        self.found_behind(voters, 1)
+        self.found_behind(voters, &[], 1)
     }
 
     fn is_founded(&self) -> bool {
@@ -259,11 +259,11 @@ fn drop_cached_copies(folder: &Path) -> Result<(), StartError> {
 }
 
 /// The compaction point and the hard state of a new group.
-fn beginning(voters: &[NodeId], index: u64) -> (SnapshotMetadata, HardState) {
+fn beginning(voters: &[NodeId], learners: &[NodeId], index: u64) -> (SnapshotMetadata, HardState) {
     let (mut start, mut hard) = (SnapshotMetadata::default(), HardState::default());
     if !voters.is_empty() {
         (start.index, start.term, hard.term, hard.commit) = (index, 1, 1, index);
-        start.set_conf_state(ConfState { voters: voters.to_vec(), ..ConfState::default() });
+        start.set_conf_state(ConfState { voters: voters.to_vec(), learners: learners.to_vec(), ..ConfState::default() });
     }
     (start, hard)
 }

@@ -69,10 +69,10 @@ fn founding_survives_a_restart_and_is_done_once() {
 fn a_group_can_begin_behind_a_state() {
     let folder = Folder::new();
     let log = log_in(&folder);
-    log.found_behind(&[1, 2, 3], 90).expect("it is new");
+    log.found_behind(&[1, 2, 3], &[4], 90).expect("it is new");
     let records = log.records().expect("it was founded");
     assert_eq!((records.last, records.base.index, records.hard.term, records.hard.commit), (90, 90, 1, 90));
-    assert_eq!(log.found_behind(&[1, 2, 3], 90), Ok(()));
+    assert_eq!(log.found_behind(&[1, 2, 3], &[4], 90), Ok(()));
     assert!(log.found(&[1, 2, 3]).is_err());
     log.write(&[Write { entries: entries(91..=92, 120), ..Write::default() }]).expect("there is room");
     assert_eq!(log.records().expect("it is whole").last, 92);
