@@ -1,9 +1,10 @@
-"""Explain in one sentence why the operating system refuses a file, and what to do."""
+"""Explain in one sentence why the operating system refuses a file or an address, and what to do."""
 
 import errno
 import os
 import pwd
 import shlex
+import socket
 from pathlib import Path
 
 
@@ -16,6 +17,24 @@ def no_access(error: OSError) -> str:
         return ""
     path = Path(os.fsdecode(error.filename))
     return f"cannot access {path}: {os.strerror(error.errno)}; {_remedy(error.errno, path)}"
+
+
+def no_port(address: str) -> str:
+    """Return why a server has failed to listen on "IP:port", and a remedy, as one sentence."""
+    ip, _, port = address.rpartition(":")
+    why = no_address(ip) or f"another process uses that port; `sudo ss -ltnp sport = :{port}` names it"
+    return f"cannot listen on {address}: {why}"
+
+
+def no_address(ip: str) -> str:
+    """Return a sentence with a remedy if this host lacks the IPv4 address, or else an empty string."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind((ip, 0))
+        except OSError as e:
+            if e.errno == errno.EADDRNOTAVAIL:
+                return f"this host lacks the address {ip}; see `ip -brief address`, and add it or change service_ip"
+    return ""
 
 
 def _remedy(number: int, path: Path) -> str:

@@ -11,6 +11,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from tinysns.runtime.pidfd import open_process
+
 _PID = re.compile("[1-9][0-9]{0,6}")  # pids are below 2^22
 # The environment variable that gives the child the inherited descriptor.
 ENVIRONMENT = "TINYSNS_LOCK_DESCRIPTOR"
@@ -54,7 +56,7 @@ def claim(path: Path) -> Claim | Holder | None:
     if not (pid := read_pid(path)):
         return None
     try:
-        pidfd = os.pidfd_open(pid)
+        pidfd = open_process(pid)
     except ProcessLookupError:
         return None
     # The pid may have been used again before pidfd_open. If the lock is still held, and by the same pid, then the pidfd

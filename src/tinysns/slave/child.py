@@ -11,6 +11,7 @@ from pathlib import Path
 
 from tinysns.domain.events import Ended
 from tinysns.runtime import pidlock
+from tinysns.runtime.pidfd import send_signal
 
 # Variables that systemd sets for the slave only. The master must not inherit them.
 _SLAVE_ONLY = ("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "RUNTIME_DIRECTORY")
@@ -37,7 +38,7 @@ class Child:
         """Send a signal. Do nothing if the process has just ended: `on_end` reports that."""
         if self._pidfd >= 0:
             try:
-                signal.pidfd_send_signal(self._pidfd, number)
+                send_signal(self._pidfd, number)
             except ProcessLookupError:
                 return
 

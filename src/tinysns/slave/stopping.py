@@ -20,6 +20,7 @@ import time
 import tomllib
 from pathlib import Path
 
+from tinysns.runtime.pidfd import send_signal
 from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
 
 MARK_NAME = "stopping"
@@ -95,7 +96,7 @@ def _end(runtime: Path, stop_seconds: float) -> int:
     print(f"the slave is gone; stopping its master, pid {holder.pid}", file=sys.stderr)
     for number, seconds in ((signal.SIGTERM, stop_seconds), (signal.SIGKILL, _KILL_SECONDS)):
         try:
-            signal.pidfd_send_signal(holder.pidfd, number)
+            send_signal(holder.pidfd, number)
         except ProcessLookupError:
             return 0
         if select.select([holder.pidfd], [], [], seconds)[0]:

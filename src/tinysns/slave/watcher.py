@@ -5,7 +5,6 @@ This module adds only the clock, the process and the log.
 
 import asyncio
 import logging
-import os
 import signal
 import time
 from collections.abc import Sequence
@@ -15,6 +14,7 @@ from tinysns.domain import supervision as rules
 from tinysns.domain.events import USAGE_STATUS, Ended
 from tinysns.runtime import pidlock, recent_log, systemd
 from tinysns.runtime.access import no_access
+from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave import child
 from tinysns.slave.stopping import FIND_SECONDS, LOCK_NAME
@@ -120,7 +120,7 @@ class Watcher:
             self._child = child.Child(found.pid, found.pidfd, None, self._ended)
             return rules.Adopted(time.monotonic(), found.pid, child.age_seconds(found.pid))
         process = child.spawn(self._command, found)
-        self._child = child.Child(process.pid, os.pidfd_open(process.pid), process, self._ended)
+        self._child = child.Child(process.pid, open_process(process.pid), process, self._ended)
         return rules.Spawned(time.monotonic(), process.pid)
 
     def _ended(self, ended: Ended) -> None:
