@@ -24,15 +24,16 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19tinysns/wire/v1/sns.proto\x12\ntinysns.v1\"\xa5\x02\n\x07\x43ommand\x12\x0f\n\x07session\x18\x01 \x01(\x06\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\"\n\x05login\x18\x03 \x01(\x0b\x32\x11.tinysns.v1.LoginH\x00\x12$\n\x06\x66ollow\x18\x04 \x01(\x0b\x32\x12.tinysns.v1.FollowH\x00\x12(\n\x08unfollow\x18\x05 \x01(\x0b\x32\x14.tinysns.v1.UnfollowH\x00\x12 \n\x04post\x18\x06 \x01(\x0b\x32\x10.tinysns.v1.PostH\x00\x12(\n\x08register\x18\x08 \x01(\x0b\x32\x14.tinysns.v1.RegisterH\x00\x12\r\n\x05since\x18\x07 \x01(\x04\x12\r\n\x05proof\x18\t \x01(\x0c\x12\x12\n\nkeep_posts\x18\n \x01(\x04\x42\x07\n\x05write\"\x15\n\x05Login\x12\x0c\n\x04user\x18\x01 \x01(\t\"&\n\x06\x46ollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"(\n\x08Unfollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"%\n\x04Post\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\r\n\x05texts\x18\x02 \x03(\t\".\n\x08Register\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x14\n\x0ctoken_sha256\x18\x02 \x01(\x0c\"r\n\x06\x41nswer\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12$\n\x07outcome\x18\x02 \x01(\x0e\x32\x13.tinysns.v1.Outcome\x12\x10\n\x08position\x18\x03 \x01(\x04\x12\x10\n\x08\x65xpected\x18\x04 \x01(\x04\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\".\n\x07\x41nswers\x12#\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x12.tinysns.v1.Answer\"\x90\x01\n\x0fTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x16\n\x0e\x61\x66ter_position\x18\x02 \x01(\x04\x12\x14\n\x0cheartbeat_ms\x18\x03 \x01(\r\x12\x11\n\tuntil_now\x18\x04 \x01(\x08\x12\x0e\n\x06newest\x18\x05 \x01(\r\x12\x0f\n\x07\x62\x61\x63klog\x18\x06 \x01(\x08\x12\r\n\x05quiet\x18\x07 \x01(\x08\"T\n\x0cTimelinePost\x12\x10\n\x08position\x18\x01 \x01(\x04\x12\x0e\n\x06\x61uthor\x18\x02 \x01(\t\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0ctime_unix_ns\x18\x04 \x01(\x04\"S\n\x05Posts\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\x04\x12\x11\n\tcaught_up\x18\x03 \x01(\x08\"C\n\rTimelineOrder\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\x0c\n\x04open\x18\x02 \x01(\x0c\x12\x12\n\nheartbeats\x18\x03 \x01(\x08\"k\n\x0cTimelineNews\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\r\n\x05posts\x18\x02 \x01(\x0c\x12$\n\x03\x65nd\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.TimelineEnd\x12\x14\n\x0cheartbeat_ms\x18\x04 \x01(\r\"=\n\x0bTimelineEnd\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x10\n\x08sentence\x18\x02 \x01(\t\x12\x0e\n\x06status\x18\x03 \x01(\x0c\"r\n\x0cPostsRequest\x12\x15\n\x0btimeline_of\x18\x01 \x01(\tH\x00\x12\x10\n\x06\x61uthor\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\x04\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x10\n\x08\x66orwards\x18\x05 \x01(\x08\x42\x08\n\x06source\"A\n\x08PostPage\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0c\n\x04more\x18\x02 \x01(\x08\"\x85\x01\n\x0cUsersRequest\x12\x16\n\x0c\x66ollowers_of\x18\x01 \x01(\tH\x00\x12\x15\n\x0b\x66ollowed_by\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x0e\n\x06prefix\x18\x05 \x01(\t\x12\r\n\x05\x63ount\x18\x06 \x01(\x08\x42\x08\n\x06source\"6\n\x08UserPage\x12\r\n\x05users\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\r\n\x05total\x18\x03 \x01(\x04\"\x1b\n\x0bListRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"@\n\tListReply\x12\r\n\x05users\x18\x01 \x03(\t\x12\x11\n\tfollowers\x18\x02 \x03(\t\x12\x11\n\tfollowing\x18\x03 \x03(\t\"5\n\x11\x44\x65letePostRequest\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\" \n\x0f\x44\x65letePostReply\x12\r\n\x05\x66ound\x18\x01 \x01(\x08\"\"\n\x12HasTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"#\n\x10HasTimelineReply\x12\x0f\n\x07is_open\x18\x01 \x01(\x08*\xd3\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x08\n\x04\x44ONE\x10\x01\x12\x10\n\x0cWELCOME_BACK\x10\x02\x12\x10\n\x0cUNKNOWN_USER\x10\x03\x12\x15\n\x11\x41LREADY_FOLLOWING\x10\x04\x12\x11\n\rNOT_FOLLOWING\x10\x05\x12\x12\n\x0eINVALID_TARGET\x10\x06\x12\x07\n\x03GAP\x10\x07\x12\x13\n\x0fSESSION_EXPIRED\x10\x08\x12\x0b\n\x07INVALID\x10\t\x12\n\n\x06\x44\x45NIED\x10\n\x12\x0c\n\x08NO_SPACE\x10\x0b\x32\x87\x04\n\x03Sns\x12\x35\n\x05Write\x12\x13.tinysns.v1.Command\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12<\n\x08Timeline\x12\x1b.tinysns.v1.TimelineRequest\x1a\x11.tinysns.v1.Posts0\x01\x12\x44\n\tTimelines\x12\x19.tinysns.v1.TimelineOrder\x1a\x18.tinysns.v1.TimelineNews(\x01\x30\x01\x12:\n\x08GetPosts\x12\x18.tinysns.v1.PostsRequest\x1a\x14.tinysns.v1.PostPage\x12:\n\x08GetUsers\x12\x18.tinysns.v1.UsersRequest\x1a\x14.tinysns.v1.UserPage\x12\x36\n\x04List\x12\x17.tinysns.v1.ListRequest\x1a\x15.tinysns.v1.ListReply\x12H\n\nDeletePost\x12\x1d.tinysns.v1.DeletePostRequest\x1a\x1b.tinysns.v1.DeletePostReply\x12K\n\x0bHasTimeline\x12\x1e.tinysns.v1.HasTimelineRequest\x1a\x1c.tinysns.v1.HasTimelineReplyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19tinysns/wire/v1/sns.proto\x12\ntinysns.v1\"\xa5\x02\n\x07\x43ommand\x12\x0f\n\x07session\x18\x01 \x01(\x06\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\"\n\x05login\x18\x03 \x01(\x0b\x32\x11.tinysns.v1.LoginH\x00\x12$\n\x06\x66ollow\x18\x04 \x01(\x0b\x32\x12.tinysns.v1.FollowH\x00\x12(\n\x08unfollow\x18\x05 \x01(\x0b\x32\x14.tinysns.v1.UnfollowH\x00\x12 \n\x04post\x18\x06 \x01(\x0b\x32\x10.tinysns.v1.PostH\x00\x12(\n\x08register\x18\x08 \x01(\x0b\x32\x14.tinysns.v1.RegisterH\x00\x12\r\n\x05since\x18\x07 \x01(\x04\x12\r\n\x05proof\x18\t \x01(\x0c\x12\x12\n\nkeep_posts\x18\n \x01(\x04\x42\x07\n\x05write\"\x15\n\x05Login\x12\x0c\n\x04user\x18\x01 \x01(\t\"&\n\x06\x46ollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"(\n\x08Unfollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"%\n\x04Post\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\r\n\x05texts\x18\x02 \x03(\t\".\n\x08Register\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x14\n\x0ctoken_sha256\x18\x02 \x01(\x0c\"r\n\x06\x41nswer\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12$\n\x07outcome\x18\x02 \x01(\x0e\x32\x13.tinysns.v1.Outcome\x12\x10\n\x08position\x18\x03 \x01(\x04\x12\x10\n\x08\x65xpected\x18\x04 \x01(\x04\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\".\n\x07\x41nswers\x12#\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x12.tinysns.v1.Answer\"\x9f\x01\n\x0fTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x16\n\x0e\x61\x66ter_position\x18\x02 \x01(\x04\x12\x14\n\x0cheartbeat_ms\x18\x03 \x01(\r\x12\x11\n\tuntil_now\x18\x04 \x01(\x08\x12\x0e\n\x06newest\x18\x05 \x01(\r\x12\x0f\n\x07\x62\x61\x63klog\x18\x06 \x01(\x08\x12\r\n\x05quiet\x18\x07 \x01(\x08\x12\r\n\x05token\x18\x08 \x01(\t\"T\n\x0cTimelinePost\x12\x10\n\x08position\x18\x01 \x01(\x04\x12\x0e\n\x06\x61uthor\x18\x02 \x01(\t\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0ctime_unix_ns\x18\x04 \x01(\x04\"S\n\x05Posts\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\x04\x12\x11\n\tcaught_up\x18\x03 \x01(\x08\"C\n\rTimelineOrder\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\x0c\n\x04open\x18\x02 \x01(\x0c\x12\x12\n\nheartbeats\x18\x03 \x01(\x08\"k\n\x0cTimelineNews\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\r\n\x05posts\x18\x02 \x01(\x0c\x12$\n\x03\x65nd\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.TimelineEnd\x12\x14\n\x0cheartbeat_ms\x18\x04 \x01(\r\"=\n\x0bTimelineEnd\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x10\n\x08sentence\x18\x02 \x01(\t\x12\x0e\n\x06status\x18\x03 \x01(\x0c\"r\n\x0cPostsRequest\x12\x15\n\x0btimeline_of\x18\x01 \x01(\tH\x00\x12\x10\n\x06\x61uthor\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\x04\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x10\n\x08\x66orwards\x18\x05 \x01(\x08\x42\x08\n\x06source\"A\n\x08PostPage\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0c\n\x04more\x18\x02 \x01(\x08\"\x85\x01\n\x0cUsersRequest\x12\x16\n\x0c\x66ollowers_of\x18\x01 \x01(\tH\x00\x12\x15\n\x0b\x66ollowed_by\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x0e\n\x06prefix\x18\x05 \x01(\t\x12\r\n\x05\x63ount\x18\x06 \x01(\x08\x42\x08\n\x06source\"6\n\x08UserPage\x12\r\n\x05users\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\r\n\x05total\x18\x03 \x01(\x04\"\x1b\n\x0bListRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"@\n\tListReply\x12\r\n\x05users\x18\x01 \x03(\t\x12\x11\n\tfollowers\x18\x02 \x03(\t\x12\x11\n\tfollowing\x18\x03 \x03(\t\"5\n\x11\x44\x65letePostRequest\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\" \n\x0f\x44\x65letePostReply\x12\r\n\x05\x66ound\x18\x01 \x01(\x08\"\"\n\x12HasTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"#\n\x10HasTimelineReply\x12\x0f\n\x07is_open\x18\x01 \x01(\x08*\xd3\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x08\n\x04\x44ONE\x10\x01\x12\x10\n\x0cWELCOME_BACK\x10\x02\x12\x10\n\x0cUNKNOWN_USER\x10\x03\x12\x15\n\x11\x41LREADY_FOLLOWING\x10\x04\x12\x11\n\rNOT_FOLLOWING\x10\x05\x12\x12\n\x0eINVALID_TARGET\x10\x06\x12\x07\n\x03GAP\x10\x07\x12\x13\n\x0fSESSION_EXPIRED\x10\x08\x12\x0b\n\x07INVALID\x10\t\x12\n\n\x06\x44\x45NIED\x10\n\x12\x0c\n\x08NO_SPACE\x10\x0b\x32\x87\x04\n\x03Sns\x12\x35\n\x05Write\x12\x13.tinysns.v1.Command\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12<\n\x08Timeline\x12\x1b.tinysns.v1.TimelineRequest\x1a\x11.tinysns.v1.Posts0\x01\x12\x44\n\tTimelines\x12\x19.tinysns.v1.TimelineOrder\x1a\x18.tinysns.v1.TimelineNews(\x01\x30\x01\x12:\n\x08GetPosts\x12\x18.tinysns.v1.PostsRequest\x1a\x14.tinysns.v1.PostPage\x12:\n\x08GetUsers\x12\x18.tinysns.v1.UsersRequest\x1a\x14.tinysns.v1.UserPage\x12\x36\n\x04List\x12\x17.tinysns.v1.ListRequest\x1a\x15.tinysns.v1.ListReply\x12H\n\nDeletePost\x12\x1d.tinysns.v1.DeletePostRequest\x1a\x1b.tinysns.v1.DeletePostReply\x12K\n\x0bHasTimeline\x12\x1e.tinysns.v1.HasTimelineRequest\x1a\x1c.tinysns.v1.HasTimelineReplyB\x17Z\x15tinysns/wire/v1;snsv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tinysns.wire.v1.sns_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
-  _globals['_OUTCOME']._serialized_start=1885
-  _globals['_OUTCOME']._serialized_end=2096
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'Z\025tinysns/wire/v1;snsv1'
+  _globals['_OUTCOME']._serialized_start=1900
+  _globals['_OUTCOME']._serialized_end=2111
   _globals['_COMMAND']._serialized_start=42
   _globals['_COMMAND']._serialized_end=335
   _globals['_LOGIN']._serialized_start=337
@@ -50,37 +51,37 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ANSWERS']._serialized_start=645
   _globals['_ANSWERS']._serialized_end=691
   _globals['_TIMELINEREQUEST']._serialized_start=694
-  _globals['_TIMELINEREQUEST']._serialized_end=838
-  _globals['_TIMELINEPOST']._serialized_start=840
-  _globals['_TIMELINEPOST']._serialized_end=924
-  _globals['_POSTS']._serialized_start=926
-  _globals['_POSTS']._serialized_end=1009
-  _globals['_TIMELINEORDER']._serialized_start=1011
-  _globals['_TIMELINEORDER']._serialized_end=1078
-  _globals['_TIMELINENEWS']._serialized_start=1080
-  _globals['_TIMELINENEWS']._serialized_end=1187
-  _globals['_TIMELINEEND']._serialized_start=1189
-  _globals['_TIMELINEEND']._serialized_end=1250
-  _globals['_POSTSREQUEST']._serialized_start=1252
-  _globals['_POSTSREQUEST']._serialized_end=1366
-  _globals['_POSTPAGE']._serialized_start=1368
-  _globals['_POSTPAGE']._serialized_end=1433
-  _globals['_USERSREQUEST']._serialized_start=1436
-  _globals['_USERSREQUEST']._serialized_end=1569
-  _globals['_USERPAGE']._serialized_start=1571
-  _globals['_USERPAGE']._serialized_end=1625
-  _globals['_LISTREQUEST']._serialized_start=1627
-  _globals['_LISTREQUEST']._serialized_end=1654
-  _globals['_LISTREPLY']._serialized_start=1656
-  _globals['_LISTREPLY']._serialized_end=1720
-  _globals['_DELETEPOSTREQUEST']._serialized_start=1722
-  _globals['_DELETEPOSTREQUEST']._serialized_end=1775
-  _globals['_DELETEPOSTREPLY']._serialized_start=1777
-  _globals['_DELETEPOSTREPLY']._serialized_end=1809
-  _globals['_HASTIMELINEREQUEST']._serialized_start=1811
-  _globals['_HASTIMELINEREQUEST']._serialized_end=1845
-  _globals['_HASTIMELINEREPLY']._serialized_start=1847
-  _globals['_HASTIMELINEREPLY']._serialized_end=1882
-  _globals['_SNS']._serialized_start=2099
-  _globals['_SNS']._serialized_end=2618
+  _globals['_TIMELINEREQUEST']._serialized_end=853
+  _globals['_TIMELINEPOST']._serialized_start=855
+  _globals['_TIMELINEPOST']._serialized_end=939
+  _globals['_POSTS']._serialized_start=941
+  _globals['_POSTS']._serialized_end=1024
+  _globals['_TIMELINEORDER']._serialized_start=1026
+  _globals['_TIMELINEORDER']._serialized_end=1093
+  _globals['_TIMELINENEWS']._serialized_start=1095
+  _globals['_TIMELINENEWS']._serialized_end=1202
+  _globals['_TIMELINEEND']._serialized_start=1204
+  _globals['_TIMELINEEND']._serialized_end=1265
+  _globals['_POSTSREQUEST']._serialized_start=1267
+  _globals['_POSTSREQUEST']._serialized_end=1381
+  _globals['_POSTPAGE']._serialized_start=1383
+  _globals['_POSTPAGE']._serialized_end=1448
+  _globals['_USERSREQUEST']._serialized_start=1451
+  _globals['_USERSREQUEST']._serialized_end=1584
+  _globals['_USERPAGE']._serialized_start=1586
+  _globals['_USERPAGE']._serialized_end=1640
+  _globals['_LISTREQUEST']._serialized_start=1642
+  _globals['_LISTREQUEST']._serialized_end=1669
+  _globals['_LISTREPLY']._serialized_start=1671
+  _globals['_LISTREPLY']._serialized_end=1735
+  _globals['_DELETEPOSTREQUEST']._serialized_start=1737
+  _globals['_DELETEPOSTREQUEST']._serialized_end=1790
+  _globals['_DELETEPOSTREPLY']._serialized_start=1792
+  _globals['_DELETEPOSTREPLY']._serialized_end=1824
+  _globals['_HASTIMELINEREQUEST']._serialized_start=1826
+  _globals['_HASTIMELINEREQUEST']._serialized_end=1860
+  _globals['_HASTIMELINEREPLY']._serialized_start=1862
+  _globals['_HASTIMELINEREPLY']._serialized_end=1897
+  _globals['_SNS']._serialized_start=2114
+  _globals['_SNS']._serialized_end=2633
 # @@protoc_insertion_point(module_scope)

@@ -117,7 +117,7 @@ class Answers(_message.Message):
     def __init__(self, answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
 
 class TimelineRequest(_message.Message):
-    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet")
+    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet", "token")
     USER_FIELD_NUMBER: _ClassVar[int]
     AFTER_POSITION_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -125,6 +125,7 @@ class TimelineRequest(_message.Message):
     NEWEST_FIELD_NUMBER: _ClassVar[int]
     BACKLOG_FIELD_NUMBER: _ClassVar[int]
     QUIET_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
     user: str
     after_position: int
     heartbeat_ms: int
@@ -132,7 +133,8 @@ class TimelineRequest(_message.Message):
     newest: int
     backlog: bool
     quiet: bool
-    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ...) -> None: ...
+    token: str
+    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ..., token: _Optional[str] = ...) -> None: ...
 
 class TimelinePost(_message.Message):
     __slots__ = ("position", "author", "text", "time_unix_ns")

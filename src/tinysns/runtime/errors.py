@@ -1,0 +1,5 @@
+"""Errors that clients import as well as servers. This module must import nothing that only Linux has."""
+
+
+class CannotStart(Exception):
+    """An operator must change something before this process can start. str() is a sentence that says what."""

@@ -1,0 +1,46 @@
+"""Read text as editors save it: in UTF-8, UTF-16 or UTF-32, with any line ends, with or without a byte order mark."""
+
+import codecs
+import errno
+import re
+from pathlib import Path
+
+BYTE_ORDER_MARK = "\ufeff"
+LINE_END = re.compile(r"\r\n|\r|\n")
+
+# UTF-32 comes first, because one of its marks begins with one of UTF-16.
+_MARKS = {
+    codecs.BOM_UTF32_LE: "UTF-32-LE",
+    codecs.BOM_UTF32_BE: "UTF-32-BE",
+    codecs.BOM_UTF16_LE: "UTF-16-LE",
+    codecs.BOM_UTF16_BE: "UTF-16-BE",
+    codecs.BOM_UTF8: "UTF-8",
+}
+# Without a mark, the zero bytes of a first character from ASCII show the encoding.
+_ZEROS = {
+    rb"[^\0]\0\0\0": "UTF-32-LE",
+    rb"\0\0\0[^\0]": "UTF-32-BE",
+    rb"[^\0]\0": "UTF-16-LE",
+    rb"\0[^\0]": "UTF-16-BE",
+}
+
+
+def encoding_of(head: bytes, default: str = "UTF-8") -> str:
+    """Return the encoding of a text that begins with these bytes. Four are enough."""
+    marked = (name for mark, name in _MARKS.items() if head.startswith(mark))
+    return next(marked, None) or next((name for zeros, name in _ZEROS.items() if re.match(zeros, head)), default)
+
+
+def read_text(path: Path, errors: str = "strict") -> str:
+    """Return the text of a file, with "\\n" as line end. Raise OSError, also if the file is not text.
+
+    `errors`: as in `bytes.decode`.
+    """
+    raw = path.read_bytes()
+    encoding = encoding_of(raw)
+    try:
+        text = raw.decode(encoding, errors)
+    except UnicodeDecodeError as e:
+        line = len(LINE_END.split(raw[: e.start].decode(encoding)))
+        raise OSError(errno.EILSEQ, f"line {line} is not {encoding} text; save the file as UTF-8", str(path)) from None
+    return LINE_END.sub("\n", text.removeprefix(BYTE_ORDER_MARK))
