@@ -12,7 +12,7 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # three or four; to change their names or number later, see docs/backups.md
+    masters:  # 1, 3, 4, 5 or 7; to add or remove one later, see docs/hosts.md
       hosts: {alpha: {}, beta: {}, gamma: {}, delta: {}}
     slaves:  # one for each master
       children: {masters: {}}

@@ -19,5 +19,6 @@ all:
     power_on: "lab/hosts boot {{ inventory_hostname }}"
     chaos_cluster: any  # sns-chaos can inject faults into every cluster of this lab
     ansible_ssh_common_args: "-F {{ lab_state }}/ssh_config"
+    ansible_control_path_dir: "{{ lab_state }}/connections"  # all labs have the same addresses
     master_keep_entries: 1500
     master_compact_every_entries: 2500

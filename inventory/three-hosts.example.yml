@@ -10,7 +10,7 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # to change their names or number later, see docs/backups.md
+    masters:  # to add or remove one later, see docs/hosts.md
       hosts: {alpha: {}, beta: {}, gamma: {}}
     slaves:  # one for each master
       children: {masters: {}}

@@ -9,10 +9,10 @@ import sys
 from . import commands, preflight
 from .lock import exclusive
 from .process import LabError
-from .settings import ENVIRONMENT, MAX_HOSTS, Lab, from_environment
+from .settings import DEFAULT_HOSTS, ENVIRONMENT, MAX_HOSTS, Lab, from_environment
 
 DESCRIPTION = """\
-Run four systemd hosts on this machine, each with its own sshd, addresses and data disk.
+Run up to twelve systemd hosts on this machine, each with its own sshd, addresses and data disk.
 Their networks are in a separate namespace. Use `exec` or `ssh` to reach them.
 Needs root."""
 
@@ -99,8 +99,9 @@ def _parser() -> argparse.ArgumentParser:
         "--hosts",
         type=int,
         choices=range(1, MAX_HOSTS + 1),
-        default=MAX_HOSTS,
-        help=f"run this many hosts; the others are shut down and keep their disks (default: {MAX_HOSTS})",
+        default=DEFAULT_HOSTS,
+        metavar="N",
+        help=f"run h1 to hN, at most {MAX_HOSTS}; others are shut down and keep their disks (default: {DEFAULT_HOSTS})",
     )
     up.add_argument(
         "--suites",

@@ -191,6 +191,7 @@ def _remove_hosts(lab: Lab) -> None:
     machine.kill_all(lab, lab.hosts)  # all at once, then clean up one by one
     for host in lab.hosts:
         machine.stop(lab, host)
+    ssh.hang_up_all(lab)
     network.remove(lab)
     if (lab.state / "hosts").exists():
         shutil.rmtree(lab.state / "hosts")

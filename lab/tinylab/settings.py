@@ -10,7 +10,8 @@ from pathlib import Path
 
 from .process import LabError
 
-MAX_HOSTS = 4
+DEFAULT_HOSTS = 4
+MAX_HOSTS = 12  # as many as a cluster can have
 FIRST_ADDRESS = 11  # h1 is .11 in both networks; .1 is this machine, inside the switch
 
 ENVIRONMENT = """environment:
@@ -106,7 +107,7 @@ class Lab:
         for host in self.hosts:
             if host.name == name:
                 return host
-        raise LabError(f"there is no host {name!r}; there are {', '.join(host.name for host in self.hosts)}")
+        raise LabError(f"there is no host {name!r}; there are h1 to h{MAX_HOSTS}")
 
 
 def from_environment(environment: Mapping[str, str]) -> Lab:

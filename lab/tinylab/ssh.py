@@ -17,25 +17,23 @@ CONNECT_SECONDS = 0.3
 BANNER_SECONDS = 5.0  # sshd has to start a process first
 GREETING = b"SSH-2.0-"
 
-# The lab closes a kept connection when it stops the host. ServerAlive* closes it if the host ends in another way.
-# The default key exchange and cipher need several times the processor time, and this machine runs both ends.
+# Ansible and sns-chaos connect by address. They get only what it takes to log in, as with a user's own hosts.
+# `lab/hosts ssh` connects by name, and keeps its connection. The lab closes it when it stops the host.
 CONFIG = """\
+Host h*
+  ControlMaster auto
+  ControlPath {state}/connections/%h-%p-%r
+  ControlPersist 60s
+  ServerAliveInterval 2
+  ServerAliveCountMax 3
 Host *
   User {user}
   IdentityFile {key}
   IdentitiesOnly yes
   UserKnownHostsFile {state}/known_hosts
   StrictHostKeyChecking yes
-  GSSAPIAuthentication no
-  KexAlgorithms curve25519-sha256
-  Ciphers aes128-gcm@openssh.com
   ProxyCommand /usr/bin/python3 -ISE {state}/dial.py {switch} %h %p
   ProxyUseFdpass yes
-  ControlMaster auto
-  ControlPath {state}/connections/%h-%p-%r
-  ControlPersist 60s
-  ServerAliveInterval 2
-  ServerAliveCountMax 3
 """
 
 
@@ -78,9 +76,18 @@ def answers(lab: Lab, host: Host) -> bool:
 
 
 def hang_up(lab: Lab, host: Host) -> None:
-    """Close ssh's kept connections to a host, which would hang after its end."""
-    for control in (lab.state / "connections").glob(f"{host.management_ip}-*"):
-        succeeds("ssh", "-O", "exit", "-o", f"ControlPath={control}", host.name)
+    """Close the kept connection of `lab/hosts ssh` to a host, which would hang after its end."""
+    _close(lab, f"{host.management_ip}-*")
+
+
+def hang_up_all(lab: Lab) -> None:
+    """Close all kept connections before the switch is removed. The inventories put those of Ansible here too."""
+    _close(lab, "*")
+
+
+def _close(lab: Lab, pattern: str) -> None:
+    for control in (lab.state / "connections").glob(pattern):
+        succeeds("ssh", "-O", "exit", "-o", f"ControlPath={control}", "lab")
         control.unlink(missing_ok=True)
 
 

@@ -118,6 +118,14 @@ class TestUpAndDown:
         assert on_host("h1", "sudo id -un; mountpoint -q /srv/data && echo mounted") == "root\nmounted"
         assert on_host("h1", "ls -d /var/log/journal") == "/var/log/journal"
 
+    def test_only_logins_by_name_share_a_connection(self, two_hosts: None) -> None:
+        def is_shared(host: str) -> bool:
+            command = ("ssh", "-G", "-F", STATE / "ssh_config", host)
+            return "controlmaster auto" in subprocess.check_output(command, text=True)
+
+        assert is_shared("h1")
+        assert not is_shared("10.76.0.11"), "Ansible must get the settings that it gets for a user's hosts"
+
     def test_down_leaves_nothing_but_the_root_file_system(self, two_hosts: None) -> None:
         good("down")
         assert not leftovers()
@@ -256,8 +264,8 @@ class TestMessages:
         assert (done.returncode, done.stdout, done.stderr) == (1, "", "lab: the lab is not up; run `lab/hosts up`\n")
 
     def test_an_unknown_host_is_answered_with_the_known_ones(self) -> None:
-        done = hosts("power-cut", "h9")
-        assert (done.returncode, done.stderr) == (1, "lab: there is no host 'h9'; there are h1, h2, h3, h4\n")
+        done = hosts("power-cut", "h13")
+        assert (done.returncode, done.stderr) == (1, "lab: there is no host 'h13'; there are h1 to h12\n")
 
     def test_hosts_do_not_become_another_release(self, two_hosts: None) -> None:
         done = hosts("up", "--suites", "sid")

@@ -1,0 +1,31 @@
+# Five voters and two readers, on the hosts that `lab/hosts up --hosts 7` starts on this machine.
+# For another lab, set LAB_PREFIX or LAB_STATE.
+all:
+  hosts:
+    h1: {ansible_host: 10.66.0.11, service_ip: 10.67.0.11}
+    h2: {ansible_host: 10.66.0.12, service_ip: 10.67.0.12}
+    h3: {ansible_host: 10.66.0.13, service_ip: 10.67.0.13}
+    h4: {ansible_host: 10.66.0.14, service_ip: 10.67.0.14}
+    h5: {ansible_host: 10.66.0.15, service_ip: 10.67.0.15}
+    h6: {ansible_host: 10.66.0.16, service_ip: 10.67.0.16}
+    h7: {ansible_host: 10.66.0.17, service_ip: 10.67.0.17}
+  children:
+    router:
+      hosts: {h1: {}}
+    masters:
+      hosts: {h1: {}, h2: {}, h3: {}, h4: {}, h5: {}}
+    readers:
+      hosts: {h6: {}, h7: {}}
+    slaves:
+      children: {masters: {}}
+  vars:
+    lab_prefix: "{{ lookup('env', 'LAB_PREFIX') | default('tinysns-lab', true) }}"
+    lab_state: "{{ lookup('env', 'LAB_STATE') | default('/var/lib/' ~ lab_prefix, true) }}"
+    pki_folder: "{{ lab_state }}/pki"  # in the lab's own folder, so that every checkout can deploy to it
+    power_off: "lab/hosts power-cut {{ inventory_hostname }}"  # for the power faults of sns-chaos
+    power_on: "lab/hosts boot {{ inventory_hostname }}"
+    chaos_cluster: any  # sns-chaos can inject faults into every cluster of this lab
+    ansible_ssh_common_args: "-F {{ lab_state }}/ssh_config"
+    ansible_control_path_dir: "{{ lab_state }}/connections"  # all labs have the same addresses
+    master_keep_entries: 1500
+    master_compact_every_entries: 2500
