@@ -17,6 +17,7 @@ from tinysns.client.backoff import turn_in_crowd
 from tinysns.client.shared_timelines import SharedTimelines
 from tinysns.client.watchdog import Watchdog
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
+from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
@@ -83,15 +84,16 @@ class Link:
             self.used_at = self._loop.time()
 
     @contextmanager
-    def timeline(self, request: TimelineRequest, idle_seconds: float | None) -> Iterator[TimelineCall]:
+    def timeline(self, request: TimelineRequest, idle_seconds: float | None, token: str = "") -> Iterator[TimelineCall]:
         """Open a timeline, and watch the master until the end of the block. SharedTimeline describes `idle_seconds`.
 
         A history gets a call of its own. It is read in one go, so gRPC's flow control should set its pace.
+        `token`: send it as metadata, which also needs a call of its own.
         """
-        shared = None if request.until_now else self.shared_timelines()
+        shared = None if request.until_now or token else self.shared_timelines()
         call: TimelineCall
         if shared is None or shared.unknown:
-            call = calls.timeline(self.channel)(request)
+            call = calls.timeline(self.channel)(request, metadata=bearer(token))
         else:
             call = shared.open(request, idle_seconds)
         self.timelines += 1

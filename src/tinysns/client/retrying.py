@@ -18,6 +18,7 @@ from tinysns.client.errors import CursorAhead, Definite
 from tinysns.client.links import Link
 from tinysns.client.masters import Masters
 from tinysns.client.waits import Waiting
+from tinysns.rpc.bearer import bearer
 from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime.tasks import cancelled_from_outside
 
@@ -92,6 +93,7 @@ async def read(
     method: Callable[[grpc.aio.Channel], grpc.aio.UnaryUnaryMultiCallable[Q, A]],
     request: Q,
     try_seconds: float,
+    token: str = "",
 ) -> A:
     """Return the first answer. This never gives up, so the caller must set a deadline.
 
@@ -101,7 +103,7 @@ async def read(
     while True:
         link = await masters.pick(tries.avoid)
         try:
-            return await answer_of(method(link.channel)(request), link, try_seconds)
+            return await answer_of(method(link.channel)(request, metadata=bearer(token)), link, try_seconds)
         except CALL_ERRORS as e:
             raise_if_final(e)
             await tries.failed(link, e)

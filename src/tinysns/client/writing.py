@@ -12,6 +12,7 @@ from tinysns.client.masters import Masters
 from tinysns.client.outbox import Item, Outbox
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command
+from tinysns.rpc.bearer import bearer
 from tinysns.wire.v1 import sns_pb2
 
 
@@ -20,9 +21,12 @@ class SessionStream:
 
     `try_seconds`: longest silence while writes are in flight.
     `rest_seconds`: longest idle time before the stream ends.
+    `token`: that of the session.
     """
 
-    def __init__(self, link: Link, outbox: Outbox, masters: Masters, try_seconds: float, rest_seconds: float) -> None:
+    def __init__(
+        self, link: Link, outbox: Outbox, masters: Masters, try_seconds: float, rest_seconds: float, token: str = ""
+    ) -> None:
         self.link = link
         self._rest_seconds = rest_seconds
         self._outbox, self._masters, self._try_seconds = outbox, masters, try_seconds
@@ -33,7 +37,7 @@ class SessionStream:
         self._waiting_since = self._loop.time()
         for item in chain(outbox.again(), outbox.first_time()):
             self._send(item)
-        self.call = calls.write(link.channel)()
+        self.call = calls.write(link.channel)(metadata=bearer(token))
         self._sending = self._loop.create_task(self._send_all(), name="send writes")
         self._watch_in(try_seconds)
         masters.add_listener(self._look_for_leader)

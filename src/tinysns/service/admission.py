@@ -13,19 +13,27 @@ from tinysns.storage.reader import Reader
 _BEARER = "Bearer "
 
 
-def proof_of(context: Context) -> bytes:
+def proof_of(context: Context, token: str = "") -> bytes:
     """Return the SHA-256 of the caller's token; empty if it sent none. Raise CallFailed if the token came without TLS,
-    because others could read it."""
+    because others could read it.
+
+    `token`: that of the request. It replaces the one in the call's metadata.
+    """
+    token = token or _token_in_metadata(context)
+    if token and not came_over_tls(context):
+        raise CallFailed(
+            grpc.StatusCode.PERMISSION_DENIED,
+            "TOKEN_WITHOUT_TLS",
+            "a token came without TLS, so others may have read it: get a new one (sns register), and use TLS",
+        )
+    return sha256(token.encode()).digest() if token else b""
+
+
+def _token_in_metadata(context: Context) -> str:
     for key, value in context.invocation_metadata() or ():
         if key == "authorization" and isinstance(value, str) and value.startswith(_BEARER):
-            if not came_over_tls(context):
-                raise CallFailed(
-                    grpc.StatusCode.PERMISSION_DENIED,
-                    "TOKEN_WITHOUT_TLS",
-                    "a token came without TLS, so others may have read it: get a new one (sns register), and use TLS",
-                )
-            return sha256(value.removeprefix(_BEARER).encode()).digest()
-    return b""
+            return value.removeprefix(_BEARER)
+    return ""
 
 
 async def admit(reads: Queries, user: str, proof: bytes) -> None:

@@ -79,8 +79,8 @@ class SnsService:
     async def timeline(self, raw: bytes, context: Context) -> None:
         async with errors_answered(context, definite=True):
             request = parse(sns_pb2.TimelineRequest, raw)
-            start = _start_of(request)
-            with self._timelines.timeline(request.user, proof_of(context), live=not request.until_now) as timeline:
+            start, proof = _start_of(request), proof_of(context, request.token)
+            with self._timelines.timeline(request.user, proof, live=not request.until_now) as timeline:
                 backlog = await timeline.open(start, context)
                 # The headers confirm that the timeline has its starting point: all later posts come after it.
                 await context.send_initial_metadata(())
