@@ -14,7 +14,7 @@ from grpc import ChannelConnectivity
 
 from tinysns.client import calls, timing
 from tinysns.client.backoff import turn_in_crowd
-from tinysns.client.shared_timelines import SharedTimelines
+from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
 from tinysns.client.watchdog import Watchdog
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc.bearer import bearer
@@ -54,6 +54,7 @@ class Link:
         self.has_worked = False
         """whether it was connected, and did not end in silence before any message"""
         self.timelines = 0  # number of open ones
+        self.movable = set[SharedTimeline]()  # those that may continue on another master
         self.calls = set[Cancellable]()  # all open ones, which `lose` cancels
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
@@ -84,11 +85,14 @@ class Link:
             self.used_at = self._loop.time()
 
     @contextmanager
-    def timeline(self, request: TimelineRequest, idle_seconds: float | None, token: str = "") -> Iterator[TimelineCall]:
+    def timeline(
+        self, request: TimelineRequest, idle_seconds: float | None, token: str = "", *, may_move: bool = True
+    ) -> Iterator[TimelineCall]:
         """Open a timeline, and watch the master until the end of the block. SharedTimeline describes `idle_seconds`.
 
         A history gets a call of its own. It is read in one go, so gRPC's flow control should set its pace.
         `token`: send it as metadata, which also needs a call of its own.
+        `may_move`: whether spreading.py may close it with OpenAgain.
         """
         shared = None if request.until_now or token else self.shared_timelines()
         call: TimelineCall
@@ -96,6 +100,8 @@ class Link:
             call = calls.timeline(self.channel)(request, metadata=bearer(token))
         else:
             call = shared.open(request, idle_seconds)
+            if may_move:
+                self.movable.add(call)
         self.timelines += 1
         self._watchdog.watch(True)
         try:
@@ -103,6 +109,7 @@ class Link:
                 yield call
         finally:
             self.timelines -= 1
+            self.movable -= {call}
             self._watchdog.watch(self.timelines > 0)
 
     def shared_timelines(self) -> SharedTimelines:

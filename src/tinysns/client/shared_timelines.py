@@ -20,8 +20,11 @@ MAX_UNREAD_BYTES = 256 * 1024
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
-class TooManyUnread(Exception):
-    """The timeline was closed because its reader is slow. Open it again from its cursor."""
+class OpenAgain(Exception):
+    """The timeline was closed because it is read slowly, or belongs on another master. Open it from its cursor."""
+
+
+TooManyUnread = OpenAgain
 
 
 class SharedTimelines:
@@ -134,9 +137,13 @@ class SharedTimeline:
             self._unread.append(posts)
             self._unread_bytes += len(posts)
         if self._unread_bytes > MAX_UNREAD_BYTES and len(self._unread) > 1:
-            self._stream.close(self._number)
-            self.end(TooManyUnread())
+            self.reopen()
         self._wake()
+
+    def reopen(self) -> None:
+        """Close the timeline. After the unread messages, its reader gets OpenAgain."""
+        self._stream.close(self._number)
+        self.end(OpenAgain())
 
     def end(self, error: BaseException) -> None:
         """End the timeline: after the unread messages, its reader gets this error."""

@@ -67,15 +67,17 @@ class LostPeer(_message.Message):
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class RouteRequest(_message.Message):
-    __slots__ = ("stay", "heartbeats")
+    __slots__ = ("stay", "heartbeats", "router")
     STAY_FIELD_NUMBER: _ClassVar[int]
     HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    ROUTER_FIELD_NUMBER: _ClassVar[int]
     stay: str
     heartbeats: bool
-    def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
+    router: str
+    def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ..., router: _Optional[str] = ...) -> None: ...
 
 class Route(_message.Message):
-    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms")
+    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers")
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -86,6 +88,7 @@ class Route(_message.Message):
     LOG_INDEX_FIELD_NUMBER: _ClassVar[int]
     CLIENTS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
+    READERS_FIELD_NUMBER: _ClassVar[int]
     primary: str
     backups: _containers.RepeatedScalarFieldContainer[str]
     leader: str
@@ -96,11 +99,14 @@ class Route(_message.Message):
     log_index: int
     clients: int
     heartbeat_ms: int
-    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
+    readers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class MastersRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("router",)
+    ROUTER_FIELD_NUMBER: _ClassVar[int]
+    router: str
+    def __init__(self, router: _Optional[str] = ...) -> None: ...
 
 class Masters(_message.Message):
     __slots__ = ("masters", "router_started_unix_ns", "router_pid", "router_name", "routers")
@@ -117,11 +123,13 @@ class Masters(_message.Message):
     def __init__(self, masters: _Optional[_Iterable[_Union[KnownMaster, _Mapping]]] = ..., router_started_unix_ns: _Optional[int] = ..., router_pid: _Optional[int] = ..., router_name: _Optional[str] = ..., routers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class KnownMaster(_message.Message):
-    __slots__ = ("address", "state", "connected")
+    __slots__ = ("address", "state", "connected", "reader")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     CONNECTED_FIELD_NUMBER: _ClassVar[int]
+    READER_FIELD_NUMBER: _ClassVar[int]
     address: str
     state: MasterState
     connected: bool
-    def __init__(self, address: _Optional[str] = ..., state: _Optional[_Union[MasterState, _Mapping]] = ..., connected: _Optional[bool] = ...) -> None: ...
+    reader: bool
+    def __init__(self, address: _Optional[str] = ..., state: _Optional[_Union[MasterState, _Mapping]] = ..., connected: _Optional[bool] = ..., reader: _Optional[bool] = ...) -> None: ...
