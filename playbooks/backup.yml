@@ -3,7 +3,7 @@
 # another folder, set backup_folder. The standby needs space for the copy in backup_room.
 # Release 0.1.0 cannot copy its data while it runs. Stop it, and the playbook saves the data folder of every master.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Back up the data
   hosts: router:masters
@@ -31,7 +31,7 @@
          | selectattr('stdout', 'eq', 'unsupported') | length > 0 and not backup_cluster.get('leader') }}
   tasks:
     - name: Read the status on every reachable host
-      ask:
+      tinysns.cluster.ask:
         command: |
           /usr/local/bin/sns backup --help >/dev/null 2>&1
           if [ $? = 2 ]; then echo unsupported; else /usr/local/bin/sns status --json; fi
@@ -41,7 +41,7 @@
 
     - name: Save the data folders of a release without `sns backup`
       ansible.builtin.include_role:
-        name: master
+        name: tinysns.cluster.master
         tasks_from: archive.yml
       when: backup_is_offline
 
@@ -65,7 +65,7 @@
       run_once: true
       block:
         - name: Check root access
-          check_root: {}
+          tinysns.cluster.check_root: {}
           become: true
 
         - name: Create a private folder on the standby
@@ -84,7 +84,7 @@
           changed_when: true
 
         - name: Download the backup
-          download:
+          tinysns.cluster.download:
             src: "{{ backup_remote.path }}/sns.db"
             dest: "{{ backup_folder | realpath }}/{{ backup_name }}"
           become: false

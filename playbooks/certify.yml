@@ -1,20 +1,3 @@
-# Takes one step of replacing all certificates (see scripts/make_certificates), and restarts all processes.
-# A part of rotate_certificates.yml.
-- name: Take one step of the certificate rotation
-  hosts: router:masters:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Create and install the certificates
-      ansible.builtin.import_role:
-        name: pki
-        rolespec_validate: false
-
-    - name: Mark the processes  # releases before 0.3.0 do not record their certificates
-      ansible.builtin.import_role:
-        name: cluster
-        tasks_from: mark_outdated.yml
-
-- name: Restart outdated processes
-  ansible.builtin.import_playbook: renew.yml
+# The path of release 0.2.0 for a part of other playbooks.
+- name: Run the part
+  ansible.builtin.import_playbook: parts/rotation_step.yml

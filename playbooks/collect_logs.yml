@@ -1,7 +1,7 @@
 # Collects the logs of all hosts in build/logs/. Each host has a file, and all.log has the lines of all hosts by time.
 # To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Collect the journals
   hosts: router:masters
@@ -12,7 +12,7 @@
     collect_logs_folder: "{{ playbook_dir }}/../build/logs"
   tasks:
     - name: Check root access
-      check_root: {}
+      tinysns.cluster.check_root: {}
 
     - name: Read the journal
       ansible.builtin.command:

@@ -1,20 +1,3 @@
-# Checks that the service is installed on all hosts. A part of playbooks that need it.
-- name: Check that the service is deployed
-  hosts: router:masters
-  gather_facts: false
-  tasks:
-    - name: Check root access
-      check_root: {}
-      become: true
-
-    - name: Look for the command sns
-      ask:
-        command: test -e /usr/local/bin/sns
-      register: deployed_sns
-      failed_when: false
-
-    - name: Require the command sns
-      ansible.builtin.assert:
-        that: deployed_sns.rc == 0
-        fail_msg: "Nothing is deployed on {{ inventory_hostname }} yet: run ansible-playbook deploy.yml"
-        quiet: true
+# The path of release 0.2.0 for a part of other playbooks.
+- name: Run the part
+  ansible.builtin.import_playbook: parts/require_deployed.yml

@@ -2,7 +2,7 @@
 # It also removes the certificate authority from this machine, unless you use --limit or a host is down.
 # A certificate authority that another inventory may use stays. So does every folder without a marker of the service.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Check the settings
   hosts: localhost:all  # matches a host with any inventory and --limit
@@ -11,13 +11,13 @@
   tasks:
     - name: Check the folders in the settings
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: check.yml
       vars:
         cluster_purpose: destroy
 
 - name: Lock the service
-  ansible.builtin.import_playbook: lock.yml
+  ansible.builtin.import_playbook: parts/take_lock.yml
 
 - name: Remove the service
   hosts: router:masters
@@ -36,16 +36,16 @@
       run_once: true
 
     - name: Check root access
-      check_root: {}
+      tinysns.cluster.check_root: {}
 
     - name: Check the folders and remove the service
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: remove.yml
 
     - name: Remove the CA with the last host
       ansible.builtin.import_role:
-        name: pki
+        name: tinysns.cluster.pki
         tasks_from: remove.yml
       when: ansible_limit is not defined and destroy_left | length == 0
 

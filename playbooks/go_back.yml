@@ -1,35 +1,3 @@
-# Restores the release and settings from before the last upgrade. A part of rollback.yml and upgrade.yml.
-- name: Return to the previous release
-  hosts: router:masters:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Restore the saved files
-      ansible.builtin.import_role:
-        name: release
-        tasks_from: put_back.yml
-
-    - name: Reload the restored units
-      run_units: {}
-
-    # Releases before 0.3.0 do not record their settings. After a finished upgrade, all processes have the newer ones.
-    - name: Mark the processes
-      ansible.builtin.import_role:
-        name: cluster
-        tasks_from: mark_outdated.yml
-      when: cluster_seen.upgrading == '' and groups['upgrade_failed'] is not defined
-
-- name: Restart outdated processes
-  ansible.builtin.import_playbook: renew.yml
-
-- name: Finish the rollback
-  hosts: router:masters:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Mark the upgrade as finished
-      ansible.builtin.import_role:
-        name: release
-        tasks_from: kept.yml
+# The path of release 0.2.0 for a part of other playbooks.
+- name: Run the part
+  ansible.builtin.import_playbook: parts/restore_previous_release.yml

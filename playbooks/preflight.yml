@@ -1,6 +1,6 @@
 # Checks the inventory, the settings and the hosts, and changes nothing.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Check the inventory and the settings
   hosts: localhost:all  # matches a host with any inventory and --limit
@@ -9,11 +9,11 @@
   tasks:
     - name: Check the inventory
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: inventory.yml
 
 - name: Lock the service
-  ansible.builtin.import_playbook: lock.yml
+  ansible.builtin.import_playbook: parts/take_lock.yml
 
 - name: Check the hosts  # adds reachable hosts to the group `taking_part`
   hosts: router:masters
@@ -23,10 +23,10 @@
   tasks:
     - name: Inspect and check the hosts
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: hosts.yml
 
     - name: Check the TLS settings and the CA
       ansible.builtin.import_role:
-        name: pki
+        name: tinysns.cluster.pki
         tasks_from: preflight.yml

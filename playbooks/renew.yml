@@ -1,32 +1,3 @@
-# Restarts outdated processes, and installs nothing.
-# A part of restart.yml, certify.yml and go_back.yml. preflight.yml must have run.
-- name: Find outdated slaves and masters
-  hosts: slaves:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Start the slave and compare it with its files
-      ansible.builtin.import_role:
-        name: slave
-        tasks_from: service.yml
-
-- name: Check whether the router is outdated
-  hosts: router:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Start the router and compare it with its files
-      ansible.builtin.import_role:
-        name: router
-        tasks_from: service.yml
-
-- name: Restart outdated processes
-  ansible.builtin.import_playbook: refresh.yml
-
-- name: Verify
-  ansible.builtin.import_playbook: verify.yml
-
-- name: Check what the processes run
-  ansible.builtin.import_playbook: current.yml
+# The path of release 0.2.0 for a part of other playbooks.
+- name: Run the part
+  ansible.builtin.import_playbook: parts/start_and_verify.yml

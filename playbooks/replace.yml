@@ -2,7 +2,7 @@
 #   ansible-playbook playbooks/replace.yml -e replace_host=h3
 # If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Check replace_host
   hosts: localhost:all
@@ -36,7 +36,7 @@
       run_once: true
 
 - name: Build
-  ansible.builtin.import_playbook: build.yml
+  ansible.builtin.import_playbook: parts/build_releases.yml
 
 - name: Remove the lost member
   hosts: router:masters:&taking_part
@@ -46,7 +46,7 @@
   tasks:
     - name: Check and remove the member
       ansible.builtin.import_role:
-        name: master
+        name: tinysns.cluster.master
         tasks_from: dismiss.yml
 
 - name: Set up the host with a new node id
@@ -57,29 +57,29 @@
   tasks:
     - name: Prepare the host
       ansible.builtin.import_role:
-        name: base
+        name: tinysns.cluster.base
 
     - name: Install the release
       ansible.builtin.import_role:
-        name: release
+        name: tinysns.cluster.release
 
     - name: Install the certificates
       ansible.builtin.import_role:
-        name: pki
+        name: tinysns.cluster.pki
 
     - name: Configure the master
       ansible.builtin.import_role:
-        name: master
+        name: tinysns.cluster.master
         tasks_from: configure.yml
 
     - name: Create the data of the new member
       ansible.builtin.import_role:
-        name: master
+        name: tinysns.cluster.master
         tasks_from: join.yml
 
     - name: Configure and start the slave
       ansible.builtin.import_role:
-        name: slave
+        name: tinysns.cluster.slave
 
 - name: Add the new member
   hosts: router:masters:&taking_part
@@ -89,20 +89,20 @@
   tasks:
     - name: Copy the data and promote the member
       ansible.builtin.import_role:
-        name: master
+        name: tinysns.cluster.master
         tasks_from: admit.yml
 
 - name: Install
-  ansible.builtin.import_playbook: install.yml
+  ansible.builtin.import_playbook: parts/install.yml
 
 - name: Restart outdated processes
-  ansible.builtin.import_playbook: refresh.yml
+  ansible.builtin.import_playbook: parts/restart_outdated.yml
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
 - name: Check what the processes run
-  ansible.builtin.import_playbook: current.yml
+  ansible.builtin.import_playbook: parts/check_processes.yml
 
 - name: Clean up
-  ansible.builtin.import_playbook: tidy.yml
+  ansible.builtin.import_playbook: parts/clean_up.yml

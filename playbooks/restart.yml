@@ -4,7 +4,7 @@
   ansible.builtin.import_playbook: preflight.yml
 
 - name: Check that the service is deployed
-  ansible.builtin.import_playbook: deployed.yml
+  ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Mark all processes as outdated
   hosts: router:slaves:&taking_part
@@ -14,15 +14,15 @@
   tasks:
     - name: Mark the processes
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: mark_outdated.yml
 
 - name: Restart outdated processes
-  ansible.builtin.import_playbook: renew.yml
+  ansible.builtin.import_playbook: parts/start_and_verify.yml
 
 - name: Finish the restart
   hosts: router:&taking_part
-  vars_files: roles/slave/vars/main.yml
+  vars_files: ../roles/slave/vars/main.yml
   gather_facts: false
   tasks:
     - name: Show the result

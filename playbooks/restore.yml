@@ -2,13 +2,13 @@
 # Run deploy.yml on the hosts first. If they hold a cluster with users, confirm with -e restore_replaces=CLUSTER_ID. The
 # old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Lock the service
-  ansible.builtin.import_playbook: lock.yml
+  ansible.builtin.import_playbook: parts/take_lock.yml
 
 - name: Check that the service is deployed
-  ansible.builtin.import_playbook: deployed.yml
+  ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Check and prepare the restore
   hosts: masters
@@ -68,7 +68,7 @@
       run_once: true
 
     - name: Inspect the data of each host
-      ask:
+      tinysns.cluster.ask:
         command: /usr/local/bin/sns restore look
       become: true
       register: restore_look

@@ -3,7 +3,7 @@
   ansible.builtin.import_playbook: preflight.yml
 
 - name: Roll back
-  ansible.builtin.import_playbook: go_back.yml
+  ansible.builtin.import_playbook: parts/restore_previous_release.yml
 
 - name: Report the rollback
   hosts: router

@@ -26,16 +26,16 @@
   ansible.builtin.import_playbook: verify.yml
 
 - name: Trust a new CA beside the old one
-  ansible.builtin.import_playbook: certify.yml
+  ansible.builtin.import_playbook: parts/rotation_step.yml
   vars: {pki_step: introduce}
 
 - name: Switch to certificates of the new CA
-  ansible.builtin.import_playbook: certify.yml
+  ansible.builtin.import_playbook: parts/rotation_step.yml
   vars: {pki_step: change}
   when: rotate_until | default('') != 'introduce'
 
 - name: Stop trusting the old CA
-  ansible.builtin.import_playbook: certify.yml
+  ansible.builtin.import_playbook: parts/rotation_step.yml
   vars: {pki_step: retire}
   when: rotate_until | default('') != 'introduce'
 

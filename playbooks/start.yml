@@ -1,13 +1,13 @@
 # Starts stopped processes with the installed settings, and waits until the service answers.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Lock the service
-  ansible.builtin.import_playbook: lock.yml
+  ansible.builtin.import_playbook: parts/take_lock.yml
   when: restore_from is not defined  # restore.yml has the lock already
 
 - name: Check that the service is deployed
-  ansible.builtin.import_playbook: deployed.yml
+  ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Start slaves and masters
   hosts: slaves
@@ -15,7 +15,7 @@
   become: true
   tasks:
     - name: Start the slave, which starts its master
-      run_units:
+      tinysns.cluster.run_units:
         units: [tinysns-slave]
         state: started
 
@@ -25,7 +25,7 @@
   become: true
   tasks:
     - name: Start the router
-      run_units:
+      tinysns.cluster.run_units:
         units: [tinysns-router]
         state: started
 

@@ -1,6 +1,6 @@
 # Shows the status of all processes, from the first host that answers.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Show the status
   hosts: router:masters
@@ -16,7 +16,7 @@
       {{ status_answers | map(attribute='stderr') | select | reject('search', 'sns: not found') | first | default('') }}
   tasks:
     - name: Run sns status
-      ask:
+      tinysns.cluster.ask:
         command: /usr/local/bin/sns status
       register: status
       failed_when: false

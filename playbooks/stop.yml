@@ -1,13 +1,13 @@
 # Stops all processes. Data and settings stay. The masters and slaves stop first, and then the router.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Lock the service
-  ansible.builtin.import_playbook: lock.yml
+  ansible.builtin.import_playbook: parts/take_lock.yml
   when: restore_from is not defined  # restore.yml has the lock already
 
 - name: Check that the service is deployed
-  ansible.builtin.import_playbook: deployed.yml
+  ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Stop slaves and masters
   hosts: slaves
@@ -15,7 +15,7 @@
   become: true
   tasks:
     - name: Stop the slave, which stops its master first
-      run_units:
+      tinysns.cluster.run_units:
         units: [tinysns-slave]
         state: stopped
 
@@ -25,7 +25,7 @@
   become: true
   tasks:
     - name: Stop the router
-      run_units:
+      tinysns.cluster.run_units:
         units: [tinysns-router]
         state: stopped
 

@@ -21,7 +21,7 @@
       run_once: true
 
 - name: Build
-  ansible.builtin.import_playbook: build.yml
+  ansible.builtin.import_playbook: parts/build_releases.yml
 
 - name: Check that the cluster is healthy
   ansible.builtin.import_playbook: verify.yml
@@ -34,11 +34,11 @@
   tasks:
     - name: Save its files for rollback.yml
       ansible.builtin.import_role:
-        name: release
+        name: tinysns.cluster.release
         tasks_from: keep.yml
 
 - name: Install
-  ansible.builtin.import_playbook: install.yml
+  ansible.builtin.import_playbook: parts/install.yml
 
 - name: Start the probe client and upgrade the router
   hosts: router:&taking_part
@@ -48,7 +48,7 @@
     - name: Upgrade the router, or abort
       block:
         - name: Stop the probe client of an interrupted upgrade
-          run_units:
+          tinysns.cluster.run_units:
             units: [tinysns-probe]
             state: stopped
           failed_when: false  # it may not exist
@@ -69,12 +69,12 @@
 
         - name: Refresh the router
           ansible.builtin.import_role:
-            name: router
+            name: tinysns.cluster.router
             tasks_from: refresh.yml
       rescue:
         - name: Abort the upgrade
           ansible.builtin.import_role:
-            name: release
+            name: tinysns.cluster.release
             tasks_from: give_up.yml
 
 - name: Find the leader
@@ -85,12 +85,12 @@
   tasks:
     - name: Inspect the masters
       ansible.builtin.import_role:
-        name: slave
+        name: tinysns.cluster.slave
         tasks_from: revive.yml
 
 - name: Upgrade the masters, the leader last
   hosts: "{{ slave_turns }}"
-  vars_files: roles/slave/vars/main.yml
+  vars_files: ../roles/slave/vars/main.yml
   gather_facts: false
   become: true
   serial: 1
@@ -100,11 +100,11 @@
       block:
         - name: Refresh the slave
           ansible.builtin.import_role:
-            name: slave
+            name: tinysns.cluster.slave
             tasks_from: refresh.yml
 
         - name: Read the result of the probe client
-          ask:
+          tinysns.cluster.ask:
             command: cat /run/tinysns-probe.json
           delegate_to: "{{ groups['router'] | first }}"
           register: upgrade_seen
@@ -121,18 +121,18 @@
       rescue:
         - name: Abort the upgrade
           ansible.builtin.import_role:
-            name: release
+            name: tinysns.cluster.release
             tasks_from: give_up.yml
 
 - name: Roll back after a failure
-  ansible.builtin.import_playbook: go_back.yml
+  ansible.builtin.import_playbook: parts/restore_previous_release.yml
   when: groups['upgrade_failed'] is defined
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml
 
 - name: Check what the processes run
-  ansible.builtin.import_playbook: current.yml
+  ansible.builtin.import_playbook: parts/check_processes.yml
 
 - name: Finish the upgrade
   hosts: router:masters:&taking_part
@@ -144,11 +144,11 @@
   tasks:
     - name: Mark the upgrade as finished
       ansible.builtin.import_role:
-        name: release
+        name: tinysns.cluster.release
         tasks_from: kept.yml
 
     - name: Read the final result of the probe client
-      ask:
+      tinysns.cluster.ask:
         command: cat /run/tinysns-probe.json
       delegate_to: "{{ groups['router'] | first }}"
       run_once: true

@@ -1,6 +1,6 @@
 # Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
 - name: Check how Ansible was started
-  ansible.builtin.import_playbook: invocation.yml
+  ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Verify the service
   hosts: router:masters
@@ -27,7 +27,7 @@
       was stopped, playbooks/start.yml starts it. {{ verify_status.stderr }}
   tasks:
     - name: Check root access
-      check_root: {}
+      tinysns.cluster.check_root: {}
       when: inventory_hostname == verify_asker and cluster_root is not defined  # preflight.yml has checked it
 
     - name: Wait for a healthy cluster, or show the journals
@@ -35,7 +35,7 @@
       when: not ansible_check_mode and inventory_hostname == verify_asker
       block:
         - name: Wait until all processes are healthy
-          ask:
+          tinysns.cluster.ask:
             command: /usr/local/bin/sns status --json
           register: verify_status
           failed_when: not (verify_all_healthy or verify_rest_healthy)
@@ -48,7 +48,7 @@
             msg: "{{ verify_found.leader }} leads, and {{ verify_serving | join(', ') }} serve"
       rescue:
         - name: Read the journals
-          ask:
+          tinysns.cluster.ask:
             command: journalctl --unit=tinysns-* --lines=25 --no-pager --output=short
           loop: "{{ (groups['router'] + groups['masters']) | unique }}"
           delegate_to: "{{ item }}"

@@ -10,7 +10,7 @@ import yaml
 from tests import certificates
 from tests.ansible.playbook import REPOSITORY, play
 
-CaOwner = runpy.run_path(str(REPOSITORY / "roles/pki/action_plugins/ca_folder.py"))["CaOwner"]
+CaOwner = runpy.run_path(str(REPOSITORY / "plugins/action/ca_folder.py"))["CaOwner"]
 
 
 def trusted(folder: Path) -> list[str]:

@@ -1,5 +1,5 @@
 - name: Write the folders, the client configuration and the login message
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - {path: "{{ tinysns_config }}", mode: "0755"}
       - {path: "{{ tinysns_data }}", owner: "{{ tinysns_user }}", group: "{{ tinysns_user }}", mode: "0750"}

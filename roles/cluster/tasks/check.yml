@@ -1,8 +1,8 @@
 # Runs scripts/preflight on the control machine, which prints one sentence for each problem.
 - name: Run the preflight checks
-  ask:
+  tinysns.cluster.ask:
     command: >-
-      cd {{ (role_path ~ '/../../scripts') | quote }} &&
+      cd {{ (role_path | realpath ~ '/../../scripts') | quote }} &&
       {{ ansible_playbook_python | quote }} -m preflight {{ cluster_purpose | default('deploy') }}
     input: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
   register: cluster_check

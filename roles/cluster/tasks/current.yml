@@ -1,5 +1,5 @@
 - name: Read the release and the files of each process
-  ask:
+  tinysns.cluster.ask:
     command: "{{ tinysns_python }} -I - compare {{ cluster_units }}"
     input: "{{ cluster_outdated_program }}"
   register: cluster_compared

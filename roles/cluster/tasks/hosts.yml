@@ -1,6 +1,6 @@
 # Checks the hosts, and changes nothing there. One shell command collects everything, and needs no Python on the host.
 - name: Check root access
-  check_root: {}
+  tinysns.cluster.check_root: {}
   register: cluster_root
   ignore_unreachable: true
   any_errors_fatal: false  # a later task reports unreachable hosts

@@ -11,13 +11,13 @@
     cluster_purpose: destroy
 
 - name: List the installed units
-  ask:
+  tinysns.cluster.ask:
     command: cd /etc/systemd/system && ls -d tinysns-*.service
   register: cluster_installed
   failed_when: false  # there may be none
 
 - name: Stop and disable the units
-  run_units:
+  tinysns.cluster.run_units:
     units: "{{ cluster_installed.stdout_lines }}"
     state: stopped
     enabled: false
@@ -25,7 +25,7 @@
 
 # Before the data: to preflight, a unit without data means a disk that is not mounted.
 - name: Remove the units and the commands
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - {path: /etc/systemd/system/tinysns-slave.service, gone: true}
       - {path: /etc/systemd/system/tinysns-router.service, gone: true}
@@ -36,7 +36,7 @@
       - {path: /usr/local/share/bash-completion/completions/sns, gone: true}
 
 - name: Reload systemd
-  run_units: {}
+  tinysns.cluster.run_units: {}
   when: cluster_installed.stdout != ''
 
 - name: Remove the data, the settings and the releases

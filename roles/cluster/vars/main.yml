@@ -1,5 +1,5 @@
 # Computed from the settings and the inventory. Do not set these.
-release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # playbooks/build.yml sets release_built
+release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # playbooks/parts/build_releases.yml sets release_built
 
 # Programs that tasks run on the hosts.
 cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"

@@ -1,11 +1,11 @@
 # Part of playbooks/backup.yml: saves the data folder of every master. The folders are consistent only if all masters
 # are stopped.
 - name: Check root access
-  check_root: {}
+  tinysns.cluster.check_root: {}
   become: true
 
 - name: Check whether the master runs
-  ask:
+  tinysns.cluster.ask:
     command: systemctl is-active tinysns-slave
   register: master_unit
   failed_when: false
@@ -45,7 +45,7 @@
       changed_when: true
 
     - name: Download the archive
-      download:
+      tinysns.cluster.download:
         src: "{{ master_room.path }}/data.tar.gz"
         dest: "{{ master_archives }}/{{ inventory_hostname }}.tar.gz"
       become: false

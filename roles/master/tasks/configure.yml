@@ -1,5 +1,5 @@
 - name: Write master.toml and the command sns-sql
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - path: "{{ tinysns_config }}/master.toml"
         content: "{{ lookup('ansible.builtin.template', 'master.toml.j2') }}"

@@ -1,6 +1,6 @@
 # Part of playbooks/replace.yml: removes a member that has lost its data. All other masters must serve.
 - name: List the members
-  ask:
+  tinysns.cluster.ask:
     command: /usr/local/bin/sns members --json
   register: master_members
   failed_when: false
@@ -40,7 +40,7 @@
 
 - name: Choose an unused node id
   ansible.builtin.import_role:
-    name: cluster
+    name: tinysns.cluster.cluster
     tasks_from: renumber.yml
   vars:
     cluster_node: "{{ master_new_node if master_is_lost else master_node }}"

@@ -4,7 +4,7 @@
     pki_state: "{{ 'exclusive' if pki_step is defined else 'claimed' }}"
 
 - name: Create missing certificates
-  ask:
+  tinysns.cluster.ask:
     command: "{{ (pki_command + pki_stepwise + [pki_ca.path] + pki_names) | map('quote') | join(' ') }}"
   register: pki_make
   changed_when: (pki_make.stdout | from_json).made | length > 0

@@ -18,6 +18,6 @@
 
 - name: Check that the hosts trust that CA
   ansible.builtin.import_role:
-    name: cluster
+    name: tinysns.cluster.cluster
     tasks_from: check.yml
   when: tinysns_mutual_tls | bool

@@ -1,2 +1,2 @@
 dependencies:
-  - role: cluster
+  - role: tinysns.cluster.cluster

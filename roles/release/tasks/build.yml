@@ -1,8 +1,8 @@
 # Builds one release for each Python version and machine type of the hosts, on the control machine.
 - name: Build the releases
-  ask:
+  tinysns.cluster.ask:
     command: >-
-      {{ ansible_playbook_python | quote }} {{ (role_path ~ '/../../scripts/build_release') | quote }}
+      {{ ansible_playbook_python | quote }} {{ (role_path | realpath ~ '/../../scripts/build_release') | quote }}
       --python={{ item[0] | quote }} --machine={{ item[1] | quote }}
   loop: "{{ release_pythons | zip(release_machines) | unique }}"
   loop_control:

@@ -1,5 +1,5 @@
 - name: Unpack the release
-  unpack:
+  tinysns.cluster.unpack:
     archive: "{{ release_archive }}"
     into: "{{ release_root }}"
   when:
@@ -19,7 +19,7 @@
     - not ansible_check_mode
 
 - name: Install the command sns and its bash completion
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - {path: /usr/local/bin/sns, content: "{{ lookup('ansible.builtin.template', 'sns.j2') }}", mode: "0755"}
       - path: /usr/local/share/bash-completion/completions/sns

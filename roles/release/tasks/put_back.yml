@@ -1,7 +1,7 @@
 # Restores the files that keep.yml has saved. refresh.yml then restarts the processes that have loaded other ones.
 # The members must be unchanged: a master does not start with an old node id or at an old address.
 - name: Look for a compatible previous release
-  ask:
+  tinysns.cluster.ask:
     command: |
       cd {{ tinysns_config }} || exit
       members() { sed -n 's/^ *{ name = \(.*\), slave = .*/\1/p' | sort -u; }

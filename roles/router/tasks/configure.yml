@@ -1,5 +1,5 @@
 - name: Write the settings and the unit of the router
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - path: "{{ tinysns_config }}/router.toml"
         content: "{{ lookup('ansible.builtin.template', 'router.toml.j2') }}"

@@ -1,4 +1,4 @@
-# playbooks/refresh.yml runs refresh.yml after all hosts are installed.
+# playbooks/parts/restart_outdated.yml runs refresh.yml after all hosts are installed.
 - name: Configure
   ansible.builtin.import_tasks: configure.yml
 

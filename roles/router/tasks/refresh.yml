@@ -1,5 +1,5 @@
 - name: Restart the router  # cuts off its course clients; returns when the router is ready
-  run_units:
+  tinysns.cluster.run_units:
     units: [tinysns-router]
     state: restarted
   when: router_compared.stdout is search('outdated:')

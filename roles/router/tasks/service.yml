@@ -1,12 +1,12 @@
 # Asks the host. A handler would be lost if a deploy was interrupted between a file and its restart.
 - name: Compare the router with the installed files
-  ask:
+  tinysns.cluster.ask:
     command: "{{ tinysns_python }} -I - compare tinysns-router"
     input: "{{ cluster_outdated_program }}"
   register: router_compared
 
 - name: Enable and start the router  # also reloads a changed unit
-  run_units:
+  tinysns.cluster.run_units:
     units: [tinysns-router]
     enabled: true
     state: started

@@ -1,5 +1,5 @@
 - name: Write slave.toml and the unit
-  put_files:
+  tinysns.cluster.put_files:
     files:
       - path: "{{ tinysns_config }}/slave.toml"
         content: "{{ lookup('ansible.builtin.template', 'slave.toml.j2') }}"

@@ -2,7 +2,7 @@
   when: not ansible_check_mode
   block:
     - name: Wait until the other masters serve
-      ask:
+      tinysns.cluster.ask:
         command: /usr/local/bin/sns status --json
       register: slave_status
       failed_when: slave_others_absent | length > 0
@@ -25,7 +25,7 @@
       when: not slave_leaderless
 
 - name: Restart the slave and its master  # a leader hands over leadership first
-  run_units:
+  tinysns.cluster.run_units:
     units: [tinysns-slave]
     state: restarted
 

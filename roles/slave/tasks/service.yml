@@ -2,7 +2,7 @@
   ansible.builtin.import_tasks: compare.yml
 
 - name: Enable and start the slave  # also reloads a changed unit
-  run_units:
+  tinysns.cluster.run_units:
     units: [tinysns-slave]
     enabled: true
     state: started

@@ -1,7 +1,7 @@
 - name: Wait for the master, or show its journal
   block:
     - name: Wait until the master serves and has caught up
-      ask:
+      tinysns.cluster.ask:
         command: /usr/local/bin/sns status --json
       register: slave_status
       failed_when: not slave_own.serving or slave_newest | int - slave_own.applied_index > slave_near_entries | int
@@ -10,7 +10,7 @@
       delay: 1
   rescue:
     - name: Read the journal
-      ask:
+      tinysns.cluster.ask:
         command: journalctl --unit=tinysns-slave --lines=40 --no-pager --output=short
       register: slave_journal
 

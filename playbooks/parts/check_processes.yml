@@ -8,6 +8,6 @@
   tasks:
     - name: Compare the processes with the installed files
       ansible.builtin.import_role:
-        name: cluster
+        name: tinysns.cluster.cluster
         tasks_from: current.yml
       when: not ansible_check_mode

@@ -19,7 +19,7 @@ class CallbackModule(CallbackBase):
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
-    CALLBACK_NAME = "durations"
+    CALLBACK_NAME = "tinysns.cluster.durations"
     CALLBACK_NEEDS_ENABLED = True
 
     def __init__(self) -> None:

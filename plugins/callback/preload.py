@@ -17,7 +17,7 @@ _FILTERS = ("bool", "default", "first", "from_json", "join", "length", "map", "s
 class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
-    CALLBACK_NAME = "preload"
+    CALLBACK_NAME = "tinysns.cluster.preload"
 
     def v2_playbook_on_start(self, playbook: Any) -> None:
         for name in _LOOKUPS:

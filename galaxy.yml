@@ -1,0 +1,36 @@
+namespace: tinysns
+name: cluster
+version: 0.3.0-dev0
+description: Deploys and operates Tiny SNS, a small social network service that is replicated with Raft
+readme: README.md
+authors: [The Tiny SNS authors]
+license_file: LICENSE
+tags: [application, infrastructure, linux]
+# Hosts get the service from a release file, so the collection has only the sources that the control machine reads.
+build_ignore:
+  - .*
+  - "*.cfg"
+  - "*.in"
+  - "*.toml"
+  - "*.lock"
+  - Makefile
+  - backups
+  - build
+  - chaos
+  - collections
+  - dist
+  - examples
+  - inventory
+  - lab
+  - monitoring
+  - native
+  - pki
+  - playbooks/collections
+  - proto
+  - requirements
+  - tests
+  - src/[!t]*
+  - src/*.egg-info
+  - src/tinysns/[!_ls]*  # keeps the version,
+  - src/tinysns/local/[!a]*  # the code that creates certificates,
+  - src/tinysns/s[!t]*  # and the schema

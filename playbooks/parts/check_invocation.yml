@@ -1,0 +1,39 @@
+# Refuses a run that would do nothing or fail halfway. It connects to no host. A part of every playbook that you run.
+- name: Check how Ansible was started
+  # With --limit and no inventory, not even localhost matches, and no task could report the problem.
+  hosts: "{{ 'localhost:all' if groups['all'] or ansible_limit is not defined else undef(invocation_no_cluster) }}"
+  gather_facts: false
+  any_errors_fatal: true
+  strategy: linear
+  vars:
+    invocation_oldest_ansible: "2.19"
+    invocation_no_cluster: >-
+      There is no cluster in this inventory: give yours with -i (see inventory/four-hosts.example.yml).
+      Ansible reads ansible.cfg only in the current folder, and only if that folder is not world-writable.
+    invocation_strategy: "{{ lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
+    invocation_problem: >-
+      {% if ansible_version.full is version(invocation_oldest_ansible, '<') -%}
+      This is ansible-core {{ ansible_version.full }}, and the playbooks need {{ invocation_oldest_ansible }} or newer:
+      run `make setup`, then `export PATH={{ playbook_dir | dirname | dirname }}/.venv/bin:$PATH`.
+      {%- elif not groups.get('router') and not groups.get('masters') -%}
+      {{ invocation_no_cluster }}
+      {%- elif not ansible_play_hosts_all | intersect(groups.get('router', []) + groups.get('masters', [])) -%}
+      --limit {{ ansible_limit }} selects no host of the cluster: name one of its hosts, or leave it out.
+      {%- elif invocation_strategy is search('free|host_pinned') -%}
+      The strategy is {{ invocation_strategy }}, and hosts must take each step together: set ANSIBLE_STRATEGY=linear.
+      {%- endif %}
+  tasks:
+    - name: Check the version of Ansible, the inventory and the strategy
+      ansible.builtin.assert:
+        that: not invocation_problem
+        fail_msg: "{{ invocation_problem | default('ok', true) }}"
+        quiet: true
+      register: invocation_checked
+      run_once: true
+
+    - name: Refuse tags that skip all tasks
+      ansible.builtin.fail:
+        msg: "These playbooks have no tags, so nothing would run: leave out --tags and --skip-tags."
+      when: invocation_checked is not defined
+      run_once: true
+      tags: always

@@ -1,0 +1,33 @@
+# Removes old releases, and lists the hosts that were skipped. The last part of deploy.yml and replace.yml.
+- name: Clean up
+  hosts: router:masters:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Remove old releases
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: prune.yml
+
+    # On all hosts or on none. Otherwise, the next rollback would give them different releases.
+    - name: Mark an interrupted upgrade as finished
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: kept.yml
+      when: cluster_seen.upgrading != '' and ansible_limit is not defined and groups['left_out'] is not defined
+
+    - name: Show the result
+      ansible.builtin.debug:
+        msg: "{{ [tidy_clients, tidy_ca, tidy_next, tidy_left_out if 'left_out' in groups else ''] | select }}"
+      run_once: true
+      vars:
+        tidy_ports: >-
+          {{ ([router_port] if tinysns_plaintext | bool else [])
+          + ([router_tls_port ~ ' (TLS)'] if tinysns_mutual_tls | bool else []) }}
+        tidy_clients: >-
+          clients    connect to port {{ tidy_ports | join(' or ') }} of any of
+          {{ tinysns_routers | map('split', ':') | map('first') | join(', ') }}
+        tidy_ca: "{{ 'CA         ' ~ pki_ca.path ~ ': keep a copy of this folder' if pki_ca.path is defined else '' }}"
+        tidy_next: "next       `sns status` and `sns why` on any host; see docs/operations.md"
+        tidy_left_out: "left out   {{ groups['left_out'] | default([]) | join(', ') }}: deploy again when they are back"

@@ -1,0 +1,37 @@
+# Restarts outdated processes: those that run another release or other files than the installed ones.
+# Each master must serve before the next one restarts.
+# A part of deploy.yml and replace.yml, after install.yml, and of renew.yml.
+- name: Restart the router if it is outdated
+  hosts: router:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Refresh the router
+      ansible.builtin.import_role:
+        name: tinysns.cluster.router
+        tasks_from: refresh.yml
+
+- name: Restart outdated masters that do not serve
+  hosts: slaves:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Revive the slave
+      ansible.builtin.import_role:
+        name: tinysns.cluster.slave
+        tasks_from: revive.yml
+
+- name: Restart outdated masters one at a time
+  hosts: "{{ slave_turns }}"
+  vars_files: ../../roles/slave/vars/main.yml
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  serial: 1
+  tasks:
+    - name: Refresh the slave
+      ansible.builtin.import_role:
+        name: tinysns.cluster.slave
+        tasks_from: refresh.yml

@@ -1,0 +1,32 @@
+# Restarts outdated processes, and installs nothing.
+# A part of restart.yml, certify.yml and go_back.yml. preflight.yml must have run.
+- name: Find outdated slaves and masters
+  hosts: slaves:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Start the slave and compare it with its files
+      ansible.builtin.import_role:
+        name: tinysns.cluster.slave
+        tasks_from: service.yml
+
+- name: Check whether the router is outdated
+  hosts: router:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Start the router and compare it with its files
+      ansible.builtin.import_role:
+        name: tinysns.cluster.router
+        tasks_from: service.yml
+
+- name: Restart outdated processes
+  ansible.builtin.import_playbook: restart_outdated.yml
+
+- name: Verify
+  ansible.builtin.import_playbook: ../verify.yml
+
+- name: Check what the processes run
+  ansible.builtin.import_playbook: check_processes.yml
