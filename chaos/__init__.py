@@ -15,3 +15,5 @@ The checks have a model of correct behaviour of their own, so that a bug in the 
     checks/        histories in, verdict out; no IO
     report/        verdict in, files out
 """
+
+import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC

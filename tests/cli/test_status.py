@@ -38,17 +38,19 @@ def test_dead_processes_are_listed_with_the_reason(service: Service, sns: Sns) -
     assert result.exit_code == 3
     assert result.stdout.count("no answer") == 2
     assert "not serving" in result.stdout
-    assert result.stderr == (
-        "sns: unhealthy: the master h2 does not serve: its disk is full; the master h3 does not answer: nothing listens"
-        " there; the slave h2 does not answer: nothing listens there\n"
-    )
+    assert result.stderr.splitlines() == [
+        "sns: unhealthy:",
+        "- the master h2 does not serve: its disk is full. Next: run `sns why` on h2.",
+        "- the master h3 does not answer: nothing listens there. Next: run `sns why` on h3.",
+        "- the slave h2 does not answer: nothing listens there. Next: start h2 if it is off, or run `sns why` on it.",
+    ]
 
 
 def test_no_leader_is_unhealthy(service: Service, sns: Sns) -> None:
     service.do(service.cluster.masters[0].kill())
     result = sns("status")
     assert result.exit_code == 3
-    assert "no master leads: writes wait" in result.stderr
+    assert "no master leads: writes wait. Next: bring back h1;" in result.stderr
 
 
 def full(message: Message) -> Message:
@@ -83,6 +85,8 @@ EXPECTED = {
         "the master name refuses posts: problem",
         "the master name cannot report to a router: router_problems",
         "the slave name reports that its master is state: master_problem",
+        "the master name is not a member",
+        "only 0 of 1 voters have reported to the routers",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],
     "masters": [
@@ -118,6 +122,9 @@ EXPECTED = {
             "voters": [36],
             "learners": [37],
             "router_problems": ["router_problems"],
+            "reader": True,
+            "next_node": 44,
+            "listed": [{"name": "name", "node": 2, "reader": True}],
             "trouble": "problem",
             "fsync": True,
         }
@@ -159,4 +166,7 @@ def test_programs_find_each_field_under_its_name_and_in_its_place(sns: Sns, monk
     monkeypatch.setattr(status, "_ask", ask)
     result = sns("status", "--json", "--router", "127.0.0.1:3010")
     assert result.exit_code == 3
-    assert result.stdout == json.dumps(EXPECTED) + "\n"
+    steps = json.loads(result.stdout)["next_steps"]
+    assert len(steps) == len(EXPECTED["problems"])
+    roles = {"next_steps": steps, "voters_healthy": False, "spare_voters": -1, "readers": ["name"]}
+    assert result.stdout == json.dumps(EXPECTED | roles) + "\n"

@@ -1,12 +1,13 @@
 """`sns status` as people see it, and what makes a cluster unhealthy."""
 
 import dataclasses
+import json
 import re
 
 import pytest
 
 from tinysns.cli import status_table
-from tinysns.client.status import ClusterStatus, KnownMaster, MasterState, RouterState, SlaveState
+from tinysns.client.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 
 HOSTS = ("h1", "h2", "h3")
 ADDRESSES = {name: f"10.0.0.{i}" for i, name in enumerate(HOSTS, start=1)}
@@ -23,8 +24,8 @@ def healthy() -> ClusterStatus:
         routers=(routing("h1"),),
         backup_routers=(routing("h2"), routing("h3")),
         masters=tuple(
-            MasterState(m.address, name=m.name, serving=True, role="leader" if m.name == "h1" else "follower")
-            for m in KNOWN
+            MasterState(m.address, name=m.name, node=node, serving=True, role="leader" if node == 1 else "follower")
+            for node, m in enumerate(KNOWN, start=1)
         ),
         slaves=tuple(SlaveState(f"{ADDRESSES[name]}:3012", name=name, state="serving") for name in HOSTS),
     )
@@ -76,7 +77,10 @@ def test_a_router_that_has_lost_sight_of_a_master_is_named() -> None:
 @pytest.mark.parametrize(
     ("change", "problem"),
     [
-        ({"voters": (1, 2, 3, 4)}, "only 3 of 4 masters have reported .*"),
+        ({"voters": (1, 2, 3, 4)}, "only 3 of 4 voters have reported .*"),
+        ({"voters": (1, 2), "learners": (3,)}, "the master h3 has no vote yet"),
+        ({"voters": (1, 2)}, "the master h3 is not a member"),
+        ({"voters": (1, 2, 3), "reader": True}, "the master h1 votes, but its settings make it a reader"),
         ({"router_problems": ("no handshake",)}, "the master h1 cannot report to a router: no handshake"),
         ({"leader": 1, "term": 4}, "the masters do not agree on the leader"),
         ({"pid": 7}, "the slave h1 watches pid 0, but its master has pid 7"),
@@ -86,3 +90,47 @@ def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, 
     first, *others = healthy().masters
     (found,) = dataclasses.replace(healthy(), masters=(dataclasses.replace(first, **change), *others)).problems()
     assert re.fullmatch(problem, found)
+
+
+def with_readers(*down: str) -> ClusterStatus:
+    """h1 is the only voter, and h2 and h3 are readers. The masters in `down` do not answer."""
+    listed = tuple(ListedMaster(name, node, node > 1) for node, name in enumerate(HOSTS, start=1))
+    masters = (
+        MasterState(m.address, "nothing listens there", m.name)
+        if m.name in down
+        else dataclasses.replace(m, reader=m.node > 1, voters=(1,), learners=(2, 3), listed=listed)
+        for m in healthy().masters
+    )
+    return dataclasses.replace(healthy(), masters=tuple(masters), backup_routers=())
+
+
+def as_json(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> dict[str, object]:
+    status_table.show(status, as_json=True)
+    return json.loads(capsys.readouterr().out)
+
+
+def test_one_voter_with_readers_is_healthy_and_survives_no_failure(capsys: pytest.CaptureFixture[str]) -> None:
+    assert with_readers().problems() == ()
+    status_table.show(with_readers(), as_json=False)
+    *rows, summary = capsys.readouterr().out.splitlines()
+    assert [row.split()[4] for row in rows if " master " in row] == ["leader", "reader", "reader"]
+    assert summary == "1 voter, 2 readers; writes survive no failure of a voter"
+
+
+@pytest.mark.parametrize("known_to_routers", [True, False])
+def test_a_reader_that_is_down_is_a_problem_but_not_of_the_voters(
+    known_to_routers: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    status = with_readers("h3")
+    if not known_to_routers:
+        status = dataclasses.replace(status, masters=status.masters[:2], slaves=status.slaves[:2])
+    (problem,) = status.problems()
+    assert problem.startswith("the master h3 ")
+    found = as_json(status, capsys)
+    assert (found["voters_healthy"], found["spare_voters"], found["readers"]) == (True, 0, ["h2", "h3"])
+
+
+def test_readers_do_not_count_for_the_quorum(capsys: pytest.CaptureFixture[str]) -> None:
+    found = as_json(with_readers("h1"), capsys)
+    assert (found["voters_healthy"], found["spare_voters"]) == (False, -1)
+    assert "bring back h1;" in status_table.problem_lines(with_readers("h1", "h3"))

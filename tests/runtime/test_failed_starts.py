@@ -60,5 +60,5 @@ def test_a_release_that_was_built_for_another_python_says_so(process: str, tmp_p
     environment["PYTHONPATH"] = os.pathsep.join((str(tmp_path), environment.get("PYTHONPATH", "")))
     command = (sys.executable, "-m", f"tinysns.{process}", str(tmp_path / "none.toml"))
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    why = f"uvloop was built for Python 3.99; this release does not fit {sys.executable}: deploy again"
+    why = failed_starts.no_library(ImportError("uvloop was built for Python 3.99"))
     assert (done.returncode, done.stderr) == (2, f"{process}: {why}\n")

@@ -15,6 +15,7 @@ from rich.text import Text
 
 from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
+from tinysns.client.health import problems_of
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
 
 _COLUMNS = ("host", "process", "pid", "inc", "state", "term", "commit", "applied", "restarts", "up")
@@ -24,9 +25,9 @@ _WATCH_SECONDS = 1.0
 
 def show(status: ClusterStatus, as_json: bool) -> None:
     if not as_json:
-        _console().print(_table(status))
+        _console().print(_overview(status))
         return
-    leader = status.leader
+    leader, problems = status.leader, tuple(problems_of(status))
     found = {
         "leader": leader.name if leader else None,
         "term": leader.term if leader else None,
@@ -34,7 +35,20 @@ def show(status: ClusterStatus, as_json: bool) -> None:
         **dataclasses.asdict(status),
     }
     _add_aliases(found)
+    found.update(
+        next_steps=[problem.next_step for problem in problems],
+        voters_healthy=all(problem.of_reader for problem in problems),
+        spare_voters=status.spare_voters,
+        readers=status.readers,
+    )
     click.echo(json.dumps(found))
+
+
+def problem_lines(status: ClusterStatus) -> str:
+    """Return the verdict on an unhealthy cluster, then each problem with its next step on a line of its own."""
+    problems = tuple(problems_of(status))
+    verdict = "unhealthy, but writes are not affected" if all(p.of_reader for p in problems) else "unhealthy"
+    return "\n".join((f"{verdict}:", *(f"- {p.sentence}. Next: {p.next_step}." for p in problems)))
 
 
 def _add_aliases(found: dict[str, Any]) -> None:
@@ -53,7 +67,9 @@ async def watch(endpoints: Endpoints) -> None:
         while True:
             try:
                 status = await cluster_status(*endpoints)
-                found = Group(_table(status), *(_bad(sentence) for sentence in status.problems()))
+                found = _overview(status)
+                if status.problems():
+                    found = Group(found, _bad(problem_lines(status)))
             except Unreachable as e:
                 found = Group(_bad(str(e)))
             if console.is_terminal:
@@ -68,17 +84,32 @@ def _console() -> Console:
     return Console(highlight=False, width=None if sys.stdout.isatty() else 120)
 
 
+def _overview(status: ClusterStatus) -> Group:
+    """Return the table. With readers or a single voter, add what the number of hosts does not reveal."""
+    voters, spare = len(status.voters), status.spare_voters
+    if spare < 0 or not (status.readers or voters == 1):
+        return Group(_table(status))
+    survives = f"the failure of {_count(spare, 'voter')}" if spare else "no failure of a voter"
+    return Group(
+        _table(status), f"{_count(voters, 'voter')}, {_count(len(status.readers), 'reader')}; writes survive {survives}"
+    )
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
 def _table(status: ClusterStatus) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 1), collapse_padding=True)
     for name in _COLUMNS:
         table.add_column(name, justify="right" if name in _RIGHT else "left", no_wrap=True, header_style="bold")
-    hosts = {m.address.rpartition(":")[0]: m.name for m in status.masters}
     for router in status.routers:
-        host = router.address.rpartition(":")[0]
-        table.add_row(*_router(router, router.name or hosts.get(host, host)))
+        table.add_row(*_router(router, status.host_of(router)))
     for master, slave in zip(status.masters, status.slaves, strict=True):
-        table.add_row(*_master(master, slave, master is status.leader))
+        table.add_row(*_master(master, slave, _role(master, status)))
         table.add_row(*_slave(slave, status.backup_router_of(slave)))
+    for name in status.unreported:
+        table.add_row(name, "master", "", "", _bad("no answer"))
     return table
 
 
@@ -88,14 +119,11 @@ def _router(router: RouterState, host: str) -> tuple[str | Text, ...]:
     return host, "router", str(router.pid), "", _good("up"), "", "", "", "", _since(router.started_unix_ns)
 
 
-def _master(master: MasterState, slave: SlaveState, is_leader: bool) -> tuple[str | Text, ...]:
+def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | Text, ...]:
     restarts = "" if slave.unreachable else str(slave.restarts)
     if master.unreachable:
         return master.name, "master", "", "", _bad("no answer"), "", "", "", restarts
-    if not master.serving:
-        state = _bad("not serving")
-    else:
-        state = Text("leader", style="bold green") if is_leader else _good(_role(master))
+    state = role if master.serving else _bad("not serving")
     numbers = (master.term, master.commit_index, master.applied_index)
     return (
         master.name, "master", str(master.pid), str(master.incarnation), state, *map(str, numbers), restarts,
@@ -103,8 +131,14 @@ def _master(master: MasterState, slave: SlaveState, is_leader: bool) -> tuple[st
     )  # fmt: skip
 
 
-def _role(master: MasterState) -> str:
-    return "standby" if master.role in ("follower", "leader") else master.role.replace("_", "-")
+def _role(master: MasterState, status: ClusterStatus) -> Text:
+    if master is status.leader:
+        return Text("leader", style="bold green")
+    if master.name in status.readers:
+        return _good("reader")
+    if master.node in master.learners:
+        return _bad("joining")
+    return _good("standby" if master.role in ("follower", "leader") else master.role.replace("_", "-"))
 
 
 def _slave(slave: SlaveState, backup_router: RouterState | None) -> tuple[str | Text, ...]:

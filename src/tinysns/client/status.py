@@ -1,7 +1,7 @@
-"""Query the status of all processes, and define when a cluster is healthy."""
+"""Query the status of all processes. health.py defines when a cluster is healthy."""
 
 import asyncio
-from collections.abc import Callable, Iterator, MutableSequence, Sequence
+from collections.abc import Callable, MutableSequence, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, TypeVar
@@ -11,7 +11,13 @@ from google.protobuf.message import Message
 
 from tinysns.client import calls
 from tinysns.client.errors import Indefinite, Unreachable
+from tinysns.client.health import problems_of
 from tinysns.client.reasons import no_router_answers, reason
+from tinysns.client.states import KnownMaster as KnownMaster
+from tinysns.client.states import ListedMaster as ListedMaster
+from tinysns.client.states import MasterState as MasterState
+from tinysns.client.states import RouterState as RouterState
+from tinysns.client.states import SlaveState as SlaveState
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
 from tinysns.runtime.recent_log import Entry
@@ -27,97 +33,7 @@ _ROLES = {number: name.lower() for name, number in master_pb2.Role.items()}
 Request = TypeVar("Request")
 Reply = TypeVar("Reply")
 Call = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Request, Reply]"]
-
-# These classes list the fields of `sns status --json`, in its order. The proto files describe them. `unreachable` is
-# the reason why a process did not answer. In that case, only `address` and `name` are known.
-
-
-@dataclass(frozen=True, slots=True)
-class KnownMaster:
-    """A master as a router sees it."""
-
-    address: str
-    name: str
-    connected: bool
-    slave: str = ""
-    applied_index: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class RouterState:
-    """A router, or a backup router, which runs in the slave of its host."""
-
-    address: str
-    unreachable: str = ""
-    name: str = ""
-    pid: int = 0
-    started_unix_ns: int = 0
-    masters: tuple[KnownMaster, ...] = ()
-    routers: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class MasterState:
-    """`MasterStatus` of master.proto, without the figures that are only for Prometheus."""
-
-    address: str
-    unreachable: str = ""
-    name: str = ""
-    node: int = 0
-    cluster_id: str = ""
-    pid: int = 0
-    incarnation: int = 0
-    serving: bool = False
-    problem: str = ""
-    role: str = ""  # "leader", "follower", "candidate", "pre_candidate"
-    leader: int = 0
-    leader_address: str = ""
-    term: int = 0
-    first_index: int = 0
-    last_index: int = 0
-    commit_index: int = 0
-    applied_index: int = 0
-    users: int = 0
-    posts_delivered: int = 0
-    open_streams: int = 0
-    local_reads: int = 0
-    forwarded_writes: int = 0
-    local_writes: int = 0
-    snapshots_installed: int = 0
-    free_bytes: int = 0
-    resident_bytes: int = 0
-    release: str = ""
-    started_unix_ns: int = 0
-    voters: tuple[int, ...] = ()
-    learners: tuple[int, ...] = ()
-    router_problems: tuple[str, ...] = ()
-
-    @property
-    def leads(self) -> bool:
-        return self.role == "leader"
-
-
-@dataclass(frozen=True, slots=True)
-class SlaveState:
-    """`SlaveStatus` of slave.proto."""
-
-    address: str
-    unreachable: str = ""
-    name: str = ""
-    pid: int = 0
-    state: str = ""
-    master_pid: int = 0
-    master_incarnation: int = 0
-    adopted: bool = False
-    restarts: int = 0
-    last_exit: str = ""
-    next_start_in_seconds: float = 0.0
-    started_unix_ns: int = 0
-    release: str = ""
-    master_problem: str = ""
-
-
-State = TypeVar("State", KnownMaster, MasterState, SlaveState)
+State = TypeVar("State", KnownMaster, ListedMaster, MasterState, SlaveState)
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,12 +50,49 @@ class ClusterStatus:
         """The leader with the highest term. A master that was replaced may still report that it leads."""
         return max((m for m in self.masters if m.leads), key=lambda m: m.term, default=None)
 
+    @property
+    def listed(self) -> dict[str, ListedMaster]:
+        """The masters in the settings, by name. The settings of a master that answers count for that master."""
+        own = {m.name: ListedMaster(m.name, m.node, m.reader) for m in self.masters if not m.unreachable}
+        return {m.name: m for m in self._best_informed.listed} | own
+
+    @property
+    def readers(self) -> tuple[str, ...]:
+        """The names of the masters that do not vote, and are not meant to."""
+        return tuple(m.name for m in self.listed.values() if m.reader and m.node not in self._best_informed.voters)
+
+    @property
+    def unreported(self) -> tuple[str, ...]:
+        """The names of masters in the settings that no router knows."""
+        return tuple(name for name in self.listed if name not in {m.name for m in self.masters})
+
+    @property
+    def voters(self) -> tuple[int, ...]:
+        """The node ids of the voters. A quorum is more than half of them."""
+        return self._best_informed.voters
+
+    @property
+    def spare_voters(self) -> int:
+        """How many more voters can fail before writes stop. It is negative if fewer than a quorum serve."""
+        return sum(m.serving and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
+
+    @property
+    def _best_informed(self) -> MasterState:
+        answering = (m for m in self.masters if not m.unreachable)
+        return self.leader or max(answering, key=lambda m: (m.term, m.applied_index), default=MasterState(""))
+
     def problems(self) -> tuple[str, ...]:
         """Return one sentence for each reason why the cluster is not healthy. If it is healthy, the result is empty.
 
         `sns status`, playbooks, chaos runs and benchmarks all use this definition.
         """
-        return tuple(self._problems())
+        return tuple(problem.sentence for problem in problems_of(self))
+
+    def host_of(self, router: RouterState) -> str:
+        """Return the name of a router's host, or its IP address if the name is unknown."""
+        ip = router.address.rpartition(":")[0]
+        names = [m.name for m in self.masters if m.address.startswith(f"{ip}:")]
+        return router.name or (names[0] if len(names) == 1 else ip)
 
     def backup_router_of(self, slave: SlaveState) -> RouterState | None:
         """Return the backup router in this slave, or None if it has none."""
@@ -148,47 +101,6 @@ class ClusterStatus:
             d for d in self.backup_routers if (d.name == slave.name if d.name else d.address.startswith(f"{host}:"))
         )
         return next(mine, None)
-
-    def _problems(self) -> Iterator[str]:
-        for what, routers in (("the router", self.routers), ("the backup router", self.backup_routers)):
-            for r in routers:
-                connected = {m.address for m in r.masters if m.connected}
-                if r.unreachable:
-                    yield f"{what} {r.address} does not answer: {r.unreachable}"
-                    continue
-                for m in self.masters:
-                    if m.serving and m.address not in connected:
-                        yield f"{what} {r.address} has no connection to the master {m.name}"
-        for m in self.masters:
-            if m.unreachable:
-                yield f"the master {m.name or m.address} does not answer: {m.unreachable}"
-            elif not m.serving:
-                yield f"the master {m.name} does not serve: {m.problem or 'reason unknown'}"
-            elif m.problem:
-                yield f"the master {m.name} refuses posts: {m.problem}"
-            for sentence in m.router_problems:
-                yield f"the master {m.name} cannot report to a router: {sentence}"
-        for s, m in zip(self.slaves, self.masters, strict=True):
-            if s.unreachable:
-                yield f"the slave {s.name or s.address} does not answer: {s.unreachable}"
-            elif s.state != "serving":
-                why = f": {s.master_problem}" if s.master_problem else ""
-                yield f"the slave {s.name} reports that its master is {s.state}{why}"
-            elif not m.unreachable and s.master_pid != m.pid:
-                yield f"the slave {s.name} watches pid {s.master_pid}, but its master has pid {m.pid}"
-        if not self.masters:
-            yield "no router knows any master"
-        elif self.leader is None:
-            yield "no master leads: writes wait"
-        elif 0 < len(self.leader.voters) < len(self.masters):
-            yield "not all masters are members: finish with ansible-playbook playbooks/replace.yml"
-        elif len(self.leader.voters) > len(self.masters):
-            yield (
-                f"only {len(self.masters)} of {len(self.leader.voters)} masters have reported to the routers:"
-                " see `journalctl -u tinysns-slave` on the hosts that are not listed"
-            )
-        elif len({(m.leader, m.term) for m in self.masters if m.serving}) > 1:
-            yield "the masters do not agree on the leader"
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,7 +141,8 @@ async def master_state(master: str, ca: str | Path | None = None, name: str = ""
         reply = await _ask(master, calls.master_status, master_pb2.StatusRequest(), _ANSWER_SECONDS, to_master)
     except grpc.aio.AioRpcError as e:
         return MasterState(master, reason(e), name)
-    return _state(MasterState, reply, address=master, role=_ROLES.get(reply.role, f"role {reply.role}"))
+    role, listed = _ROLES.get(reply.role, f"role {reply.role}"), tuple(_state(ListedMaster, m) for m in reply.listed)
+    return _state(MasterState, reply, address=master, role=role, listed=listed)
 
 
 async def slave_state(slave: str, name: str = "") -> SlaveState:
@@ -244,8 +157,9 @@ async def slave_state(slave: str, name: str = "") -> SlaveState:
 async def router_state(router: str, ca: str | Path | None = None, name: str = "") -> RouterState:
     """Query the router or backup router at this address. `name`: name of its host, returned if it does not answer."""
     to_router = opener_for_clients(ca, ROUTER)
+    request = router_pb2.MastersRequest(router=router)  # behind a NAT, this selects the public addresses
     try:
-        reply = await _ask(router, calls.known_masters, router_pb2.MastersRequest(), _ANSWER_SECONDS, to_router)
+        reply = await _ask(router, calls.known_masters, request, _ANSWER_SECONDS, to_router)
     except grpc.aio.AioRpcError as e:
         return RouterState(router, reason(e), name)
     return RouterState(

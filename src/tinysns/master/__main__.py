@@ -6,6 +6,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tinysns.runtime.process_name import name_process
 
 

@@ -5,6 +5,7 @@ import sys
 from functools import partial
 from pathlib import Path
 
+import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tinysns.runtime import failed_starts, metrics, systemd
 from tinysns.runtime.process_name import name_process
 

@@ -45,8 +45,15 @@ def run_release(name: str, serve: Callable[[], int]) -> int:
     """Run `serve` and return its exit status. An ImportError counts as a failed start."""
     try:
         return serve()
-    except ImportError as e:  # the host has another Python than the one that the release was built for
-        return cannot_start(name, f"{e}; this release does not fit {sys.executable}: deploy again")
+    except ImportError as e:
+        return cannot_start(name, no_library(e))
+
+
+def no_library(error: ImportError) -> str:
+    """Explain a library that cannot be loaded. Usually, an upgrade of the system has replaced Python."""
+    python = f"{sys.executable} (Python {sys.version_info.major}.{sys.version_info.minor})"
+    first_line = str(error).partition("\n")[0]
+    return f"this release does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
 
 
 def started() -> None:

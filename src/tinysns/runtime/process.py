@@ -21,15 +21,12 @@ import uvloop
 
 from tinysns.runtime import garbage, recent_log, systemd
 from tinysns.runtime.access import no_access
+from tinysns.runtime.errors import CannotStart as CannotStart
 from tinysns.runtime.failed_starts import cannot_start
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 
 log = logging.getLogger(__name__)
-
-
-class CannotStart(Exception):
-    """An operator must change something before this process can start. str() is a sentence that says what."""
 
 
 class Process:

@@ -1,0 +1,104 @@
+"""The status of each kind of process.
+
+These classes list the fields of `sns status --json`, in its order. The proto files describe them. `unreachable` is the
+reason why a process did not answer. In that case, only `address` and `name` are known.
+"""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class KnownMaster:
+    """A master as a router sees it."""
+
+    address: str
+    name: str
+    connected: bool
+    slave: str = ""
+    applied_index: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class ListedMaster:
+    """A master as the settings list it."""
+
+    name: str
+    node: int
+    reader: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class RouterState:
+    """A router, or a backup router, which runs in the slave of its host."""
+
+    address: str
+    unreachable: str = ""
+    name: str = ""
+    pid: int = 0
+    started_unix_ns: int = 0
+    masters: tuple[KnownMaster, ...] = ()
+    routers: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class MasterState:
+    """`MasterStatus` of master.proto, without the figures that are only for Prometheus."""
+
+    address: str
+    unreachable: str = ""
+    name: str = ""
+    node: int = 0
+    cluster_id: str = ""
+    pid: int = 0
+    incarnation: int = 0
+    serving: bool = False
+    problem: str = ""
+    role: str = ""  # "leader", "follower", "candidate", "pre_candidate"
+    leader: int = 0
+    leader_address: str = ""
+    term: int = 0
+    first_index: int = 0
+    last_index: int = 0
+    commit_index: int = 0
+    applied_index: int = 0
+    users: int = 0
+    posts_delivered: int = 0
+    open_streams: int = 0
+    local_reads: int = 0
+    forwarded_writes: int = 0
+    local_writes: int = 0
+    snapshots_installed: int = 0
+    free_bytes: int = 0
+    resident_bytes: int = 0
+    release: str = ""
+    started_unix_ns: int = 0
+    voters: tuple[int, ...] = ()
+    learners: tuple[int, ...] = ()
+    router_problems: tuple[str, ...] = ()
+    reader: bool = False
+    next_node: int = 0
+    listed: tuple[ListedMaster, ...] = ()
+
+    @property
+    def leads(self) -> bool:
+        return self.role == "leader"
+
+
+@dataclass(frozen=True, slots=True)
+class SlaveState:
+    """`SlaveStatus` of slave.proto."""
+
+    address: str
+    unreachable: str = ""
+    name: str = ""
+    pid: int = 0
+    state: str = ""
+    master_pid: int = 0
+    master_incarnation: int = 0
+    adopted: bool = False
+    restarts: int = 0
+    last_exit: str = ""
+    next_start_in_seconds: float = 0.0
+    started_unix_ns: int = 0
+    release: str = ""
+    master_problem: str = ""
