@@ -17,7 +17,7 @@ def test_the_members_are_shown(service: Service, sns: Sns) -> None:
     found = json.loads(sns("members", "--json").output)
     hosts = {"h1": 1, "h2": 2, "h3": 3}
     group = {"cluster_id": "", "leader": 1, "voters": [1, 2, 7], "learners": []}
-    assert found == {**group, "hosts": hosts, "down": []}
+    assert found == {**group, "hosts": hosts, "down": [], "readers": [], "next_node": 8}
 
 
 def test_one_is_dismissed_and_one_admitted(service: Service, sns: Sns) -> None:
@@ -37,3 +37,10 @@ def test_an_unsafe_change_is_reported(service: Service, sns: Sns) -> None:
     assert (result.exit_code, result.stderr) == (
         1, "sns: nothing was changed: the leader has no contact to h2\n",
     )  # fmt: skip
+
+
+def test_a_voter_becomes_a_reader_and_a_voter_again(service: Service, sns: Sns) -> None:
+    assert json.loads(sns("members", "--reader", "3", "--json").output)["learners"] == [3]
+    asked = len(service.cluster.changes)
+    assert json.loads(sns("members", "--admit", "3", "--json").output)["voters"] == [1, 2, 3]
+    assert service.cluster.changes[asked:] == [(3, Part.VOTER)]

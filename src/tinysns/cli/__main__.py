@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from tinysns import __version__
-from tinysns.cli import client_config, deleting, options, play, read_commands, running, tokens
+from tinysns.cli import client_config, deleting, members, options, play, read_commands, running, tokens
 from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
@@ -273,40 +273,6 @@ def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
 
 
 @main.command()
-@click.option(
-    "--dismiss", type=click.IntRange(1, options.UINT64), metavar="NODE", help="Remove the member with this id."
-)
-@click.option(
-    "--admit",
-    type=click.IntRange(1, options.UINT64),
-    metavar="NODE",
-    help="Add this node. It votes once it has caught up.",
-)
-@click.option(
-    "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
-)
-@options.json
-@options.router
-def members(dismiss: int | None, admit: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]) -> None:
-    """List, remove or add members of the consensus group.
-
-    To replace a master that has lost its data, use playbooks/replace.yml instead.
-    """
-    from tinysns.cli import members_table as table
-    from tinysns.client import members as group
-
-    async def work() -> None:
-        known, ca = client_config.endpoints(routers)
-        if dismiss is not None:
-            await group.dismiss(known, dismiss, seconds, table.to_masters(), ca)
-        if admit is not None:
-            await group.admit(known, admit, seconds, table.to_masters(), ca)
-        table.show(await group.look(known, seconds, ca), as_json)
-
-    running.run(work())
-
-
-@main.command()
 @options.user
 @options.router
 def shell(user: str, routers: tuple[str, ...]) -> None:
@@ -340,7 +306,7 @@ def completion(shell: str) -> None:
     click.echo(written_for(main, {}, "sns", "_SNS_COMPLETE").source())
 
 
-for _command in (*read_commands.COMMANDS, deleting.delete, play.play):
+for _command in (*read_commands.COMMANDS, deleting.delete, members.members, play.play):
     main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers

@@ -11,7 +11,7 @@ from tinysns.cli import client_config
 from tinysns.client.status import ClusterStatus, MasterState
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.tls import opener_to_members
-from tinysns.runtime.process import CannotStart
+from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
 
@@ -39,17 +39,27 @@ def show(status: ClusterStatus, as_json: bool) -> None:
         down = [m.name for m in status.masters if not m.serving]
         group = {"leader": leader.node, "voters": leader.voters, "learners": leader.learners}
         known = {"hosts": {name: node for node, name in hosts.items()}, "down": down}
-        click.echo(json.dumps({"cluster_id": leader.cluster_id, **group, **known}))
+        next_node = leader.next_node or max(leader.voters + leader.learners) + 1  # release 0.2.0 reports none
+        more = {"readers": _readers(leader), "next_node": next_node}
+        click.echo(json.dumps({"cluster_id": leader.cluster_id, **group, **known, **more}))
         return
+    names = {m.node: f"{m.name} (no answer)" for m in leader.listed} | hosts
     table = Table(box=None, pad_edge=False)
     for column in ("node", "host", "role"):
         table.add_column(column, header_style="bold")
     for node in sorted({*leader.voters, *leader.learners, *hosts}):
-        table.add_row(str(node), hosts.get(node, "(no answer)"), _role(leader, node))
+        table.add_row(str(node), names.get(node, "(no answer)"), _role(leader, node))
     Console(highlight=False).print(table)
+
+
+def _readers(leader: MasterState) -> list[int]:
+    """Return the learners that are to stay without a vote. The others are about to become voters."""
+    return sorted(m.node for m in leader.listed if m.reader and m.node in leader.learners)
 
 
 def _role(leader: MasterState, node: int) -> str:
     if node in leader.voters:
         return "leader" if node == leader.node else "voter"
-    return "learner" if node in leader.learners else "not a member"
+    if node in leader.learners:
+        return "reader" if node in _readers(leader) else "learner"
+    return "not a member"

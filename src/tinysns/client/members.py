@@ -1,12 +1,13 @@
-"""Remove members from the consensus group, and add new ones.
+"""Remove members from the consensus group, add new ones, and give or take votes.
 
-The leader checks whether a change is safe (domain/membership.py). Each master counts the quorum by the members that it
-knows. The next change therefore starts only when all masters have applied the previous one.
+The leader decides whether a change is safe (native/member/src/changes.rs). A call returns once a majority of the voters
+has applied the change durably. Every quorum then knows of it, so a removed host can be destroyed.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
+from typing import Self
 
 import grpc
 
@@ -30,13 +31,13 @@ async def dismiss(
     to_master: Opener = open_channel,
     ca: str | Path | None = None,
 ) -> ClusterStatus:
-    """Remove this node, and return when all masters have applied the change.
+    """Remove this node, if it is a member.
 
     `to_master`: opens a channel to a master, with an operator's certificate if the cluster has certificates.
     `ca`: as in `Client`.
     Raise Definite if the change is unsafe or not permitted, and Indefinite at the deadline.
     """
-    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, [(node, Part.NONE)])
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.give(node, Part.NONE))
 
 
 async def admit(
@@ -46,18 +47,30 @@ async def admit(
     to_master: Opener = open_channel,
     ca: str | Path | None = None,
 ) -> ClusterStatus:
-    """Add this node, and return when it has all data and a vote, and all masters have applied the change.
+    """Make a new node or a reader a voter, and return when it has all data and a vote.
 
     Its master must be running. Steps that are done already are skipped. For parameters and errors, see `dismiss`.
     """
-    return await _MemberCalls(routers, ca, to_master).within(
-        deadline_seconds, [(node, Part.LEARNER), (node, Part.VOTER)]
-    )
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.admit(node))
+
+
+async def make_reader(
+    routers: Sequence[str],
+    node: int,
+    deadline_seconds: float,
+    to_master: Opener = open_channel,
+    ca: str | Path | None = None,
+) -> ClusterStatus:
+    """Make a new node or a voter a member without a vote. Do not wait until a new one has all data.
+
+    For parameters and errors, see `dismiss`.
+    """
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.give(node, Part.LEARNER))
 
 
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
     """Return the status as soon as there is a leader. Raise Indefinite at the deadline."""
-    return await _MemberCalls(routers, ca).within(deadline_seconds, [])
+    return await _MemberCalls(routers, ca).within(deadline_seconds, _MemberCalls.status)
 
 
 class _MemberCalls:
@@ -67,30 +80,41 @@ class _MemberCalls:
         self._routers, self._ca, self._to_master = routers, ca, to_master
         self._obstacle = ""
 
-    async def within(self, seconds: float, steps: Sequence[tuple[int, Part]]) -> ClusterStatus:
+    async def within(self, seconds: float, work: Callable[[Self], Awaitable[ClusterStatus]]) -> ClusterStatus:
         try:
             async with asyncio.timeout(seconds):
-                found, _ = await self._look()
-                for node, part in steps:
-                    found = await self._step(node, part)
-                return found
+                return await work(self)
         except TimeoutError:
             raise Indefinite(f"not done within {seconds:g} s: {self._obstacle}; try again") from None
 
-    async def _step(self, node: int, part: Part) -> ClusterStatus:
-        """Ask the leader for the change until all voters have applied it, and a new learner has caught up."""
+    async def status(self) -> ClusterStatus:
+        return (await self._look())[0]
+
+    async def admit(self, node: int) -> ClusterStatus:
+        """The leader checks the log of a learner. This also waits for its database, so that it can serve at the end."""
+        found, leader = await self._look()
+        if _part(leader, node) is Part.NONE:
+            await self.give(node, Part.LEARNER)
+            found, leader = await self._look()
+        while _part(leader, node) is Part.LEARNER and node not in _reached(found, leader.commit_index):
+            self._obstacle = f"node {node} has not caught up yet"
+            found = await self.status()
+        return await self.give(node, Part.VOTER)
+
+    async def give(self, node: int, part: Part) -> ClusterStatus:
+        """Ask the leader for the change until a majority of the voters has applied it."""
         index = None
         while True:
             found, leader = await self._look()
-            if _part(leader, node) < part or (part is Part.NONE and _part(leader, node)):
+            if _part(leader, node) is not part:
+                index = None
                 await self._ask(leader.address, node, part)
                 continue
             index = leader.commit_index if index is None else index
-            self._obstacle = "not all masters have applied the change yet"
-            if {m.node for m in found.masters if _part(m, node) is _part(leader, node)} >= set(leader.voters):
-                self._obstacle = f"node {node} has not caught up yet"
-                if part is not Part.LEARNER or any(m.node == node and m.applied_index >= index for m in found.masters):
-                    return found
+            agreeing = {m.node for m in found.masters if _part(m, node) is part} & _reached(found, index)
+            if 2 * len(agreeing.intersection(leader.voters)) > len(leader.voters):
+                return found
+            self._obstacle = "no majority of the voters has applied the change yet"
 
     async def _look(self) -> tuple[ClusterStatus, MasterState]:
         """Query the status until there is a leader. An election or a busy master can delay this."""
@@ -121,3 +145,8 @@ def _part(master: MasterState, node: int) -> Part:
     if node in master.voters:
         return Part.VOTER
     return Part.LEARNER if node in master.learners else Part.NONE
+
+
+def _reached(found: ClusterStatus, index: int) -> set[int]:
+    """Return the nodes that have applied this log index."""
+    return {m.node for m in found.masters if m.applied_index >= index}

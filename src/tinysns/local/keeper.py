@@ -16,6 +16,8 @@ import signal
 import sys
 from collections.abc import Iterator
 
+from tinysns.runtime import pidfd
+
 VARIABLE = "TINYSNS_LOCAL_CLUSTER"
 HOST_VARIABLE = "TINYSNS_LOCAL_HOST"  # the folder of the process's host
 
@@ -25,7 +27,7 @@ def kill_all(folder: str, variable: str = VARIABLE) -> None:
     while found := list(_processes(folder, variable)):  # a slave may have started a master in the meantime
         for descriptor in found:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, signal.SIGKILL)
+                pidfd.send_signal(descriptor, signal.SIGKILL)
         for descriptor in found:
             select.select([descriptor], [], [])
             os.close(descriptor)
@@ -39,7 +41,7 @@ def _processes(folder: str, variable: str = VARIABLE) -> Iterator[int]:
             with open(f"/proc/{pid}/environ", "rb") as environment:
                 if word not in environment.read().split(b"\0"):
                     continue
-            yield os.pidfd_open(int(pid))
+            yield pidfd.open_process(int(pid))
 
 
 def _delete(path: bytes) -> None:

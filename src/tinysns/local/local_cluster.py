@@ -65,7 +65,7 @@ async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: 
 
 class LocalCluster:
     """`hosts` voters and then `readers` readers, named h1, h2 ... The router belongs to h1, and each other voter has a
-    backup router. `router_port`: the router's port without TLS, which must be free; 0: any.
+    backup router. `first_ports`: the ports without TLS of the router and of h1's master; None: any free ones.
 
     `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
     ("h2/master"). Those for "router" are for backup routers, too. `run_master`, `run_slave`: what Python runs as such a
@@ -81,7 +81,7 @@ class LocalCluster:
         hosts: int = 4,
         *,
         readers: int = 0,
-        router_port: int = 0,
+        first_ports: tuple[int, int] | None = None,
         settings: Mapping[str, Table] | None = None,
         run_master: Sequence[str] = ("-m", "tinysns.master"),
         run_slave: Sequence[str] = ("-m", "tinysns.slave"),
@@ -98,8 +98,9 @@ class LocalCluster:
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._keeper: subprocess.Popen[bytes] | None = None
         self.hosts = {f"h{n}": _host(n, n <= hosts, metrics) for n in range(1, hosts + readers + 1)}
-        if router_port:
-            self.hosts["h1"] = replace(self.hosts["h1"], router=f"127.0.0.1:{router_port}")
+        if first_ports:
+            router, master = (f"127.0.0.1:{port}" for port in first_ports)
+            self.hosts["h1"] = replace(self.hosts["h1"], router=router, master=master)
         self.names = list(self.hosts)
         self.voters, self.readers = self.names[:hosts], self.names[hosts:]
         self.masters = {name: host.master for name, host in self.hosts.items()}
@@ -192,7 +193,8 @@ class LocalCluster:
             time.sleep(_AGAIN_SECONDS)  # that process has ended, and its keeper is about to
         keeper.kill_all(str(self.folder))  # leftovers of a cluster whose keeper was killed
         self._keeper = subprocess.Popen(
-            (sys.executable, "-I", "-S", keeper.__file__, str(self.folder)),
+            (sys.executable, "-P", "-S", keeper.__file__, str(self.folder)),
+            env=os.environ | {"PYTHONPATH": str(Path(keeper.__file__).parents[2])},
             stdin=subprocess.PIPE,
             pass_fds=(found.descriptor,),
             start_new_session=True,

@@ -174,6 +174,8 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the Available master")
     yield Figure("tinysns_master_term", status.term, "Term of the consensus group: grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")
+    yield Figure("tinysns_master_readers", len(status.learners), "Members that do not vote, by this master's log")
+    yield Figure("tinysns_master_voting", status.node in status.voters, "1 if it votes, by its own log")
     yield Figure("tinysns_master_last_index", status.last_index, "The newest entry of its log")
     yield Figure("tinysns_master_commit_index", status.commit_index, "The newest entry that it knows to be committed")
     yield Figure("tinysns_master_applied_index", status.applied_index, "The newest entry that its state has")

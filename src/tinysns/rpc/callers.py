@@ -73,7 +73,7 @@ class Guard(grpc.aio.ServerInterceptor):
     """
 
     def __init__(self, hosts: Iterable[str], certified: bool, callers: Mapping[str, str] = CALLERS) -> None:
-        self._hosts = frozenset(_host(address) for address in hosts)
+        self._hosts = frozenset(host_of(address) for address in hosts)
         self._certified, self._callers = certified, callers
         self._refused = LogLimit(log)
 
@@ -105,8 +105,7 @@ class Guard(grpc.aio.ServerInterceptor):
             return caller == ANYBODY
         if self._certified and caller != HOST:
             return holder(context)[1] == caller
-        kind, _, address = context.peer().partition(":")
-        host = _host(unquote(address)) if kind != "unix" else None
+        host = peer_host(context)
         return host is None or host.is_loopback or host in self._hosts
 
     def _sentence(self, method: str, caller: str) -> str:
@@ -140,7 +139,14 @@ def _size_bytes(request: bytes | Message) -> int:
     return len(request) if isinstance(request, bytes) else request.ByteSize()
 
 
-def _host(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+def peer_host(context: AnyContext) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    """Return the caller's IP address; None for a Unix socket."""
+    kind, _, address = context.peer().partition(":")
+    return host_of(unquote(address)) if kind != "unix" else None
+
+
+def host_of(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    """Return the IP address in "10.0.0.1:3011" or "[::1]:3011"."""
     host = ipaddress.ip_address(address.rpartition(":")[0].strip("[]"))
     mapped = host.ipv4_mapped if host.version == 6 else None
     return mapped or host

@@ -9,7 +9,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from tinysns.runtime.process import CannotStart
+from tinysns.runtime.errors import CannotStart
+from tinysns.runtime.text_files import read_text
 
 T = TypeVar("T")
 
@@ -203,10 +204,10 @@ def certificate_name(host: str, role: str) -> str:
 def load(path: Path, kind: type[T]) -> T:
     """Read the settings of type `kind` from `path`. Raise SettingsError."""
     try:
-        return msgspec.convert(tomllib.loads(path.read_text()), kind, dec_hook=_path)
+        return msgspec.convert(tomllib.loads(read_text(path)), kind, dec_hook=_path)
     except OSError as e:
         raise SettingsError(f"cannot read {path}: {e.strerror}; it is written by ansible-playbook deploy.yml") from e
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as e:
+    except tomllib.TOMLDecodeError as e:
         raise SettingsError(f"{path} is not TOML: {e}") from e
     except msgspec.ValidationError as e:
         raise SettingsError(f"{path}: {e}") from e

@@ -1,0 +1,40 @@
+"""`sns members`: list and change the members of the consensus group."""
+
+import click
+
+from tinysns.cli import client_config, options, running
+
+_NODE = click.IntRange(1, options.UINT64)
+
+
+@click.command()
+@click.option("--dismiss", type=_NODE, metavar="NODE", help="Remove the member with this id.")
+@click.option("--admit", type=_NODE, metavar="NODE", help="Make this node a voter. It votes once it has caught up.")
+@click.option("--reader", type=_NODE, metavar="NODE", help="Make this node a reader, which has all data but no vote.")
+@click.option(
+    "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
+)
+@options.json
+@options.router
+def members(
+    dismiss: int | None, admit: int | None, reader: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]
+) -> None:
+    """List, remove or add members of the consensus group.
+
+    The playbooks use this command. To add or remove a host, change the inventory and deploy. To replace a master that
+    has lost its data, use playbooks/replace.yml.
+    """
+    from tinysns.cli.members_table import show, to_masters
+    from tinysns.client import members as group
+
+    changes = ((group.dismiss, dismiss), (group.admit, admit), (group.make_reader, reader))
+
+    async def work() -> None:
+        known, ca = client_config.endpoints(routers)
+        found = None
+        for change, node in changes:
+            if node is not None:
+                found = await change(known, node, seconds, to_masters(), ca)
+        show(found or await group.look(known, seconds, ca), as_json)
+
+    running.run(work())
