@@ -18,8 +18,9 @@ ifneq ($(shell locale charmap 2>&1),UTF-8)
 export LC_ALL := C.UTF-8
 endif
 
-.PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-test wheel wire lab deploy deploy-profile \
-  chaos chaos-hour evaluation figures bench bench-loopback bench-crowd lint format clean
+.PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-chaos setup-lab setup-test \
+  lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench bench-loopback \
+  bench-crowd animation lint format clean
 
 help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -27,17 +28,18 @@ help:  ## list the targets and the playbooks
 	  'FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}'
 
 play:  ## start a local cluster without root, with a page where you kill processes (PLAY="--hosts 3")
-	@scripts/play $(PLAY)
+	@scripts/setup play
+	@exec build/play/bin/sns play $(PLAY)
 
 demo: export ANSIBLE_INVENTORY := inventory/lab.yml
-demo: setup  ## start four hosts, deploy, kill processes while clients post, and write a report
+demo: setup-lab  ## start four hosts, deploy, kill processes while clients post, and write a report
 	@echo "==> four hosts"; lab/hosts up
 	@echo "==> deploy"; ansible-playbook deploy.yml
 	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 
 demo-three: export LAB_PREFIX := tinysns-lab-three
-demo-three: setup  ## run the demo on three hosts, in a separate lab
+demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	@echo "==> three hosts"; lab/hosts up --hosts 3
 	@echo "==> deploy"; ansible-playbook -i inventory/lab-three.yml deploy.yml
 	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
@@ -62,19 +64,33 @@ fuzz: export FUZZ ?= 60
 fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as `make test`)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_doors.py -k harm
 
-setup:  ## install everything needed to deploy and run
+setup:  ## install what a deploy needs
 	@scripts/setup run
+
+setup-chaos:  ## install what a deploy and sns-chaos need
+	@scripts/setup chaos
+
+setup-lab:  ## install what a deploy, sns-chaos and the lab need
+	@scripts/setup lab
 
 setup-test:  ## install everything needed to test and lint
 	@scripts/setup test
 
+lock:  ## lock the Python packages after a change in pyproject.toml (LOCK=--upgrade renews all versions)
+	@scripts/setup uv
+	scripts/lock $(LOCK)
+
+release: setup  ## build one file with all that hosts need, for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
+	@$(VENV)/python scripts/build_release --all $(addprefix --python=,$(PYTHONS)) $(addprefix --machine=,$(MACHINES))
+
 wheel: setup  ## build a wheel for this machine type in build/wheels
 	$(VENV)/python scripts/build_release --wheel
 
-wire: setup  ## compile proto/ into src/tinysns/wire
+wire:  ## compile proto/ into src/tinysns/wire
+	@scripts/setup python
 	scripts/generate_wire
 
-lab: setup  ## boot the four hosts of the lab
+lab: setup-lab  ## boot the four hosts of the lab
 	lab/hosts up
 
 deploy: setup  ## deploy to the default inventory (the lab)
@@ -85,26 +101,29 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \
 	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) ANSIBLE_CALLBACKS_ENABLED=durations ansible-playbook deploy.yml
 
-chaos: setup  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
+chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
 	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
 
-chaos-hour: setup  ## kill a random process every 30 s for an hour, as the assignment specifies
+chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
 	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
 
-evaluation: setup  ## run the assignment's evaluation and write docs/evaluation.md (about five minutes)
+evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about five minutes)
 	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
 
-figures: setup  ## measure all figures and write docs/figures.md
+figures: setup-lab  ## measure all figures and write docs/figures.md
 	lab/hosts exec $(VENV)/python -m chaos.figures $(FIGURES)
 
-bench: setup  ## benchmark the lab's cluster and write the results to build/bench
+bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench
 	lab/hosts exec $(VENV)/python -m chaos.bench
 
-bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
+bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m chaos.bench.loopback $(BENCH)
 
-bench-crowd: setup  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
+bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m chaos.bench.crowd $(BENCH)
+
+animation: setup-test  ## record docs/failover.gif from the page of a playground
+	scripts/record_failover
 
 lint: setup-test  ## run all linters
 	scripts/run_lint

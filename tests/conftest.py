@@ -11,6 +11,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
+import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tests.slow import is_slow
 
 _TESTS = Path(__file__).parent

@@ -1,75 +1,97 @@
 """The release: an unchanged tree builds nothing, a changed one another release, the same tree the same bytes."""
 
-import hashlib
-import importlib.machinery
-import importlib.util
+import filecmp
 import json
+import os
+import platform
+import re
+import shutil
 import subprocess
 import sys
 import tarfile
 import zipfile
 from pathlib import Path
-from types import ModuleType
 
 import pytest
 
+from releases import BuildError, archive, member, release_file
 from tests.ansible.playbook import REPOSITORY
+from tinysns import __version__
 
-SCRIPT = REPOSITORY / "scripts" / "build_release"
+HERE = archive.Hosts(archive.THIS_PYTHON, platform.machine())
+
+
+def run(out: Path, *arguments: str, root: Path = REPOSITORY) -> subprocess.CompletedProcess[str]:
+    """Outside the checkout, the script has only the standard library, and no other programs."""
+    bare = root != REPOSITORY
+    command = [sys.executable, *["-S"] * bare, root / "scripts/build_release", "--out", out, *arguments]
+    return subprocess.run(command, env={"PATH": ""} if bare else None, capture_output=True, text=True, check=False)
+
+
+def copy(root: Path, *paths: str) -> Path:
+    for path in paths:
+        shutil.copytree(REPOSITORY / path, root / path, ignore=shutil.ignore_patterns("target", "__pycache__"))
+    return root
 
 
 @pytest.fixture
-def builder() -> ModuleType:
-    loader = importlib.machinery.SourceFileLoader("build_release", str(SCRIPT))
-    spec = importlib.util.spec_from_loader("build_release", loader)
-    assert spec is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules["build_release"] = module  # dataclasses look themselves up there
-    loader.exec_module(module)
-    return module
+def checkout(tmp_path: Path) -> Path:
+    """Another checkout with the compiled member, but without compilers."""
+    root = copy(tmp_path / "checkout", "scripts", "src/tinysns", "native", "requirements")
+    shutil.copy(member.MEMBER, root / "src")
+    return root
 
 
-def run(out: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, SCRIPT, "--out", out, *arguments], capture_output=True, text=True, timeout=1800, check=False
-    )
+def evaluate(checkout: Path, expression: str) -> str:
+    code = f"from releases import archive, member; print({expression})"
+    return subprocess.check_output((sys.executable, "-c", code), cwd=checkout / "scripts", text=True).strip()
 
 
-def test_an_unchanged_tree_builds_nothing(builder: ModuleType, tmp_path: Path) -> None:
-    release = builder.release_id(builder.Hosts(builder.THIS_PYTHON, builder.platform.machine()))
-    archive = tmp_path / "release" / f"{release}.tar"
-    archive.parent.mkdir()
-    archive.touch()
-    said = json.loads(run(tmp_path).stdout)
-    assert said == {"id": release, "archive": str(archive), "compiled": True, "built": False}
-    assert list(tmp_path.rglob("*")) == [archive.parent, archive]
-    assert archive.read_bytes() == b"", "what is there is not even opened"
+def test_an_unchanged_tree_builds_nothing(tmp_path: Path) -> None:
+    release = archive.release_id(HERE)
+    tar = tmp_path / "release" / f"{release}.tar"
+    tar.parent.mkdir()
+    tar.touch()
+    assert json.loads(run(tmp_path).stdout) == {"id": release, "archive": str(tar), "compiled": True, "built": False}
+    assert list(tmp_path.rglob("*")) == [tar.parent, tar]
+    assert tar.read_bytes() == b"", "what is there is not even opened"
 
 
-def test_whatever_a_host_gets_is_in_the_id(
-    builder: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    tree = tmp_path / "tree"
-    native = ("native/member/src/lib.rs", "native/raftnode/Cargo.toml", "native/Cargo.toml", "native/Cargo.lock")
-    for path in ("src/tinysns/a.py", "requirements/runtime.txt", *native):
-        (tree / path).parent.mkdir(parents=True, exist_ok=True)
-        (tree / path).write_text("as it was")
-    monkeypatch.setattr(builder, "ROOT", tree)
-    monkeypatch.setattr(builder, "PACKAGE", tree / "src/tinysns")
-    monkeypatch.setattr(builder, "NATIVE", tree / "native")
-    monkeypatch.setattr(builder, "REQUIREMENTS", (tree / "requirements/runtime.txt",))
-    monkeypatch.setattr(builder, "__file__", str(tree / "requirements/runtime.txt"))
-    hosts = builder.Hosts("3.11", "x86_64")
-    before = builder.release_id(hosts)
-    (tree / "src/tinysns/__pycache__").mkdir()
-    (tree / "src/tinysns/__pycache__/a.pyc").touch()
-    assert builder.release_id(hosts) == before
-    assert builder.release_id(builder.Hosts("3.12", "x86_64")) != before
-    for path in ("src/tinysns/a.py", "requirements/runtime.txt", "native/member/src/lib.rs"):
-        (tree / path).write_text("as it is now")
-        assert builder.release_id(hosts) != before
-        (tree / path).write_text("as it was")
-        assert builder.release_id(hosts) == before
+def test_whatever_a_host_gets_is_in_the_id(checkout: Path) -> None:
+    ids = [archive.release_id(HERE), archive.release_id(archive.Hosts("3.99", HERE.machine))]
+    release_id = f"archive.release_id(archive.{HERE})"
+    (checkout / "src/tinysns/__pycache__").mkdir()
+    (checkout / "src/tinysns/__pycache__/a.pyc").touch()
+    assert evaluate(checkout, release_id) == ids[0]
+    for path in ("src/tinysns/a.py", "requirements/hosts.txt", "native/member/src/lib.rs"):
+        (checkout / path).write_text("changed")
+        ids.append(evaluate(checkout, release_id))
+    assert len(set(ids)) == len(ids)
+
+
+def test_the_member_is_current_by_its_sources_and_not_by_the_times_of_files(checkout: Path) -> None:
+    os.utime(checkout / "src" / member.MEMBER.name, (0, 0))
+    assert evaluate(checkout, "member.is_current(for_hosts=True)") == "True"
+    source = checkout / "native/node/src/lib.rs"
+    source.write_text("changed")
+    os.utime(source, (0, 0))
+    (checkout / "src" / member.MEMBER.name).touch()
+    assert "cannot compile the consensus member: it needs Rust 1.85" in run(checkout / "build", root=checkout).stderr
+
+
+def test_the_member_needs_nothing_but_python_and_glibc_2_28() -> None:
+    listing = subprocess.check_output(("objdump", "--private-headers", "--dynamic-syms", member.MEMBER), text=True)
+    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", listing))) <= 28
+    assert all(re.match(r"lib(c|dl|m|pthread)\.|ld-linux", name) for name in re.findall(r"NEEDED +(\S+)", listing))
+    # The linker leaves a function of a newer glibc undefined, without a version. Weak symbols may be missing.
+    unversioned = [line for line in listing.splitlines() if "*UND*" in line and "GLIBC" not in line]
+    assert unversioned
+    assert [line for line in unversioned if not re.search(r" w | _?Py\w+$", line)] == []
+
+
+def test_the_oldest_rust_is_that_of_the_crates() -> None:
+    oldest = ".".join(map(str, member.OLDEST_RUST))
+    assert f'rust-version = "{oldest}"' in (member.NATIVE / "Cargo.toml").read_text()
 
 
 def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> None:
@@ -79,40 +101,77 @@ def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> Non
     ):
         done = run(tmp_path, option)
         assert done.returncode == 1
-        assert sentence in done.stderr
+        assert sentence.replace("x86_64", HERE.machine) in done.stderr
     assert not list(tmp_path.rglob("*.tar"))
 
 
-def test_a_wheel_for_another_machine_type_must_have_the_same_sources(builder: ModuleType, tmp_path: Path) -> None:
-    def add_wheel(version: str, comment: bytes) -> None:
+def test_a_wheel_for_another_machine_type_must_have_the_same_sources_and_be_for_hosts(tmp_path: Path) -> None:
+    def add_wheel(version: str, compiled: bytes) -> None:
         with zipfile.ZipFile(tmp_path / f"tinysns-{version}-cp311-abi3-linux_riscv64.whl", "w") as wheel:
-            wheel.writestr("raftnode.abi3.so", version)
-            wheel.comment = comment
+            wheel.writestr("raftnode.abi3.so", compiled)
 
-    add_wheel("1", b"")
-    add_wheel("3", b"native sources 0123456789ab")
-    with pytest.raises(builder.BuildError, match="make wheel"):
-        builder.member(tmp_path, "riscv64")
-    add_wheel("2", builder.wheel_comment())
+    add_wheel("1", member.label(for_hosts=False))
+    add_wheel("3", b"\nnative sources 0123456789ab, for glibc 2.28\n")
+    with pytest.raises(BuildError, match="make wheel"):
+        member.for_machine("riscv64", tmp_path)
+    add_wheel("2", b"2" + member.label(for_hosts=True))
     (tmp_path / "tinysns-4-cp311-abi3-linux_riscv64.whl").write_text("an interrupted copy")
-    assert builder.member(tmp_path, "riscv64") == b"2"
+    assert member.for_machine("riscv64", tmp_path).startswith(b"2")
 
 
 def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
     """What deploys take, whenever it was built, and one that is built now."""
-    digests = set()
-    for out in (REPOSITORY / "build", tmp_path):
-        done = run(out)
-        assert done.returncode == 0, done.stderr
-        archive = Path(json.loads(done.stdout)["archive"])
-        digests.add(hashlib.sha256(archive.read_bytes()).hexdigest())
-    assert len(digests) == 1
-    assert archive.is_relative_to(tmp_path)
-    with tarfile.open(archive) as tar:
+    kept, new = archive.ensure(HERE, REPOSITORY / "build"), archive.ensure(HERE, tmp_path)
+    assert new.built
+    assert filecmp.cmp(kept.path, new.path, shallow=False)
+    with tarfile.open(new.path) as tar:
         names = tar.getnames()
-    prefix = f"tinysns/{archive.stem}"
+    prefix = f"tinysns/{new.id}"
     assert names[-1] == f"{prefix}/zz-complete"  # deploy takes it for the sign that all of it was unpacked
     assert names[:2] == [prefix, f"{prefix}/site"]  # else their modes would be what the umask leaves
     assert f"{prefix}/site/tinysns/__init__.py" in names
-    assert [name for name in names if "/raftnode.abi3.so" in name]
+    assert f"{prefix}/site/raftnode.abi3.so" in names
     assert [name for name in names if name.startswith(f"{prefix}/site/tinysns/__pycache__/")]  # byte code is in it
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> Path:
+    """A release file for this Python and for 3.98. Its archives exist already, and contain only their Python."""
+    (tmp_path / "release").mkdir()
+    for python, suffix in ((HERE.python, ""), ("3.98", "-not-compiled")):
+        release = archive.release_id(archive.Hosts(python, HERE.machine))
+        (tmp_path / "release" / f"{release}{suffix}.tar").write_text(python)
+    return Path(run(tmp_path, "--all", f"--python={HERE.python}", "--python=3.98").stdout.strip())
+
+
+@pytest.fixture
+def collection(tmp_path: Path) -> Path:
+    root = copy(tmp_path / "collection", "scripts")
+    (root / "src/tinysns").mkdir(parents=True)
+    shutil.copy(archive.PACKAGE / "__init__.py", root / "src/tinysns")
+    return root
+
+
+def test_a_release_file_gives_each_python_its_archive_without_a_checkout(file: Path, collection: Path) -> None:
+    assert file.name == f"tinysns-{__version__}-{HERE.machine}.zip"
+    for python in (HERE.python, "3.98"):
+        said = json.loads(run(collection / "out", f"--from={file}", f"--python={python}", root=collection).stdout)
+        assert Path(said.pop("archive")).read_text() == python
+        release = archive.release_id(archive.Hosts(python, HERE.machine))
+        assert said == {"id": release, "compiled": python == HERE.python, "built": False}
+
+
+def test_a_release_file_that_does_not_fit_is_refused(file: Path, collection: Path) -> None:
+    def refusal(*arguments: str) -> str:
+        done = run(collection / "out", *arguments, root=collection)
+        assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+        return done.stderr
+
+    assert "set release_file" in refusal()
+    assert f"{file}x is not a file" in refusal(f"--from={file}x")
+    assert f"only for {HERE.python} on {HERE.machine}, 3.98 on" in refusal(f"--from={file}", "--python=3.97")
+    half = file.with_name("half.zip")
+    half.write_bytes(file.read_bytes()[: file.stat().st_size // 2])
+    assert "is damaged" in refusal(f"--from={half}")
+    (collection / "src/tinysns/__init__.py").write_text('__version__ = "99"\n')
+    assert f"version {release_file.version()}, and the playbooks have 99" in refusal(f"--from={file}")

@@ -18,7 +18,7 @@ def test_no_release_has_a_fault_point() -> None:
         ours = [member for member in release if "/site/tinysns/" in member.name]
         assert any(member.name.endswith("/tinysns/replication/replica.py") for member in ours)
         for member in ours:
-            assert "fault" not in Path(member.name).name
+            assert "fault" not in Path(member.name).name.replace("default", "")
             content = release.extractfile(member)
             code = content.read() if content is not None else b""
             assert not any(word.encode() in code for word in (DIE_AT, DIED_AT, "faulty_master")), member.name

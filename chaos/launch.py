@@ -1,0 +1,20 @@
+"""The entry point of `sns-chaos`. pip installs the command even without the packages that it needs."""
+
+import sys
+
+_COULD_NOT_RUN = 4  # as in command.py, which imports these packages
+
+
+def main() -> None:
+    if sys.platform != "linux":
+        problem = "it needs Linux; run it on a Linux machine that reaches the cluster"
+    else:
+        try:
+            from chaos import cli
+        except ModuleNotFoundError as e:
+            problem = f"{e.name} is not installed; in a checkout, run `pip install '.[chaos]'` or `make setup-chaos`"
+        else:
+            cli.main()
+            return
+    print(f"sns-chaos: {problem}", file=sys.stderr)
+    sys.exit(_COULD_NOT_RUN)

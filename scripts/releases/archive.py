@@ -1,0 +1,140 @@
+"""The archive for hosts of one Python and machine type: one tar with everything that they need beside Python.
+
+Its id is a hash over all inputs: the sources, the locked requirements, and the hosts' Python and machine type. So an
+unchanged tree builds nothing, and has the same id on every control machine.
+
+Byte code must come from the hosts' own Python. If this machine runs another one, the archive is not `compiled`, and the
+hosts compile it themselves (roles/release/tasks/install.yml).
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from releases import ROOT, BuildError, hash_of, member, run
+
+REQUIREMENTS = ROOT / "requirements" / "hosts.txt"
+PACKAGE = ROOT / "src" / "tinysns"
+
+INSTALL_ROOT = "tinysns"  # unpacked below /opt: /opt/tinysns/<id>/site
+LAST_MEMBER = "zz-complete"  # the last file in the archive: a host that has it has the whole release
+OLDEST_GLIBC_MINOR = 17  # the hosts can load wheels for manylinux_2_17, up to their own glibc
+TYPES_AND_SOURCES = ("**/*.pyi", "**/*.pyx", "**/*.pxd", "bin")
+PIP_NOTES = tuple(f"*.dist-info/{name}" for name in ("direct_url.json", "RECORD", "INSTALLER", "REQUESTED", "sboms"))
+THIS_PYTHON = f"3.{sys.version_info.minor}"
+
+
+@dataclass(frozen=True)
+class Hosts:
+    """What an archive is built for."""
+
+    python: str  # "3.11"
+    machine: str  # "x86_64"
+
+
+@dataclass(frozen=True)
+class Archive:
+    id: str
+    path: Path
+    compiled: bool  # it has byte code
+    built: bool = False  # by this run
+
+
+def ensure(hosts: Hosts, out: Path) -> Archive:
+    """Build the archive below `out` unless it exists. Raises BuildError."""
+    if not member.NATIVE.exists():
+        raise BuildError("only a checkout can build a release; set release_file to a file from `make release`")
+    release, compiled = release_id(hosts), hosts.python == THIS_PYTHON
+    path = out / "release" / f"{release}{'' if compiled else '-not-compiled'}.tar"
+    missing = not path.exists()
+    if missing:
+        build(hosts, release, path, out / "wheels")
+    return Archive(release, path, compiled, built=missing)
+
+
+def release_id(hosts: Hosts) -> str:
+    """Return a hash that changes when the hosts would get something else."""
+    return hash_of(_inputs(), f"{hosts.python} {hosts.machine}")
+
+
+def _inputs() -> Iterator[Path]:
+    yield from (Path(__file__).resolve(), Path(member.__file__).resolve(), REQUIREMENTS)
+    yield from (path for path in PACKAGE.rglob("*") if path.is_file() and "__pycache__" not in path.parts)
+    yield from member.sources()
+
+
+def build(hosts: Hosts, release: str, archive: Path, wheels: Path) -> None:
+    """Write the release to `archive`, which exists only when it is complete. Raises BuildError."""
+    compiled_member = member.for_machine(hosts.machine, wheels)
+    archive.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=archive.parent, prefix=".building-") as folder:
+        site = Path(folder, "site")
+        install(hosts, site)
+        (site / member.MEMBER.name).write_bytes(compiled_member)
+        shutil.copytree(PACKAGE, site / "tinysns", ignore=shutil.ignore_patterns("__pycache__"))
+        strip(site)
+        if hosts.python == THIS_PYTHON:
+            byte_compile(site, f"/opt/{INSTALL_ROOT}/{release}/site")
+            Path(folder, LAST_MEMBER).write_text(f"{release}\n")
+        unfinished = Path(folder, "release.tar")
+        pack(Path(folder), f"{INSTALL_ROOT}/{release}", unfinished)
+        unfinished.rename(archive)
+
+
+def install(hosts: Hosts, site: Path) -> None:
+    """Install the locked packages for the hosts' Python, whatever Python runs here. Raises BuildError."""
+    pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input", "install"]
+    pip += ["--no-compile", "--no-deps", "--only-binary=:all:", "--target", str(site)]
+    minors = range(member.GLIBC_MINOR, OLDEST_GLIBC_MINOR - 1, -1)
+    glibc = [f"manylinux_2_{minor}_{hosts.machine}" for minor in minors]
+    platforms = [f"--platform={tag}" for tag in (*glibc, f"manylinux2014_{hosts.machine}", "any")]
+    python = [f"--python-version={hosts.python}", "--implementation=cp", *platforms]
+    command = [*pip, *python, "--require-hashes", f"--requirement={REQUIREMENTS}"]
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode:
+        missing = re.search(r"No matching distribution found for (\S+)", done.stdout)
+        if missing and "Retry(total=0" not in done.stdout:  # the package index did answer
+            raise BuildError(
+                f"there is no {missing[1]} for Python {hosts.python} on {hosts.machine}: install an older Python on the"
+                " hosts that have this one, and name it in tinysns_python"
+            )
+        raise BuildError(f"pip could not install what the hosts need:\n{done.stdout}")
+
+
+def strip(site: Path) -> None:
+    """Remove files that no host reads, and files that differ between build machines."""
+    for pattern in (*TYPES_AND_SOURCES, *PIP_NOTES):
+        for path in list(site.glob(pattern)):
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+def byte_compile(site: Path, installed_as: str) -> None:
+    """Compile the sources, so that processes start faster. On the hosts, they may not write byte code themselves.
+
+    Unchecked byte code does not depend on the times of files. Pygments, a third of all sources, is left out: Rich
+    requires it, but imports it only to colour programs.
+    """
+    command = [sys.executable, "-m", "compileall", "-qq", "--invalidation-mode", "unchecked-hash", "-x", "/pygments/"]
+    run([*command, "-s", str(site), "-p", installed_as, str(site)], os.environ | {"PYTHONHASHSEED": "0"})
+
+
+def pack(folder: Path, prefix: str, archive: Path) -> None:
+    """Write a tar with a fixed order, owner and time, so that equal contents give equal bytes."""
+
+    def plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        entry.uid = entry.gid = entry.mtime = 0
+        entry.uname = entry.gname = "root"
+        entry.mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
+        return entry
+
+    with tarfile.open(archive, "w", format=tarfile.GNU_FORMAT) as tar:
+        # with all folders, because the mode of a folder without an entry would depend on the umask
+        for path in [folder, folder / "site", *sorted((folder / "site").rglob("*")), *folder.glob(LAST_MEMBER)]:
+            tar.add(path, str(Path(prefix, path.relative_to(folder))), recursive=False, filter=plain)
