@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tinysns.cli.causes import Unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 from tinysns.domain.events import Elected, Ended
@@ -14,6 +15,7 @@ from tinysns.runtime.recent_log import Entry
 NOW = 1_000_000.0
 ELECTED = Elected(leader="h3", term=7, at=NOW - 60, lost="h1", lost_term=6, why="its link ended", lost_ms=5.0)
 ENDED = Ended(kind="master", pid=40, signal="SIGKILL", next_start_seconds=0.05)
+SILENT_MASTER = MasterState("b:1", "nothing listens there")
 
 
 def known(**changes: object) -> Known:
@@ -78,14 +80,48 @@ def test_with_all_processes_dead_it_still_answers() -> None:
     assert "other masters unknown" in found["log"]
 
 
-def test_a_master_that_cannot_start_says_why_once() -> None:
+@pytest.mark.parametrize("tries_again", [False, True])
+def test_a_master_that_cannot_start_says_why_once(tries_again: bool) -> None:
     why = "cannot access /data/log: Permission denied; run `chown -R tinysns: /data/log`"
-    ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0))
-    slave = replace(known().slave, state="backing-off", master_problem=why, next_start_in_seconds=12.0)
-    log = (Entry(NOW - 18, "master", 41, "ERROR", why), Entry(NOW - 18, "slave", 20, "WARNING", ended))
-    found = list(lines(known(slave=slave, master=MasterState("b:1", "nothing listens there"), log=log)))
-    assert [name for name, sentence in found if why in sentence] == ["master"]
-    assert dict(found)["master"].startswith(f"does not serve: {why}; the next one starts in 12 s")
+    ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=why))
+    slave = replace(known().slave, state="backing-off", master_problem="starting" if tries_again else why)
+    log = (Entry(NOW - 18, "slave", 20, "WARNING", ended),)
+    found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log)))
+    assert [name for name, sentence in found if why in sentence] == ["cause"]
+    assert "`sudo systemctl restart tinysns-slave`" in dict(found)["next"]
+
+
+def test_a_crash_is_shown_with_the_last_error_of_that_master() -> None:
+    log = (
+        Entry(NOW - 9, "master", 40, "ERROR", "an error of an earlier master"),
+        Entry(NOW - 2, "master", 41, "CRITICAL", "ending at once: KeyError(7)"),
+        Entry(NOW - 1, "slave", 20, "WARNING", str(Ended(kind="master", pid=41, status=70))),
+    )
+    found = said(known(slave=replace(known().slave, state="backing-off"), master=SILENT_MASTER, log=log))
+    assert found["cause"].endswith("(exit status 70): ending at once: KeyError(7)")
+    assert "journalctl -u tinysns-slave" in found["next"]
+
+
+@pytest.mark.parametrize(
+    ("unit", "cause", "command"),
+    [
+        (Unit("slave", is_stopped=True, failure="an old reason"), "is stopped", "`sudo systemctl start tinysns-slave`"),
+        (Unit("slave", is_stopped=True, is_masked=True), "is stopped", "systemctl unmask tinysns-slave"),
+        (Unit("slave", failure="the port is taken"), "the port is taken", "systemctl restart tinysns-slave"),
+        (Unit("slave"), "nothing listens there", "journalctl -u tinysns-slave"),
+    ],
+)
+def test_a_silent_slave_is_the_only_cause_although_its_master_is_silent(unit: Unit, cause: str, command: str) -> None:
+    host = known(slave=SlaveState("b:2", "nothing listens there"), master=SILENT_MASTER, slave_unit=unit)
+    (_, sentence), (_, step) = (line for line in lines(host) if line[0] in ("cause", "next"))
+    assert sentence.endswith(cause)
+    assert command in step
+
+
+def test_a_healthy_host_has_no_cause_and_no_next_step() -> None:
+    found = said(known())
+    assert found["cause"].startswith("none")
+    assert "next" not in found
 
 
 def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -100,7 +136,8 @@ def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
     alone = MasterState("b:1", serving=False, problem="h2 has had no contact with a leader for 1.0 s")
     found = said(known(master=alone))
     assert found["leads"].startswith("unknown: this host has no contact with a leader; the last one was h3 since ")
-    assert "refuses clients: h2 has had no contact" in found["master"]
+    assert "refuses clients: h2 has had no contact" in found["cause"]
+    assert "start h1, or repair the network" in found["next"]
 
 
 @pytest.mark.parametrize("log", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])
@@ -131,5 +168,5 @@ def test_it_shows_that_posts_are_refused_and_does_not_deny_the_warning() -> None
     host, why = known(), "the disks are nearly full"
     slave, master = replace(host.slave, master_problem=why), replace(host.master, problem=why)
     found = said(known(slave=slave, master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))
-    assert found["master"].endswith(f"refuses posts: {why}")
+    assert found["cause"].endswith(f"refuses posts: {why}")
     assert found["matters"].startswith("no other warnings")

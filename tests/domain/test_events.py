@@ -24,8 +24,8 @@ AT = 1766610000.1284
             "the master (pid 7) has ended: exit status 70; the next one starts in 0.05 s",
         ),
         (
-            Ended(kind="master", pid=7, status=2),
-            "the master (pid 7) has ended: exit status 2; see its last line for what you must change",
+            Ended(kind="master", pid=7, status=2, why="the disk is gone"),
+            "the master (pid 7) has ended: exit status 2; it could not start: the disk is gone",
         ),
     ],
 )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tinysns.domain.supervision import OPERATOR_BACK_OFF_SECONDS
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.runtime import failed_starts
 
 
@@ -24,7 +24,9 @@ def test_each_try_in_a_row_waits_longer(tmp_path: Path, monkeypatch: pytest.Monk
     for _ in range(len(OPERATOR_BACK_OFF_SECONDS) + 1):
         assert failed_starts.cannot_start("router", "the port is taken") == 2
     assert waits == [*OPERATOR_BACK_OFF_SECONDS, OPERATOR_BACK_OFF_SECONDS[-1]]
-    failed_starts.started()
+    assert failed_starts.reason(tmp_path, "router") == "the port is taken"
+    failed_starts.started("router")
+    assert failed_starts.reason(tmp_path, "router") == ""
     failed_starts.cannot_start("router", "the port is taken")
     assert waits[-1] == OPERATOR_BACK_OFF_SECONDS[0]
 
@@ -53,12 +55,24 @@ def test_an_unusable_count_file_gives_the_longest_wait(
     assert waits == [OPERATOR_BACK_OFF_SECONDS[-1]]
 
 
-@pytest.mark.parametrize("process", ["router", "slave"])
-def test_a_release_that_was_built_for_another_python_says_so(process: str, tmp_path: Path) -> None:
-    (tmp_path / "uvloop.py").write_text("raise ImportError('uvloop was built for Python 3.99')")
-    environment = {name: value for name, value in os.environ.items() if name != "RUNTIME_DIRECTORY"}
-    environment["PYTHONPATH"] = os.pathsep.join((str(tmp_path), environment.get("PYTHONPATH", "")))
-    command = (sys.executable, "-m", f"tinysns.{process}", str(tmp_path / "none.toml"))
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    why = failed_starts.no_library(ImportError("uvloop was built for Python 3.99"))
-    assert (done.returncode, done.stderr) == (2, f"{process}: {why}\n")
+def with_another_python(folder: Path, *words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
+    """Run a module as a unit does, while no compiled library can be loaded."""
+    for library in ("grpc", "msgspec", "raftnode", "uvloop"):
+        (folder / f"{library}.py").write_text("raise ImportError('built for Python 3.99')")
+    path = os.pathsep.join((str(folder), os.environ.get("PYTHONPATH", "")))
+    environment = os.environ | {"PYTHONPATH": path, "RUNTIME_DIRECTORY": str(folder)} | variables
+    command = (sys.executable, "-m", *words, str(folder / "none.toml"))
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("process", ["router", "slave", "master"])
+def test_a_release_for_another_python_gives_one_sentence_and_backs_off(process: str, tmp_path: Path) -> None:
+    done = with_another_python(tmp_path, f"tinysns.{process}")
+    why = failed_starts.reason(tmp_path, process)
+    assert why.endswith("built for Python 3.99; run ansible-playbook deploy.yml")
+    assert (done.returncode, done.stderr) == (2, f"{process}: {why}; the next try is in 0.1 s\n")
+
+
+def test_the_helper_that_stops_a_master_needs_no_compiled_library(tmp_path: Path) -> None:
+    done = with_another_python(tmp_path, "tinysns.slave", "stop-master", EXIT_CODE="exited", EXIT_STATUS="2")
+    assert (done.returncode, done.stderr) == (0, "")

@@ -30,7 +30,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 def test_lines_come_back_in_the_order_of_their_times(folder: Path) -> None:
     log.info(ELECTED)
     recent_log.write(folder, recent_log.Entry(1.0, "slave", 7, "WARNING", "the slave (pid 7) has ended"))
-    recent_log.add_exit_reason("the disk is gone")
+    log.error("the disk is gone")
     slave, leader, last = recent_log.read(folder)
     assert (slave.kind, slave.is_bad, leader.is_bad, last.is_bad) == ("slave", True, False, True)
     assert (leader.event, leader.leader, leader.term, leader.pid) == (ELECTED, "h2", 3, os.getpid())

@@ -28,14 +28,11 @@ import signal  # noqa: E402
 
 from tinysns.master.heartbeats import Heartbeats  # noqa: E402
 from tinysns.master.lock import hold_lock  # noqa: E402
-from tinysns.runtime import recent_log  # noqa: E402
 from tinysns.runtime.process import CannotStart, Process, run  # noqa: E402
 
 
 async def cannot_start(_: Process) -> None:
-    with hold_lock(folder / "master.lock"):
-        recent_log.keep(folder, "master")
-        raise CannotStart("its data is on the wrong disk")
+    raise CannotStart("its data is on the wrong disk")
 
 
 if behaviour == "cannot-start":

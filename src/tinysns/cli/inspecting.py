@@ -38,7 +38,7 @@ def why(as_json: bool) -> None:
     """
     from tinysns.cli import why as why_
 
-    found = list(why_.lines(why_.look(client_config.CONFIG.parent)))
+    found = why_.explain(client_config.CONFIG.parent)
     if as_json:
         click.echo(json.dumps(found))
     else:

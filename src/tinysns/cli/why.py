@@ -1,4 +1,4 @@
-"""`sns why`: show the state of this host, and what happened on it.
+"""`sns why`: show why this host is unhealthy (causes.py), its state, and what happened on it.
 
 It needs no other host. It reads the recent log (runtime/recent_log.py), and asks the slave, the master and the router
 or backup router of this host. That router knows how far the other masters are. A reboot empties the recent log, so
@@ -13,16 +13,22 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 import click
 
+from tinysns.cli import causes
+from tinysns.cli.causes import Cause, Unit
 from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
 from tinysns.client.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
 from tinysns.runtime import recent_log
-from tinysns.runtime.settings import MasterSettings, SlaveSettings
+from tinysns.runtime.access import no_address
+from tinysns.runtime.settings import MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
+
+T = TypeVar("T")
 
 _SHOWN_WARNINGS = 3
 _RECENT_SECONDS = 24 * 3600.0
@@ -32,6 +38,10 @@ _JOURNAL = (
     "--output=short-unix", "--quiet",
 )  # fmt: skip
 _JOURNAL_SECONDS = 10.0
+_RUN = Path("/run")
+_DEPLOY = "run ansible-playbook deploy.yml, which writes the file again"
+_NOT_ASKED = "this host lacks its address"
+_STARTED_SLAVE = Unit("slave")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,23 +55,75 @@ class Known:
     disk: str  # free space for the data folder, as a sentence
     at: float  # wall clock, for display
     crashes: Sequence[tuple[float, Ended]] = ()  # from the journal, with their times, newest first
+    of_host: Sequence[Cause] = ()  # problems of its address and its disk
+    slave_unit: Unit = _STARTED_SLAVE
+    router_unit: Unit | None = None  # None: the router runs on another host
+    has_backup_router: bool = False
+
+
+def explain(config: Path) -> list[tuple[str, str]]:
+    """Return the key and the sentence of each line. `config`: the folder with the settings of this host.
+
+    Raise click.ClickException if the settings cannot be read.
+    """
+    has_master = (config / "slave.toml").exists() or (config / "master.toml").exists()
+    if not has_master and (config / "router.toml").exists():
+        router = _settings(config / "router.toml", RouterSettings)
+        address, ca = router.listen, None
+        if router.tls is not None and router.tls_routers:
+            address, ca = router.tls_routers[router.routers.index(address)], router.tls.ca
+        silent = asyncio.run(router_state(address, ca)).unreachable
+        return list(_diagnosis([causes.of_unit(_router_unit(), silent)] if silent else []))
+    return list(lines(look(config)))
 
 
 def look(config: Path) -> Known:
     """Collect the facts. Raise click.ClickException if the folder `config` does not have the settings of a host."""
-    slave = host_settings(config / "slave.toml", SlaveSettings, "use `sns status`")
-    master = host_settings(config / "master.toml", MasterSettings, "use `sns status`")
+    slave = _settings(config / "slave.toml", SlaveSettings)
+    master = _settings(config / "master.toml", MasterSettings)
     router = slave.backup_router.listen if slave.backup_router is not None else slave.routers[0]
     ca, own = None, master.listen
     if master.tls is not None and master.me.tls:
         ca, own, router = master.tls.ca, master.me.tls, master.tls_routers[master.routers.index(router)]
+        if not os.access(ca, os.R_OK):
+            raise click.ClickException(f"cannot read {ca}; {_DEPLOY}")
 
     async def ask() -> tuple[SlaveState, MasterState, RouterState]:
         return await asyncio.gather(slave_state(slave.listen), master_state(own, ca), router_state(router, ca))
 
-    states = asyncio.run(ask())
-    crashes = crashes_in_journal() if slave.runtime.parent == Path("/run") else []  # a playground has no journal
-    return Known(*states, recent_log.read(slave.runtime), disk(master.data), time.time(), crashes)
+    of_host = list(causes.of_disk(master.data, master.reserve_mb))
+    if lacking := no_address(slave.listen.rpartition(":")[0]):  # another host may have it: do not call it
+        of_host.insert(0, causes.of_address(lacking))
+        states = SlaveState(slave.listen, _NOT_ASKED), MasterState(own, _NOT_ASKED), RouterState(router, _NOT_ASKED)
+    else:
+        states = asyncio.run(ask())
+    is_deployed = slave.runtime.parent == _RUN  # a playground has neither systemd nor a journal
+    return Known(
+        *states,
+        log=recent_log.read(slave.runtime),
+        disk=disk(master.data),
+        at=time.time(),
+        crashes=crashes_in_journal() if is_deployed else (),
+        of_host=of_host,
+        slave_unit=causes.read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE,
+        router_unit=_router_unit() if is_deployed and (config / "router.toml").exists() else None,
+        has_backup_router=slave.backup_router is not None,
+    )
+
+
+def _settings(file: Path, kind: type[T]) -> T:
+    if not file.exists() and not any(file.with_name(name).exists() for name in ("slave.toml", "master.toml")):
+        return host_settings(file, kind, "use `sns status`")  # fails, with advice for other machines
+    try:
+        return load(file, kind)
+    except SettingsError as e:
+        raise click.ClickException(f"the service cannot start with its settings: {e}; {_DEPLOY}") from None
+
+
+def _router_unit() -> Unit:
+    """Read the router's unit. Its runtime folder is in no settings file, but a host has only one."""
+    folders = (path.parent for path in _RUN.glob("*-router/router.failure"))
+    return causes.read_unit("router", next(folders, _RUN))
 
 
 def crashes_in_journal() -> list[tuple[float, Ended]]:
@@ -101,17 +163,47 @@ def show(found: Sequence[tuple[str, str]]) -> None:
 
 def lines(known: Known) -> Iterator[tuple[str, str]]:
     """Yield the key and the sentence of each line."""
+    found = list(_causes(known))
+    yield from _diagnosis(found)
     yield from _leadership(known)
     yield "slave", _slave(known)
     yield "master", _master(known)
     yield "log", _positions(known)
     yield "disk", known.disk
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
-    bad = [entry for entry in recent if entry.text != known.slave.master_problem]  # shown in the master's line
+    bad = [entry for entry in recent if not any(_gist(entry) in cause.sentence for cause in found)]
     if not bad:
         yield "matters", f"no {'other ' if recent else ''}warnings in the last 24 hours"
     for entry in bad[-_SHOWN_WARNINGS:]:
         yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"
+
+
+def _causes(known: Known) -> Iterator[Cause]:
+    """Yield the problems of this host, without those that only follow from a missing address or slave."""
+    yield from known.of_host
+    if known.slave.unreachable == _NOT_ASKED:
+        return
+    if known.slave.unreachable:
+        yield causes.of_unit(known.slave_unit, known.slave.unreachable)
+    elif known.master.unreachable:
+        yield causes.of_silent_master(known.master, known.slave, known.log)
+    yield from causes.of_master(known.master, known.router)
+    if known.router.unreachable and known.router_unit is not None:
+        yield causes.of_unit(known.router_unit, known.router.unreachable)
+    elif known.router.unreachable and known.has_backup_router and not known.slave.unreachable:
+        yield causes.of_backup_router(known.router, known.slave, known.log)
+
+
+def _diagnosis(found: Sequence[Cause]) -> Iterator[tuple[str, str]]:
+    for cause in found:
+        yield "cause", cause.sentence
+        yield "next", cause.next_step
+    if not found:
+        yield "cause", "none: this host is healthy. `sns status` shows the others"
+
+
+def _gist(entry: recent_log.Entry) -> str:
+    return entry.event.why if isinstance(entry.event, Ended) and entry.event.why else entry.sentence
 
 
 def _leadership(known: Known) -> Iterator[tuple[str, str]]:
@@ -142,14 +234,11 @@ def _slave(known: Known) -> str:
 def _master(known: Known) -> str:
     master = known.master
     if master.unreachable:
-        why = known.slave.master_problem
-        now = f"does not serve: {why}" if why else f"does not answer: {master.unreachable}"
+        now = f"does not answer: {master.unreachable}"
         if known.slave.next_start_in_seconds:
             now += f"; the next one starts in {known.slave.next_start_in_seconds:.0f} s"
     else:
-        how = "serves" if master.serving else f"refuses clients: {master.problem}"
-        if master.serving and master.problem:
-            how = f"refuses posts: {master.problem}"
+        how = ("refuses posts" if master.problem else "serves") if master.serving else "refuses clients"
         now = f"pid {master.pid}, {_up(known, master)}, incarnation {master.incarnation}, {how}"
     return now + _last_end(known, "master")
 
@@ -166,7 +255,7 @@ def _last_end(known: Known, kind: str) -> str:
 
 def _positions(known: Known) -> str:
     if known.router.unreachable:
-        return f"applied {known.master.applied_index}; other masters unknown: the local router does not answer"
+        return f"applied {known.master.applied_index}; other masters unknown: {known.router.address} does not answer"
     newest = max((master.applied_index for master in known.router.masters), default=0)
     found = []
     for master in known.router.masters:

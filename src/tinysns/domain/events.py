@@ -7,7 +7,6 @@ returns. Programs call `read` and use the fields, so you can reword any sentence
 
 from msgspec import DecodeError, Struct, json
 
-USAGE_STATUS = 2  # the exit status of a process that cannot start before an operator changes something
 _FIELDS = ' {"event":'
 
 
@@ -76,15 +75,14 @@ class Ended(Event, frozen=True, tag="ended"):
     status: int | None = None
     signal: str = ""  # "SIGKILL"
     next_start_seconds: float | None = None  # None: the slave does not start another one
+    why: str = ""  # the reason that it gave why it cannot start
 
     @property
     def sentence(self) -> str:
         ended = f"the {self.kind}{f' (pid {self.pid})' if self.pid else ''} has ended: {self.how}"
         if self.next_start_seconds is not None:
             ended += f"; the next one starts in {self.next_start_seconds:g} s"
-        if self.status == USAGE_STATUS:
-            ended += "; see its last line for what you must change"
-        return ended
+        return f"{ended}; it could not start: {self.why}" if self.why else ended
 
     @property
     def how(self) -> str:

@@ -26,14 +26,12 @@ from enum import Enum, auto
 
 from msgspec import structs
 
-from tinysns.domain.events import USAGE_STATUS, Ended
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS, USAGE_STATUS
+from tinysns.domain.events import Ended
 
 SETTLED_SECONDS = 10.0
 # The delays before a restart after one crash, two crashes, ... in a row.
 BACK_OFF_SECONDS = (0.0, 0.1, 0.5, 1.0, 2.0, 5.0)
-# The delays after exit status 2, which needs an operator. The first retry is quick: the process that was just killed
-# may still hold the port.
-OPERATOR_BACK_OFF_SECONDS = (0.1, 1.0, 5.0, 10.0, 30.0)
 KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless the process waits for a disk
 
 

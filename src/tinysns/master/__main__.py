@@ -4,18 +4,19 @@ CONFIG: create the data of a member, as the playbook deploy.yml does."""
 import argparse
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
+from tinysns.runtime.failed_starts import cannot_start, run_release
 from tinysns.runtime.process_name import name_process
 
 
 def _run(arguments: argparse.Namespace, founds: bool) -> int:
-    # Imported here, so that the process has its name while these imports run.
+    # Imported here, so that the process has its name while these imports run, and `run_release` can explain them.
     from tinysns.master import founding
     from tinysns.master.process import Master
     from tinysns.runtime.access import no_access
-    from tinysns.runtime.failed_starts import cannot_start
     from tinysns.runtime.process import CannotStart, run
     from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
@@ -51,7 +52,7 @@ def main(words: Sequence[str]) -> int:
         steps.add_argument("--confirm", action="store_true", help="create the member (phase 2)")
         steps.add_argument("--join", metavar="CLUSTER_ID", help="prepare this empty host to join a cluster")
     parser.add_argument("config", type=Path)
-    return _run(parser.parse_args(words), founds)
+    return run_release("master", partial(_run, parser.parse_args(words), founds))
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ def _serve(config: Path) -> int:
         await server.start()
         try:
             metrics.serve(settings.metrics, server.figures)
-            failed_starts.started()
+            failed_starts.started("router")
             await process.stopping.wait()
             systemd.notify("STOPPING=1")
         finally:

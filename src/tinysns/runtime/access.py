@@ -27,13 +27,13 @@ def no_port(address: str) -> str:
 
 
 def no_address(ip: str) -> str:
-    """Return a sentence with a remedy if this host lacks the IPv4 address, or else an empty string."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.bind((ip, 0))
-        except OSError as e:
-            if e.errno == errno.EADDRNOTAVAIL:
-                return f"this host lacks the address {ip}; see `ip -brief address`, and add it or change service_ip"
+    """Return a sentence with a remedy if this host lacks the IP address, or else an empty string."""
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((ip.strip("[]"), 0))
+    except OSError as e:
+        if e.errno in (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT):
+            return f"this host lacks the address {ip}; see `ip -brief address`, and add it or change service_ip"
     return ""
 
 

@@ -1,34 +1,39 @@
-"""The exit path of a process that cannot start until an operator fixes something.
+"""The exit path of a process that cannot start until an operator fixes something. It needs no compiled library.
 
-It prints the reason, then waits longer after each failure. systemd cannot do this: it has one restart delay for all
-exits. That delay must be short, because a killed process must be back at once. So the failing process waits before it
-exits.
+The process prints the reason, and writes it to NAME.failure in its runtime folder, for its supervisor and `sns why`.
+Then it waits, longer after each failure. systemd cannot do this: it has one restart delay for all exits. That delay
+must be short, because a killed process must be back at once. A signal ends the wait.
 
 A file in the unit's runtime folder counts consecutive failures. Without that folder there is no wait, as in tests or
-when you start a process by hand. Masters do not wait either: their slaves have a back-off. A signal ends the wait.
+when you start a process by hand. Masters do not wait either: their slaves have a back-off.
 """
 
+import contextlib
 import os
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.runtime import systemd
 
 EXIT_USAGE = 2
 COUNT_NAME = "failed-starts"
+MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # gives a master its runtime folder, even if it cannot read its settings
+_UNIT_VARIABLE = "RUNTIME_DIRECTORY"
 _SPARE_SECONDS = 10
 
 
 def cannot_start(name: str, why: object) -> int:
-    """Print the reason, wait, and return the exit status. `why` is a sentence that tells the operator what to do."""
-    count = _count_file()
-    if count is None:
+    """Report the reason, wait, and return the exit status. `why` is a sentence that tells the operator what to do."""
+    unit_folder = os.environ.get(_UNIT_VARIABLE)
+    if folder := unit_folder or os.environ.get(MASTER_VARIABLE):
+        _write_reason(_failure(Path(folder), name), str(why))
+    if not unit_folder:
         print(f"{name}: {why}", file=sys.stderr, flush=True)
         return EXIT_USAGE
-    from tinysns.domain.supervision import OPERATOR_BACK_OFF_SECONDS  # imported here to keep a normal start fast
-
+    count = Path(unit_folder, COUNT_NAME)
     try:
         before = int(count.read_text() or 0) if count.exists() else 0  # empty if the process was killed while it wrote
         count.write_text(str(before + 1))
@@ -56,13 +61,35 @@ def no_library(error: ImportError) -> str:
     return f"this release does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
 
 
-def started() -> None:
-    """Tell systemd that this process serves, and reset the count of failures."""
-    if (count := _count_file()) is not None:
-        count.unlink(missing_ok=True)
+def started(name: str) -> None:
+    """Tell systemd that this process serves, and delete the records of its failures."""
+    if folder := os.environ.get(_UNIT_VARIABLE):
+        Path(folder, COUNT_NAME).unlink(missing_ok=True)
+        delete_reason(Path(folder), name)
     systemd.notify("READY=1\nSTATUS=")
 
 
-def _count_file() -> Path | None:
-    folder = os.environ.get("RUNTIME_DIRECTORY")
-    return Path(folder, COUNT_NAME) if folder else None
+def reason(folder: Path, name: str) -> str:
+    """Return why the last start of this process has failed, or an empty string."""
+    try:
+        text = _failure(folder, name).read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return ""
+    return text.strip().removeprefix("sns: ")  # if Python cannot start, the unit writes the error of `sns` there
+
+
+def delete_reason(folder: Path, name: str) -> None:
+    with contextlib.suppress(OSError):  # there is none
+        _failure(folder, name).unlink()
+
+
+def _failure(folder: Path, name: str) -> Path:
+    return folder / f"{name}.failure"
+
+
+def _write_reason(path: Path, why: str) -> None:
+    with contextlib.suppress(OSError):  # the journal also has the reason
+        draft = path.with_suffix(".new")
+        draft.write_text(f"{why}\n", encoding="utf-8", errors="backslashreplace")
+        draft.chmod(0o644)  # `sns why` needs no root
+        draft.replace(path)

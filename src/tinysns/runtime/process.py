@@ -19,7 +19,7 @@ from pathlib import Path
 
 import uvloop
 
-from tinysns.runtime import garbage, recent_log, systemd
+from tinysns.runtime import garbage, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.errors import CannotStart as CannotStart
 from tinysns.runtime.failed_starts import cannot_start
@@ -77,12 +77,12 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     try:
         uvloop.run(supervised())
     except CannotStart as e:
-        return _cannot_start(name, str(e))
+        return cannot_start(name, str(e))
     except ImportError:
         raise  # see failed_starts.run_release
     except Exception as e:  # log every error, because `sns why` reads the recent log
         if isinstance(e, OSError) and (why := no_access(e)):
-            return _cannot_start(name, why)
+            return cannot_start(name, why)
         log.critical("ending at once: %r", e, exc_info=e)
         return EXIT_CRASH
     return 0
@@ -102,11 +102,6 @@ def _record_files(name: str) -> None:
         draft.replace(draft.with_suffix(""))
     except OSError as e:  # only a deploy needs the record
         log.warning("cannot record the loaded files in %s: %s; make room there", folder, e.strerror)
-
-
-def _cannot_start(name: str, why: str) -> int:
-    recent_log.add_exit_reason(why)
-    return cannot_start(name, why)
 
 
 def set_up_logging(name: str) -> None:

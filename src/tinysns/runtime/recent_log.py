@@ -51,18 +51,6 @@ def keep(folder: Path, kind: str) -> None:
     logging.getLogger().addHandler(_Handler(folder, kind))
 
 
-def add_exit_reason(sentence: str) -> None:
-    """Add the reason why this process ends, if it has a recent log. The caller also prints it to the journal."""
-    for handler in logging.getLogger().handlers:
-        if isinstance(handler, _Handler):
-            handler.handle(logging.makeLogRecord({"levelname": "ERROR", "msg": sentence}))
-
-
-def last_of(folder: Path, kind: str, pid: int) -> str:
-    """Return the text of the last line of this process, or an empty string."""
-    return next((entry.text for entry in reversed(read(folder)) if (entry.kind, entry.pid) == (kind, pid)), "")
-
-
 def read(folder: Path) -> list[Entry]:
     """Return all lines, oldest first. Skip files that are missing or cannot be read."""
     found = [entry for kind in KINDS for path in _paths(folder, kind) for entry in _entries(path)]

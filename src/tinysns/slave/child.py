@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from tinysns.domain.events import Ended
-from tinysns.runtime import pidlock
+from tinysns.runtime import failed_starts, pidlock
 from tinysns.runtime.pidfd import send_signal
 
 # Variables that systemd sets for the slave only. The master must not inherit them.
@@ -51,7 +51,7 @@ class Child:
         return Ended(kind="master", pid=self.pid, status=status)
 
 
-def spawn(command: Sequence[str], lock: pidlock.Claim) -> "subprocess.Popen[bytes]":
+def spawn(command: Sequence[str], lock: pidlock.Claim, runtime: Path) -> "subprocess.Popen[bytes]":
     """Start the master. It inherits the lock and the standard output of the slave, which is the journal, never a pipe.
 
     This executes a new program, because gRPC does not survive a fork. It has its own session, so signals for the
@@ -59,6 +59,8 @@ def spawn(command: Sequence[str], lock: pidlock.Claim) -> "subprocess.Popen[byte
     """
     environment = {k: v for k, v in os.environ.items() if k not in _SLAVE_ONLY}
     environment[pidlock.ENVIRONMENT] = str(lock.descriptor)
+    environment[failed_starts.MASTER_VARIABLE] = str(runtime)
+    failed_starts.delete_reason(runtime, "master")
     try:
         process = subprocess.Popen(
             command,

@@ -62,7 +62,7 @@ async def run_slave(config: Path, process: Process) -> None:
         if backup_router is not None:  # after the master, which is more urgent
             tasks.start("backup router", backup_router.run())
         metrics.serve(settings.metrics, figures)
-        failed_starts.started()
+        failed_starts.started("slave")
         await process.stopping.wait()
         systemd.notify("STOPPING=1")
         watcher.stop()

@@ -20,6 +20,7 @@ import time
 import tomllib
 from pathlib import Path
 
+from tinysns.domain.back_off import USAGE_STATUS
 from tinysns.runtime.pidfd import send_signal
 from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
 
@@ -54,7 +55,8 @@ def announce_stop(config: Path) -> int:
 def stop_master(config: Path) -> int:
     """Stop the master after a real stop, for ExecStopPost. Return the exit status."""
     runtime, stop_seconds = _load(config)
-    _log_slave_exit(runtime)
+    with contextlib.suppress(ImportError):  # the slave reports that the release does not fit this Python
+        _log_slave_exit(runtime)
     if (runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
         return _end(runtime, stop_seconds)
     return 0
@@ -66,7 +68,7 @@ def _log_slave_exit(runtime: Path) -> None:
     if not code or (code, status) == ("exited", "0"):
         return
     from tinysns.domain.events import Ended  # here, because an orderly stop does not need these
-    from tinysns.runtime import recent_log
+    from tinysns.runtime import failed_starts, recent_log
 
     exited = code == "exited"
     ended = Ended(
@@ -74,6 +76,7 @@ def _log_slave_exit(runtime: Path) -> None:
         pid=int(os.environ.get("MAINPID") or 0),
         status=int(status) if exited else None,
         signal="" if exited else f"SIG{status}",
+        why=failed_starts.reason(runtime, "slave") if status == str(USAGE_STATUS) else "",
     )
     print(f"WARNING slave {__name__}: {ended}", file=sys.stderr)  # the journal keeps it after a reboot
     with contextlib.suppress(OSError):  # no runtime folder: there is no recent log

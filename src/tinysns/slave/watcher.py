@@ -10,9 +10,12 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from msgspec import structs
+
 from tinysns.domain import supervision as rules
-from tinysns.domain.events import USAGE_STATUS, Ended
-from tinysns.runtime import pidlock, recent_log, systemd
+from tinysns.domain.back_off import USAGE_STATUS
+from tinysns.domain.events import Ended
+from tinysns.runtime import failed_starts, pidlock, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import Tasks
@@ -119,11 +122,12 @@ class Watcher:
         if isinstance(found, pidlock.Holder):
             self._child = child.Child(found.pid, found.pidfd, None, self._ended)
             return rules.Adopted(time.monotonic(), found.pid, child.age_seconds(found.pid))
-        process = child.spawn(self._command, found)
+        process = child.spawn(self._command, found, self._runtime)
         self._child = child.Child(process.pid, open_process(process.pid), process, self._ended)
         return rules.Spawned(time.monotonic(), process.pid)
 
     def _ended(self, ended: Ended) -> None:
         if ended.status == USAGE_STATUS:
-            self._last_report = 0, recent_log.last_of(self._runtime, "master", ended.pid)
+            ended = structs.replace(ended, why=failed_starts.reason(self._runtime, "master"))
+            self._last_report = 0, ended.why
         self._feed(rules.Exited(time.monotonic(), ended))

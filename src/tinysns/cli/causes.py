@@ -1,0 +1,148 @@
+"""The diagnosis of `sns why`: why this host is unhealthy, and the next step.
+
+A process that cannot start records its own reason (runtime/failed_starts.py). This module adds what no process can
+report: that it was stopped, has crashed or is out of reach, and the state of the host's address and disk.
+"""
+
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from tinysns.client.status import MasterState, RouterState, SlaveState
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
+from tinysns.domain.events import Ended
+from tinysns.runtime import failed_starts, recent_log
+
+_SYSTEMCTL_SECONDS = 10.0
+_BY_ITSELF = f"it recovers by itself within {OPERATOR_BACK_OFF_SECONDS[-1]:g} s"
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    sentence: str
+    next_step: str
+
+
+@dataclass(frozen=True, slots=True)
+class Unit:
+    """What systemd and the runtime folder know about the slave or the router."""
+
+    kind: str
+    is_stopped: bool = False
+    is_masked: bool = False
+    failure: str = ""  # why its last start has failed
+
+    @property
+    def name(self) -> str:
+        return f"tinysns-{self.kind}"
+
+
+def read_unit(kind: str, runtime: Path) -> Unit:
+    """Query systemd, which needs no root. If that fails, the unit counts as started."""
+    command = ("systemctl", "show", "--value", "--property=ActiveState,LoadState", Unit(kind).name)
+    try:
+        states = subprocess.run(command, capture_output=True, text=True, timeout=_SYSTEMCTL_SECONDS).stdout.split()
+    except (OSError, subprocess.TimeoutExpired):
+        states = []
+    is_stopped = "inactive" in states or "failed" in states
+    return Unit(kind, is_stopped, "masked" in states, failed_starts.reason(runtime, kind))
+
+
+def of_address(no_address: str) -> Cause:
+    return Cause(no_address, f"once the address is back, {_BY_ITSELF}; for a new one, see docs/operations.md")
+
+
+def of_disk(folder: Path, reserve_mb: int) -> Iterator[Cause]:
+    """Yield a cause if the disk of the data folder cannot take writes. The master reports a missing folder itself."""
+    try:
+        disk = os.statvfs(folder)
+    except OSError:
+        return
+    free_mb = disk.f_bavail * disk.f_frsize >> 20
+    mount = next(path for path in (folder, *folder.absolute().parents) if os.path.ismount(path))
+    keep = f"delete files, but none in {folder}; if posts fill the disk, see 'Full disks' in docs/operations.md"
+    if disk.f_flag & os.ST_RDONLY:
+        step = f"look for disk errors in `sudo dmesg`, then run `sudo mount -o remount,rw {mount}`"
+        yield Cause(f"the disk of {folder} is read-only", step)
+    elif free_mb < reserve_mb:
+        sentence = f"the disk of {folder} is full: {free_mb} MiB are free, and a master keeps {reserve_mb} in reserve"
+        yield Cause(sentence, f"run `sudo du -xh --max-depth=2 {mount}` and {keep}")
+    elif disk.f_files and not disk.f_favail:
+        sentence = f"the disk of {folder} is full: it has no free inodes"
+        yield Cause(sentence, f"run `sudo du -x --inodes --max-depth=2 {mount}` and {keep}")
+
+
+def of_unit(unit: Unit, unreachable: str) -> Cause:
+    """Explain why the slave or the router does not answer."""
+    if unit.is_stopped:
+        unmask = f"sudo systemctl unmask {unit.name} && " if unit.is_masked else ""
+        return Cause(f"the {unit.kind} is stopped", f"run `{unmask}sudo systemctl start {unit.name}`")
+    if unit.failure:
+        return Cause(f"the {unit.kind} cannot start: {unit.failure}", _after_repair(unit.name))
+    return Cause(f"the {unit.kind} does not answer: {unreachable}", _if_it_stays(_journal(unit.name)))
+
+
+def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
+    """Explain why the master does not answer, although its slave does."""
+    if slave.state == "stuck":
+        return Cause("the master waits for its disk, and cannot be killed", "run `sudo dmesg`, and repair the disk")
+    if slave.state == "serving":
+        sentence = f"the master runs, but does not answer at {master.address}: {master.unreachable}"
+        return Cause(sentence, _if_it_stays("check the firewall with `sudo nft list ruleset`"))
+    ends = (entry.event for entry in reversed(log) if entry.pid == slave.pid)
+    ended = next((event for event in ends if isinstance(event, Ended)), None)
+    why = slave.master_problem
+    if why in ("", "starting"):  # during another attempt, the master has not reported its problem yet
+        why = ended.why if ended else ""
+    if why:
+        return Cause(f"the master cannot start: {why}", _after_repair("tinysns-slave"))
+    if ended:
+        error = _last_error(log, "master", ended.pid)
+        step = "for a lack of memory, see `sudo dmesg`; else " if ended.signal == "SIGKILL" else ""
+        sentence = f"the last master has ended ({ended.how}){error and f': {error}'}"
+        return Cause(sentence, _if_it_stays(step + _journal("tinysns-slave")))
+    return Cause("the master is starting", _if_it_stays(_journal("tinysns-slave")))
+
+
+def of_master(master: MasterState, router: RouterState) -> Iterator[Cause]:
+    """Yield the problems that a master reports itself."""
+    if master.problem and master.serving:
+        yield Cause(f"the master refuses posts: {master.problem}", "run `sns why` on the hosts that are named")
+    elif master.problem:
+        yield Cause(f"the master refuses clients: {master.problem}", _if_it_stays(_to_serve(master, router)))
+    for problem in master.router_problems:
+        yield Cause(f"the master cannot report to a router: {problem}", "run ansible-playbook deploy.yml")
+
+
+def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
+    if error := _last_error(log, "slave", slave.pid):
+        return Cause(error, f"fix that, and {_BY_ITSELF}")
+    return Cause(f"the backup router does not answer: {router.unreachable}", _if_it_stays(_journal("tinysns-slave")))
+
+
+def _to_serve(master: MasterState, router: RouterState) -> str:
+    if master.voters and master.node not in master.voters + master.learners:
+        return "run ansible-playbook deploy.yml, which prints the next step"
+    if master.leader:
+        return "see `sns logs`, and `sudo dmesg` for errors of the disk"
+    lost = ", ".join(m.name for m in router.masters if not m.connected) or "the other hosts"
+    return f"start {lost}, or repair the network and the firewall between them and this host; see `sns status`"
+
+
+def _last_error(log: Sequence[recent_log.Entry], kind: str, pid: int) -> str:
+    errors = (e for e in reversed(log) if (e.kind, e.pid) == (kind, pid) and e.level in ("ERROR", "CRITICAL"))
+    return next((entry.sentence for entry in errors), "")
+
+
+def _after_repair(unit: str) -> str:
+    return f"fix that; then {_BY_ITSELF}, or at once with `sudo systemctl restart {unit}`"
+
+
+def _if_it_stays(step: str) -> str:
+    return f"run `sns why` again in some seconds; if this stays, {step}"
+
+
+def _journal(unit: str) -> str:
+    return f"see `sudo journalctl -u {unit} -n 40`"

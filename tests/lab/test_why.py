@@ -1,0 +1,152 @@
+"""A host is broken in many ways. Each time, `sns why` names the cause and the next command."""
+
+import re
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import pytest
+
+from tests.lab.conftest import Deployed
+from tests.lab.service import DATA, LAB, ROUTER, SLAVE, Inside, Service, run, ssh_to, wait_until
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test may deploy
+
+HOST, ADDRESS = "h4", "10.67.0.14"
+CONFIG = "/etc/tinysns"
+STOP, START = f"systemctl stop {SLAVE}", f"systemctl start --no-block {SLAVE}"
+CARD = f"card=$(ip -o route show {ADDRESS.rpartition('.')[0]}.0/24 | cut -d ' ' -f 3)"
+# Another Python ignores the libraries that were compiled for this one.
+LIBRARIES = "find /opt -name '*.cpython-*.so'"
+
+
+@dataclass(frozen=True)
+class Damage:
+    """Scripts for root, and patterns for the output. With `restarts`, the service is stopped during `do`."""
+
+    do: str
+    undo: str
+    cause: str
+    command: str
+    restarts: bool = True
+    asked_by: tuple[str, ...] = ("",)  # what stands before `sns why`
+    host: str = HOST
+
+
+def taking(port: int, ip: str = ADDRESS) -> str:
+    """Return a script that returns once another program listens on this port."""
+    return f"""systemd-run --quiet --collect --unit=squatter python3 -m http.server --directory /var/empty -b {ip} {port}
+until ss -Hltn sport = :{port} | grep -q .; do sleep 0.1; done"""
+
+
+DAMAGES = {
+    "stopped": Damage(STOP, START, "the slave is stopped", f"sudo systemctl start {SLAVE}", restarts=False),
+    "port of the slave": Damage(
+        taking(3012),
+        "systemctl stop squatter",
+        "slave cannot start: .*:3012: another process",
+        "ss -ltnp sport = :3012",
+    ),
+    "port of the master": Damage(
+        taking(3011), "systemctl stop squatter", "master cannot start: .*:3011: another process", "sport = :3011"
+    ),
+    "port of the router": Damage(
+        f"systemctl stop {ROUTER}\n{taking(3010, '10.67.0.11')}\nsystemctl start --no-block {ROUTER}",
+        f"systemctl stop squatter; systemctl restart {ROUTER}",
+        "router cannot start: .*:3010: another process",
+        "sport = :3010",
+        restarts=False,
+        host="h1",
+    ),
+    "address": Damage(
+        f"{CARD}; echo $card > /run/card; ip address delete {ADDRESS}/24 dev $card",
+        f"ip address add {ADDRESS}/24 dev $(cat /run/card); rm /run/card",
+        f"lacks the address {ADDRESS}",
+        "ip -brief address",
+    ),
+    "owner of the key": Damage(
+        f"chown root {CONFIG}/tls/master.pem",
+        f"chown tinysns {CONFIG}/tls/master.pem",
+        "master cannot start: .*master.pem.*Permission denied",
+        "deploy.yml",
+    ),
+    "owner of the data": Damage(
+        f"chown -R root {DATA}/tinysns/log",
+        f"chown -R tinysns {DATA}/tinysns/log",
+        f"master cannot start: .*{DATA}/tinysns/log.*Permission denied",
+        "chown -R tinysns",
+    ),
+    "data folder": Damage(
+        f"mv {DATA}/tinysns {DATA}/aside", f"mv {DATA}/aside {DATA}/tinysns", "folder .* is missing", "mount its disk"
+    ),
+    "full disk": Damage(
+        f"fallocate -l $(($(df --output=avail -B1 {DATA} | tail -1) - 100000)) {DATA}/filler",
+        f"rm {DATA}/filler",
+        f"the disk of {DATA}/tinysns is full",
+        f"du -xh --max-depth=2 {DATA}",
+    ),
+    "settings": Damage(
+        f"sed -i '1i reserve = 1' {CONFIG}/master.toml",
+        f"sed -i 1d {CONFIG}/master.toml",
+        "master.toml: .*unknown field `reserve`",
+        "deploy.yml",
+    ),
+    "closed /opt": Damage(
+        "chmod 750 /opt", "chmod 755 /opt", "cannot enter /opt", "chmod a\\+rx /opt", asked_by=("", "sudo")
+    ),
+    "another Python": Damage(
+        f"{LIBRARIES} -exec mv {{}} {{}}.aside \\;",
+        "find /opt -name '*.so.aside' | while read -r file; do mv $file ${file%.aside}; done",
+        r"does not fit /usr/bin/python3 \(Python 3",
+        "deploy.yml",
+    ),
+    "firewall": Damage(
+        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
+        f" add rule ip wall in ip daddr {ADDRESS} ip saddr != {ADDRESS} drop'",
+        "nft delete table ip wall",
+        "no contact with a leader",
+        "repair the network and the firewall",
+        restarts=False,
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
+    run(LAB, "up")
+    deployed_on_the_lab.under("available")
+    with Inside() as inside:
+        service = Service(inside)
+        service.healthy()
+        yield service
+        service.healthy()
+
+
+def as_root(service: Service, host: str, *lines: str) -> None:
+    service.on(host, shlex.join(("sudo", "sh", "-euc", "\n".join(lines))))
+
+
+def wait_for(host: str, command: str, *patterns: str) -> str:
+    """Return the output of the command, once it has all patterns."""
+    outputs = []
+
+    def matches() -> bool:
+        outputs.append(run(*ssh_to(host), command, check=False))
+        return all(re.search(pattern, outputs[-1]) for pattern in patterns)
+
+    wait_until(matches, lambda: f"`{command}` should print {patterns}, but prints:\n{outputs[-1]}", seconds=120)
+    return outputs[-1]
+
+
+@pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
+def test_why_names_the_cause_and_the_next_command(service: Service, damage: Damage) -> None:
+    stop, start = ((STOP,), (START,)) if damage.restarts else ((), ())
+    as_root(service, damage.host, *stop, damage.do, *start)
+    try:
+        for prefix in damage.asked_by:
+            output = wait_for(damage.host, f"{prefix} sns why", rf"\A.*{damage.cause}", damage.command)
+            assert "Traceback" not in output
+            print(output)
+    finally:
+        as_root(service, damage.host, damage.undo, *([f"systemctl restart {SLAVE}"] if damage.restarts else []))
+    wait_for(damage.host, "sns why", r"\Acause +none")
