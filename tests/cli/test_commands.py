@@ -85,17 +85,22 @@ def _post_until(stop: threading.Event, stdin: IO[str]) -> None:
 @pytest.mark.parametrize(
     ("arguments", "status", "sentence"),
     [
-        (("follow", "ada", "eve"), 1, "'ada' or 'eve' has never logged in"),
+        (("follow", "ada", "eve"), 1, "sns: 'eve' has never logged in; run `sns login eve`"),
+        (("unfollow", "eve", "ada"), 1, "sns: 'eve' has never logged in"),
         (("unfollow", "ada", "ada"), 1, "every user follows itself"),
         (("login", "no spaces"), 1, "a user name has 1 to 64"),
         (("post", "ada", ""), 1, "1 to 65536 bytes"),
         (("timeline", "eve"), 1, "no user 'eve'"),
         (("list", "eve"), 1, "no user 'eve'"),
-        (("list", "ada", "--router", "localhost:3010"), 2, "not 'localhost:3010'"),
+        (("list", "ada", "--router", "localhost"), 2, "not 'localhost'"),
         (("list", "ada", "--router", "10.0.0.256:3010"), 2, "not '10.0.0.256:3010'"),
         (("register", "ada"), 2, "tokens need TLS"),
         (("why",), 1, "run this on a host of the service, or use `sns status`: cannot read"),
         (("post", "ada"), 2, "Missing argument"),
+        (("post", "ada", "-5 degrees today"), 2, "sns post USER -- '-5 degrees'"),
+        (("post", "ada", "hello", "world"), 2, "put it in quotes"),
+        (("post", "ada", "-", "--encoding", "hex"), 2, "'hex' is no text encoding"),
+        (("help", "nothing"), 2, "No such command"),
         (("timeline", "ada", "--after", str(1 << 64)), 2, "is not in the range"),
     ],
 )
@@ -125,7 +130,7 @@ def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
 @pytest.mark.parametrize(
     ("bad", "sentence"),
     [
-        (b"\xff\n", "line 5 is not UTF-8 text"),
+        (b"\xff\n", "line 5 is not UTF-8 text; name the encoding of standard input, as in --encoding cp1252"),
         (b"x" * 65537, "line 5 is longer than a post can be (65536 bytes)"),
         (b"x" * 1_000_000 + b"\nnext\n", "line 5 is longer than a post can be (65536 bytes)"),
     ],
@@ -196,3 +201,26 @@ def test_no_post_plays_with_the_terminal(character: str) -> None:
 def test_the_version_names_the_build(sns: Sns) -> None:
     said = sns("--version").output
     assert re.fullmatch(rf"sns, version {re.escape(__version__)}, build [0-9a-f]{{12}}\n", said)
+
+
+def test_help_is_also_a_command(sns: Sns) -> None:
+    assert sns("help").stdout == sns("--help").stdout
+    assert sns("help", "post").stdout == sns("post", "--help").stdout
+
+
+def test_surprising_answers_are_explained_on_standard_error(service: Service, sns: Sns) -> None:
+    service.write(*FRIENDS)
+    assert sns("post", "ada", "--", "-5 degrees").exit_code == 0
+    own = sns("timeline", "ada")
+    assert (own.exit_code, own.stdout) == (0, "")
+    assert "`sns posts ada`" in own.stderr
+    assert "its own follower" in sns("list", "bob").stderr
+    for arguments in (("timeline", "bob"), ("timeline", "ada", "--json"), ("list", "ada"), ("list", "bob", "--json")):
+        assert sns(*arguments).stderr == ""
+
+
+def test_a_missing_library_is_one_sentence(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "tinysns.cli.shell.commands", None)
+    result = sns("shell", "ada")
+    assert (result.exit_code, result.stderr.count("\n")) == (2, 1)
+    assert "`sns shell` cannot load a library" in result.stderr

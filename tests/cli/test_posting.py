@@ -21,14 +21,14 @@ async def test_with_a_full_window_it_is_still_known_which_line_was_posted_last(
         await session.login("ada")
 
         async def lines() -> AsyncIterator[list[Line]]:
-            yield [Line(n, b"good") for n in (1, 2, 3)]
+            yield [Line(n, "good") for n in (1, 2, 3)]
             (posts,) = set(client._sessions) - {session}
             await posts.drain()  # they are answered
             cluster.hang_masters()
             for number in range(4, 4 + SESSION_WINDOW):
-                yield [Line(number, b"late")]
+                yield [Line(number, "late")]
             full.set()
-            yield [Line(4 + SESSION_WINDOW, b"waits for room")]
+            yield [Line(4 + SESSION_WINDOW, "waits for room")]
 
         posting = asyncio.create_task(post_lines(client, "ada", lines()))
         await full.wait()

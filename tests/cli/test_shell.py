@@ -58,9 +58,9 @@ def test_session_prints_what_the_course_client_prints(sns: Sns, friends: Service
     )
     assert errors(result.stderr) == (
         "sns: 'bob' follows 'bob' already\n"
-        "sns: 'bob' or 'eve' has never logged in\n"
+        "sns: 'eve' has never logged in; run `sns login eve` first\n"
         "sns: 'bob' cannot unfollow 'bob': every user follows itself\n"
-        "sns: 'bob' or 'eve' has never logged in\n"
+        "sns: 'eve' has never logged in; run `sns login eve` first\n"
     )
     assert result.exit_code == 1
 
@@ -68,13 +68,13 @@ def test_session_prints_what_the_course_client_prints(sns: Sns, friends: Service
 @pytest.mark.parametrize(
     ("line", "answer", "explanation"),
     [
-        ("help", "Invalid Command", HELP),
+        ("poke", "Invalid Command", HELP),
         ("FOLLOW", "Invalid Command", HELP),
         ("FOLLOW ", "Invalid Input -- No Arguments Given", HELP),
         ("poke ann", "Command failed with invalid command", HELP),
         ("follow a b", "Command failed with invalid username", "nothing else, not 'a b'\n"),
         (f"follow {'x' * 65}", "Command failed with invalid username", f"nothing else, not '{'x' * 65}'\n"),
-        ("follow caf\xe9", "Command failed with invalid command", "sns: line 1 is not UTF-8 text\n"),
+        ("follow caf\xe9", "Command failed with invalid command", "sns: line 1 is not UTF-8 text; "),
         ("x" * 70_000, "Command failed with invalid command", "sns: line 1 is longer than a post can be"),
     ],
     ids=lambda value: value[:12],
@@ -113,7 +113,7 @@ def test_post_that_cannot_be_is_refused_and_the_others_are_not(service: Service)
         _, said = shell.communicate(timeout=60)
     assert service.cluster.posted == ["one", "two"]
     assert errors(said) == (
-        "sns: not posted: line 3 is not UTF-8 text\n"
+        "sns: not posted: line 3 is not UTF-8 text; name the encoding of standard input, as in --encoding cp1252\n"
         "sns: not posted: line 4 is longer than a post can be (65536 bytes)\n"
     )
     assert shell.returncode == 1

@@ -148,7 +148,7 @@ async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pyt
             assert sentence in str(error)
 
 
-@pytest.mark.parametrize("address", ["h1:3010", "10.0.0.1", "", "http://10.0.0.1:3010"])
+@pytest.mark.parametrize("address", ["h1", "10.0.0.1", "", "http://10.0.0.1:3010"])
 def test_an_invalid_address_is_refused_at_once(address: str) -> None:
     async def make() -> None:
         Client([address])

@@ -26,6 +26,7 @@ from tests.integration.messages import MESSAGES
 from tinysns import wire
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
+from tinysns.client.shared_timelines import SharedTimeline
 from tinysns.client.status import cluster_status
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
@@ -213,6 +214,28 @@ async def test_a_registered_name_is_served_only_with_its_token(service: LocalClu
             await owner_now.session().post("ida", ["for everyone"])
         assert [post.text for post in (await stranger.author_page("ida")).posts] == ["for everyone"]
     await digests_agree(service)
+
+
+async def test_one_client_serves_many_registered_users_on_one_stream(service: LocalCluster, tag: str) -> None:
+    async with service.client() as client:
+        author, users = client.user(f"{tag}author"), [client.user(f"{tag}{n}") for n in range(20)]
+        await author.login()
+        await asyncio.gather(*(user.register(f"token of {user.name}") for user in users))
+        await asyncio.gather(*(user.follow(author.name) for user in users))
+        timelines = [user.timeline() for user in users]
+        await author.post("hello")
+        assert {(await anext(timeline)).text for timeline in timelines} == {"hello"}
+        calls = [call for link in client._masters.connected() for call in link.calls]
+        assert sum(isinstance(call, SharedTimeline) for call in calls) == len(users)
+        assert (await users[0].following_page()).users == (author.name,)
+        assert await users[0].delete_post(await users[0].post("mine"))
+        for token in ("", f"token of {users[1].name}", "too long for a shared stream " * 50 + "!"):
+            other = client.user(users[0].name, token=token)
+            for refused in (other.post("not mine"), other.history(), other.timeline_page(), anext(other.timeline())):
+                with pytest.raises(Definite, match="is registered"):
+                    await refused
+        await author.post("again")
+        assert {(await anext(timeline)).text for timeline in timelines} == {"again"}
 
 
 async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(service: LocalCluster) -> None:

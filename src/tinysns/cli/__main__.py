@@ -8,8 +8,19 @@ from typing import TYPE_CHECKING
 
 import click
 
+import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tinysns import __version__
-from tinysns.cli import client_config, deleting, members, options, play, read_commands, running, tokens
+from tinysns.cli import (
+    client_config,
+    deleting,
+    inspecting,
+    members,
+    options,
+    play,
+    read_commands,
+    running,
+    tokens,
+)
 from tinysns.runtime import stdio
 
 if TYPE_CHECKING:
@@ -23,8 +34,9 @@ Exit status:
   3    no answer or unknown outcome; for status: the cluster is unhealthy
   130  interrupted with Ctrl-C
 
-sns takes its routers from the first of: --router, SNS_ROUTERS=ADDRESS:PORT,..., /etc/tinysns/client.toml, a running
-`sns play`. To use TLS, set SNS_CA to the file with the service's CA certificate.
+sns takes its routers from the first of: --router, SNS_ROUTERS=HOST:PORT,..., the client.toml that SNS_CONFIG names,
+/etc/tinysns/client.toml, a running `sns play`. To use TLS, set SNS_CA to the file with the service's CA
+certificate.
 """
 
 
@@ -37,6 +49,8 @@ class _Commands(click.Group):
             return result
         except KeyboardInterrupt:  # click would exit with 1, which means a refusal here
             sys.exit(running.EXIT_INTERRUPTED)
+        except ImportError as e:
+            running.fail_to_import(f"sns {ctx.invoked_subcommand}", e)
         except BrokenPipeError:  # the reader of the output has left, which is not an error
             stdio.discard_output()
             sys.exit()
@@ -112,7 +126,9 @@ async def revoke(client: "Client", user: str) -> None:
 @running.with_client
 async def follow(client: "Client", user: str, target: str) -> None:
     """Follow TARGET as USER. Later posts of TARGET appear in USER's timeline."""
-    await client.session().follow(user, target)
+    from tinysns.cli import following
+
+    await following.change(client.session(), "follow", user, target)
     click.echo(f"{user} follows {target}")
 
 
@@ -123,7 +139,9 @@ async def follow(client: "Client", user: str, target: str) -> None:
 @running.with_client
 async def unfollow(client: "Client", user: str, target: str) -> None:
     """Unfollow TARGET as USER."""
-    await client.session().unfollow(user, target)
+    from tinysns.cli import following
+
+    await following.change(client.session(), "unfollow", user, target)
     click.echo(f"{user} has unfollowed {target}")
 
 
@@ -133,7 +151,7 @@ async def unfollow(client: "Client", user: str, target: str) -> None:
 @options.router
 @running.with_client
 async def list_(client: "Client", user: str, as_json: bool) -> None:
-    """List all users, and the followers and follows of USER."""
+    """List all users, and the followers and follows of USER. Every user counts as its own follower."""
     from tinysns.cli import paging
 
     _show_listing(user, await paging.listing(client, user), as_json)
@@ -147,45 +165,27 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
     click.echo(f"users:     {' '.join(listing.users)}")
     click.echo(f"followers: {' '.join(listing.followers)}")
     click.echo(f"following: {' '.join(listing.following)}")
+    if listing.followers == (user,):
+        click.echo(f"sns: nobody else follows {user}; every user counts as its own follower", err=True)
 
 
-@main.command()
+@main.command(cls=options.CommandWithText)
 @options.user
 @click.argument("text")
+@options.encoding
 @options.json
 @options.router
 @running.with_client
-async def post(client: "Client", user: str, text: str, as_json: bool) -> None:
-    """Post TEXT as USER. If TEXT is -, post each non-empty line of standard input."""
+async def post(client: "Client", user: str, text: str, encoding: str, as_json: bool) -> None:
+    """Post TEXT as USER. If TEXT is -, post each line of standard input that is not blank."""
     from tinysns.cli import lines, posting
 
     if text == "-":
-        count = await posting.post_lines(client, user, lines.lines(sys.stdin.buffer))
-        click.echo(json_.dumps({"posts": count}) if as_json else f"posted {count} lines")
+        count = await posting.post_lines(client, user, lines.lines(sys.stdin.buffer, encoding))
+        click.echo(json_.dumps({"posts": count}) if as_json else f"posted {count} line{'' if count == 1 else 's'}")
     else:
-        position = await client.session().post(user, [text])
+        position = await client.session().post(user, text)
         click.echo(json_.dumps({"posts": 1, "position": position}) if as_json else f"posted at position {position}")
-
-
-@main.command()
-@click.option("--watch", "-w", is_flag=True, help="Refresh every second until you press Ctrl-C.")
-@options.json
-@options.router
-def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Show all processes, the leader and any problems. Exit with 3 if the cluster is unhealthy."""
-    from tinysns.cli import status_table
-    from tinysns.client.status import cluster_status
-
-    if watch and as_json:
-        raise click.UsageError("--watch and --json cannot be combined")
-
-    async def work() -> None:
-        found = await cluster_status(*client_config.endpoints(routers))
-        status_table.show(found, as_json)
-        if problems := found.problems():
-            running.fail("unhealthy: " + "; ".join(problems), running.EXIT_UNKNOWN)
-
-    running.run(status_table.watch(client_config.endpoints(routers)) if watch else work())
 
 
 @main.command()
@@ -198,38 +198,6 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
     """
     play.check_libraries("run this where you deploy, or see `sns status --watch`")
     running.run(play.watch(client_config.endpoints(routers), port or 0))
-
-
-@main.command()
-@options.json
-def why(as_json: bool) -> None:
-    """Explain the state of this host and its recent events.
-
-    Run it on a host of the service. It works even if all processes and all other hosts are down. To see crashes from
-    before a reboot, run it as root: they come from the journal.
-    """
-    from tinysns.cli import why as why_
-
-    found = list(why_.lines(why_.look(client_config.CONFIG.parent)))
-    if as_json:
-        click.echo(json_.dumps(found))
-    else:
-        why_.show(found)
-
-
-@main.command()
-@click.option("--since", default="1h", show_default=True, metavar="SPAN", help="Go back this far: 90s, 15m, 2h, 1d.")
-@click.option("--host", "hosts", multiple=True, metavar="NAME", help="Show only this host. Can be repeated.")
-@options.json
-def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
-    """Show the recent logs of all hosts, merged by time. Run it on a host of the service."""
-    from tinysns.cli import logs as logs_
-
-    lines, missing = running.run(logs_.collect(client_config.CONFIG.parent, hosts, logs_.span_seconds(since)))
-    for line in lines:
-        click.echo(logs_.shown(line, as_json))
-    if missing:
-        running.fail("; ".join(missing), running.EXIT_UNKNOWN)
 
 
 @main.command()
@@ -274,12 +242,13 @@ def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
 
 @main.command()
 @options.user
+@options.encoding
 @options.router
-def shell(user: str, routers: tuple[str, ...]) -> None:
+def shell(user: str, encoding: str, routers: tuple[str, ...]) -> None:
     """Open the course client's interactive screen as USER.
 
-    The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE and EXIT, in upper or lower case. In the timeline, each line is a
-    post. Ctrl-C returns to the commands, and Ctrl-D exits. Tab completes, and the arrow keys recall earlier lines
+    The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE, HELP and EXIT, in upper or lower case. In the timeline, each line
+    is a post. Ctrl-C returns to the commands, and Ctrl-D exits. Tab completes, and the arrow keys recall earlier lines
     (stored in $XDG_STATE_HOME/tinysns).
 
     With input from a pipe or a file, the output is that of the course client. Explanations go to standard error. The
@@ -287,7 +256,7 @@ def shell(user: str, routers: tuple[str, ...]) -> None:
     """
     from tinysns.cli.shell.commands import run_shell
 
-    sys.exit(running.run(run_shell(client_config.endpoints(routers), user)))
+    sys.exit(running.run(run_shell(client_config.endpoints(routers), user, encoding)))
 
 
 @main.command()
@@ -306,7 +275,15 @@ def completion(shell: str) -> None:
     click.echo(written_for(main, {}, "sns", "_SNS_COMPLETE").source())
 
 
-for _command in (*read_commands.COMMANDS, deleting.delete, members.members, play.play):
+@main.command("help")
+@click.argument("command", required=False)
+@click.pass_context
+def help_(context: click.Context, command: str | None) -> None:
+    """Show all commands, or the help of COMMAND."""
+    main.main([command, "--help"] if command else ["--help"], context.find_root().info_name)
+
+
+for _command in (*read_commands.COMMANDS, *inspecting.COMMANDS, deleting.delete, members.members, play.play):
     main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers

@@ -5,6 +5,7 @@ nothing is completed.
 """
 
 import contextlib
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -41,7 +42,7 @@ def _find_master(endpoints: client_config.Endpoints) -> str:
 
     with contextlib.ExitStack() as stack:
         answers = []
-        for router in endpoints.routers:
+        for router in _addresses(endpoints.routers):
             channel = stack.enter_context(_channel(router, ROUTER, endpoints))
             call = channel.unary_unary("/tinysns.v1.Router/GetRoute", RouteRequest.SerializeToString, Route.FromString)
             answers.append(call.future(RouteRequest(), timeout=_ANSWER_SECONDS))
@@ -49,6 +50,14 @@ def _find_master(endpoints: client_config.Endpoints) -> str:
             with contextlib.suppress(grpc.RpcError):  # try the next router
                 return answer.result().primary
     return ""
+
+
+def _addresses(routers: Sequence[str]) -> Iterator[str]:
+    from tinysns.client.lookup import addresses_of
+
+    for router in routers:
+        with contextlib.suppress(OSError):  # an unknown name
+            yield from addresses_of(router)
 
 
 def _names(master: "grpc.Channel", prefix: str) -> list[str]:

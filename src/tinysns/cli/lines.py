@@ -1,48 +1,79 @@
-"""Read numbered lines from standard input as they arrive, with bounded memory."""
+"""Read numbered lines from standard input as they arrive, with bounded memory, and with any line ends."""
 
+import asyncio
+import codecs
 import os
 import stat
+import threading
 from collections.abc import AsyncIterator
-from contextlib import suppress
+from concurrent.futures import Future
 from dataclasses import dataclass
+from io import BufferedReader
 from typing import BinaryIO
 
 from tinysns.client import Definite
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.runtime.tasks import readable
+from tinysns.runtime.text_files import BYTE_ORDER_MARK, LINE_END, encoding_of
 
 _READ_BYTES = 64 * 1024
-_KEPT_BYTES = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even with a carriage return
+_KEPT_CHARACTERS = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even after a byte order mark
+
+# Decode invalid bytes to a lone surrogate, which no valid text has. The lines before them are then still posted.
+_MARK_INVALID = "tinysns-mark-invalid"
+codecs.register_error(_MARK_INVALID, lambda error: ("\udcff", getattr(error, "end", 0)))
 
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """`number` counts from 1, empty lines included. `raw` is truncated if the line is too long."""
+    """`number` counts from 1, empty lines included. `decoded` is truncated if the line is too long."""
 
     number: int
-    raw: bytes
+    decoded: str
+    encoding: str = "UTF-8"
 
     def text(self) -> str:
-        """Return the text without the line ending. Raise Definite if it is too long or not UTF-8."""
-        raw = self.raw.removesuffix(b"\r")
-        if len(raw) > MAX_TEXT_BYTES:
-            raise Definite(f"line {self.number} is longer than a post can be ({MAX_TEXT_BYTES} bytes)")
+        """Return the text without the line end. Raise Definite if it is too long, or invalid in its encoding."""
+        text = self.decoded.removeprefix(BYTE_ORDER_MARK)  # in any line, because `cat` joins files with their marks
         try:
-            return raw.decode()
-        except UnicodeDecodeError:
-            raise Definite(f"line {self.number} is not UTF-8 text") from None
+            size_bytes = len(text.encode())
+        except UnicodeEncodeError:
+            remedy = "name the encoding of standard input, as in --encoding cp1252"
+            raise Definite(f"line {self.number} is not {self.encoding} text; {remedy}") from None
+        if size_bytes > MAX_TEXT_BYTES:
+            raise Definite(f"line {self.number} is longer than a post can be ({MAX_TEXT_BYTES} bytes)")
+        return text
 
 
-async def lines(stream: BinaryIO) -> AsyncIterator[list[Line]]:
-    """Yield the lines in batches as they arrive. The last line needs no line ending."""
-    rest, number = b"", 0
-    async for chunk in _chunks(stream):
-        *complete, rest = (rest + chunk).split(b"\n")
-        rest = rest[:_KEPT_BYTES]
-        yield [Line(n, raw[:_KEPT_BYTES]) for n, raw in enumerate(complete, number + 1)]
-        number += len(complete)
-    if rest:
-        yield [Line(number + 1, rest)]
+async def lines(stream: BinaryIO, encoding: str = "UTF-8") -> AsyncIterator[list[Line]]:
+    """Yield the lines in batches as they arrive. The last line needs no line end.
+
+    `encoding`: that of the stream, unless its first bytes show another one.
+    """
+    chunks, chunk = _chunks(stream), b""
+    async for more in chunks:  # four bytes show the encoding, but a shorter line from a keyboard must not wait
+        if len(chunk := chunk + more) >= 4 or chunk.endswith((b"\n", b"\r")):
+            break
+    encoding = encoding_of(chunk, encoding)
+    decoder = codecs.getincrementaldecoder(encoding)(_MARK_INVALID)
+    rest, number, after_return = "", 0, False
+    while chunk:
+        if text := _decode(decoder, chunk):
+            *complete, rest = LINE_END.split(rest + (text.removeprefix("\n") if after_return else text))
+            rest, after_return = rest[:_KEPT_CHARACTERS], text.endswith("\r")
+            yield [Line(n, line[:_KEPT_CHARACTERS], encoding) for n, line in enumerate(complete, number + 1)]
+            number += len(complete)
+        chunk = await anext(chunks, b"")
+    if rest := rest + _decode(decoder, b""):
+        yield [Line(number + 1, rest, encoding)]
+
+
+def _decode(decoder: codecs.IncrementalDecoder, chunk: bytes) -> str:
+    """Decode the next bytes; none at the end. Raise Definite if the decoder cannot continue."""
+    try:
+        return decoder.decode(chunk, final=not chunk)
+    except UnicodeError as e:  # such as UTF-16 without a byte order
+        raise Definite(f"cannot decode standard input ({e}); name another --encoding, such as utf-16-le") from None
 
 
 async def _chunks(stream: BinaryIO) -> AsyncIterator[bytes]:
@@ -54,9 +85,29 @@ async def _chunks(stream: BinaryIO) -> AsyncIterator[bytes]:
         return
     waits = not stat.S_ISREG(os.fstat(descriptor).st_mode)
     while True:
-        if waits:
-            with suppress(PermissionError):  # epoll(7) rejects files that never block, such as /dev/null
+        try:
+            if waits:
                 await readable(descriptor)
-        if not (chunk := os.read(descriptor, _READ_BYTES)):
+        except (OSError, NotImplementedError):  # the loop cannot watch /dev/null, or any file on Windows
+            chunk = await _read_in_thread(stream)
+        else:
+            chunk = os.read(descriptor, _READ_BYTES)
+        if not chunk:
             return
         yield chunk
+
+
+async def _read_in_thread(stream: BinaryIO) -> bytes:
+    """Return the next bytes. The thread is a daemon, and holds no lock of a buffer, so the process can end first."""
+    raw = stream.raw if isinstance(stream, BufferedReader) else stream
+    chunk = Future[bytes]()
+    chunk.set_running_or_notify_cancel()
+
+    def read() -> None:
+        try:
+            chunk.set_result(raw.read(_READ_BYTES) or b"")
+        except OSError as e:
+            chunk.set_exception(e)
+
+    threading.Thread(target=read, name="read input", daemon=True).start()
+    return await asyncio.wrap_future(chunk)

@@ -18,7 +18,7 @@ from tinysns.domain.writes import SESSION_WINDOW
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
-    """Post all non-empty lines in order, and return how many. Raise SnsError."""
+    """Post all lines that are not blank in order, and return how many. Raise SnsError."""
     pipeline, sent = PostPipeline(client.session(), user), _Sent()
     try:
         async for some in lines:
@@ -70,7 +70,7 @@ def _texts(lines: list[Line]) -> tuple[dict[int, str], SnsError | None]:
     texts = dict[int, str]()
     for line in lines:
         try:
-            if text := line.text():
+            if (text := line.text()).strip():
                 texts[line.number] = text
         except SnsError as e:
             return texts, e

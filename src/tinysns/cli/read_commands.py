@@ -115,10 +115,18 @@ async def timeline(client: "Client", user: str, forever: bool, **chosen: Any) ->
     if chosen["newest_first"] or chosen["before_position"]:
         if forever:
             raise click.UsageError("--follow cannot be combined with --newest-first or --before")
-        await _show_pages(partial(client.timeline_page, user), **chosen)
+        is_empty = not await _show_pages(partial(client.timeline_page, user), **chosen)
     else:
+        is_empty = True
         async for batch in reading.posts(client, user, chosen["after_position"], forever, chosen["limit"]):
+            is_empty = False
             _show_posts(batch, chosen["as_json"])
+    if is_empty and not (chosen["as_json"] or chosen["after_position"] or chosen["before_position"]):
+        click.echo(
+            f"sns: this timeline is empty: it shows what others post while {user} follows them;"
+            f" for {user}'s own posts, run `sns posts {user}`",
+            err=True,
+        )
 
 
 @click.command()
@@ -138,17 +146,21 @@ async def _show_pages(
     before_position: int | None,
     limit: int | None,
     as_json: bool,
-) -> None:
+) -> int:
+    """Print the posts, and return how many."""
     from tinysns.cli import paging
 
     forwards = not (newest_first or before_position)
     if after_position and not forwards:
         raise click.UsageError("--after cannot be combined with --newest-first or --before")
+    count = 0
     async for page in paging.post_pages(read, before_position or after_position, limit, forwards):
+        count += len(page.posts)
         _show_posts(page.posts, as_json)
     if page.more and not as_json:
         option = "--after" if forwards else "--before"
         click.echo(f"sns: there are more posts; continue with {option}={page.cursor}", err=True)
+    return count
 
 
 def _show_posts(found: "Sequence[TimelinePost]", as_json: bool) -> None:

@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 import click
 
 from tinysns.cli import client_config, tokens
+from tinysns.runtime import failed_starts
 
 if TYPE_CHECKING:  # the real import would slow down --help
     from tinysns.client import Client, SnsError, Wait
 
 EXIT_REFUSED = 1
+EXIT_USAGE = 2
 EXIT_UNKNOWN = 3
 EXIT_INTERRUPTED = 130  # 128 + SIGINT, as in shells
 
@@ -48,18 +50,38 @@ def client_of(
 
 def run(main: Coroutine[None, None, T]) -> T:
     """Run a coroutine and return its result. On SnsError, print it and exit."""
-    import uvloop
-
     from tinysns.client import SnsError, Unreachable
 
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):  # a post may have characters that the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
     try:
-        return uvloop.run(main)
+        return _run_loop(main)
     except SnsError as e:
         outside = isinstance(e, Unreachable) and e.nobody_there and not client_config.CONFIG.exists()
         fail(f"{e}; {_OUTSIDE}" if outside else str(e), status_of(e))
+
+
+def _run_loop(main: Coroutine[None, None, T]) -> T:
+    if sys.platform == "linux":  # only there, it is installed for the servers
+        from uvloop import run as run_loop
+    else:
+        from asyncio import run as run_loop
+    result: T = run_loop(main)
+    return result
+
+
+def fail_to_import(command: str, error: ImportError) -> NoReturn:
+    """End a command that needs a module which is missing here, or cannot be loaded."""
+    if sys.platform != "linux":
+        sentence = f"`{command}` needs {error.name}, which is missing here; the servers and their commands need Linux"
+    elif (client_config.CONFIG.parent / "slave.toml").exists():  # an upgrade of the system has replaced Python
+        fail(failed_starts.no_library(error), EXIT_UNKNOWN)
+    elif error.name == "raftnode":
+        sentence = f"`{command}` needs the servers, which are not installed; see docs/installing.md"
+    else:
+        sentence = f"`{command}` cannot load a library: {error}; install Tiny SNS again"
+    fail(sentence, EXIT_USAGE)
 
 
 def status_of(error: "SnsError") -> int:

@@ -10,17 +10,29 @@ from urllib.parse import quote
 
 import click
 
+from tinysns.cli.client_config import SettingsMissing
+from tinysns.rpc.bearer import check_token
+from tinysns.runtime.text_files import BYTE_ORDER_MARK, read_text
+
 _BITS = 256
 
 
 def find(user: str) -> str:
-    """Return the token of this name, or an empty string."""
-    if given := os.environ.get("SNS_TOKEN"):
-        return given.strip()
+    """Return the token of this name, or an empty string. Raise SettingsMissing if it cannot be used."""
+    where, token = "SNS_TOKEN", os.environ.get("SNS_TOKEN", "")
     try:
-        return _path(user).read_text().strip()
-    except OSError:
-        return ""
+        if not token:
+            where = str(_path(user))
+            token = read_text(_path(user))
+        token = token.removeprefix(BYTE_ORDER_MARK).strip()
+        check_token(token)
+    except OSError as e:
+        if not os.path.isfile(where):  # also if its folder is closed: most names need no token
+            return ""
+        raise SettingsMissing(f"cannot read the token in {where}: {e.strerror}") from None
+    except ValueError as e:
+        raise SettingsMissing(f"{where}: {e}") from None
+    return token
 
 
 def prepare(user: str) -> str:

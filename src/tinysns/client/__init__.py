@@ -1,31 +1,58 @@
 """The client library: writes that take effect once, timelines that resume, and errors that say what took effect."""
 
 from tinysns.client.blocking import BlockingClient
+from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
-from tinysns.client.errors import CursorAhead, Definite, Indefinite, Refusal, SnsError, Unreachable
+from tinysns.client.errors import (
+    CursorAhead,
+    Definite,
+    Forgotten,
+    Indefinite,
+    Refusal,
+    SnsError,
+    UnknownOutcome,
+    Unreachable,
+)
 from tinysns.client.limits import Limits
 from tinysns.client.pages import UpgradeNeeded
 from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.routes import Route
 from tinysns.client.session import Session
+from tinysns.client.user import User
 from tinysns.client.waits import Wait
+from tinysns.domain.addresses import BadAddress
+from tinysns.domain.writes import Answer, Follow, Login, Outcome, Post, Register, Unfollow
+from tinysns.runtime.discovery import NotConfigured
 
 __all__ = [
+    "Answer",
+    "BadAddress",
     "BlockingClient",
+    "BlockingUser",
     "Client",
     "CursorAhead",
     "Definite",
+    "Follow",
+    "Forgotten",
     "Indefinite",
     "Limits",
     "Listing",
+    "Login",
+    "NotConfigured",
+    "Outcome",
+    "Post",
     "PostPage",
     "Refusal",
+    "Register",
     "Route",
     "Session",
     "SnsError",
     "TimelinePost",
+    "Unfollow",
+    "UnknownOutcome",
     "Unreachable",
     "UpgradeNeeded",
+    "User",
     "UserPage",
     "Wait",
 ]

@@ -1,6 +1,6 @@
 """A client without asyncio, for scripts. Its event loop runs in a separate thread.
 
-with BlockingClient(["10.67.0.11:3016"], ca="ca.pem") as client:
+with BlockingClient("localhost:3010") as client:
     client.login("ada")
     client.post_all("ada", open("lines.txt"))
     for post in client.history("bob"):
@@ -11,16 +11,18 @@ import asyncio
 import functools
 import os
 import threading
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
+from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
 from tinysns.client.post_pipeline import PostPipeline, packed
 from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.session import Session
+from tinysns.client.user import User
 from tinysns.client.waits import Wait
 from tinysns.domain.paging import DEFAULT_LIMIT
 from tinysns.domain.writes import Answer
@@ -50,7 +52,7 @@ class BlockingClient:
 
     def __init__(
         self,
-        routers: Sequence[str],
+        routers: str | Sequence[str] | None = None,
         *,
         ca: str | Path | None = None,
         token: str = "",
@@ -63,18 +65,38 @@ class BlockingClient:
         self._entered: Session | None = None
         self._pid = os.getpid()
 
-    def __enter__(self) -> Self:
-        """Connect. Raise Unreachable if no router answers, or if none knows a master."""
-        self._entered = self._run(self._enter())
+    def connect(self) -> Self:
+        """Connect, unless the client is connected. Return the client. `with` calls this, and `close` at its end.
+
+        Raise Unreachable if no router answers, or if none knows a master.
+        """
+        self._check_process()
+        self._run(self._connect())
         return self
+
+    def close(self) -> None:
+        """End all timelines and connections, for good. You can repeat the call."""
+        if os.getpid() != self._pid:
+            return  # after a fork: the parent process closes the client
+        self._entered = None
+        self._run(self._client.close())
+
+    def __enter__(self) -> Self:
+        return self.connect()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        if os.getpid() != self._pid:
-            return  # after a fork: the parent process closes the client
-        self._entered = None
-        self._run(self._client.__aexit__(kind, error, traceback))
+        self.close()
+
+    def user(self, name: str, *, token: str | None = None) -> BlockingUser:
+        """Return an object for the calls of one user, as `Client.user` does."""
+
+        async def create() -> User:
+            return self._client.user(name, token=token)
+
+        self._check_process()
+        return BlockingUser(self._run(create()), self._wait, self._each_post)
 
     def login(self, user: str) -> Answer:
         return self._wait(self._session.login(user))
@@ -108,16 +130,11 @@ class BlockingClient:
         """Return all posts of the timeline up to now. With `newest`, start about that many posts before its end."""
         return self._wait(self._client.history(user, after_position, newest=newest, only=only))
 
-    def timeline(self, user: str, after_position: int = 0, *, only: Sequence[str] = ()) -> Iterator[TimelinePost]:
-        """Yield all posts, then wait for new ones. Leave the loop to end the timeline."""
-        batches = self._client.timeline_batches(user, after_position, only=only)
-        try:
-            while True:
-                yield from self._wait(anext(batches))
-        finally:
-            if self._entered is not None:  # otherwise, closing the client has ended the timeline
-                # Do not wait for the result: the garbage collector may run this in the event loop's own thread.
-                asyncio.run_coroutine_threadsafe(batches.aclose(), _loop_of(self._pid))
+    def timeline(
+        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
+    ) -> Iterator[TimelinePost]:
+        """Yield all posts, or the `newest` ones. Then wait for new ones. Leave the loop to end the timeline."""
+        return self._each_post(self._client.timeline_batches(user, after_position, newest=newest, only=only))
 
     def timeline_page(
         self, user: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
@@ -157,9 +174,18 @@ class BlockingClient:
         loop.call_soon_threadsafe(delivered.set)
         self._notice_delivered = delivered
 
-    async def _enter(self) -> Session:
-        await self._client.__aenter__()
-        return self._client.session()
+    def _each_post(self, batches: AsyncGenerator[Sequence[TimelinePost]]) -> Iterator[TimelinePost]:
+        try:
+            while True:
+                yield from self._wait(anext(batches))
+        finally:
+            if self._entered is not None:  # otherwise, closing the client has ended the timeline
+                # Do not wait for the result: the garbage collector may run this in the event loop's own thread.
+                asyncio.run_coroutine_threadsafe(batches.aclose(), _loop_of(self._pid))
+
+    async def _connect(self) -> None:
+        await self._client.connect()
+        self._entered = self._entered or self._client.session()
 
     @property
     def _session(self) -> Session:
@@ -168,14 +194,19 @@ class BlockingClient:
         return self._entered
 
     def _check(self) -> None:
-        """Raise RuntimeError outside the client's context, or after a fork."""
+        """Raise RuntimeError unless the client is connected, and belongs to this process."""
+        self._check_process()
+        if self._entered is None:
+            raise RuntimeError(
+                "a BlockingClient is not connected; use: with BlockingClient(...) as client, or call connect()"
+            )
+
+    def _check_process(self) -> None:
         if os.getpid() != self._pid:
             raise RuntimeError("a BlockingClient does not survive os.fork: create one in each process, after the fork")
-        if self._entered is None:
-            raise RuntimeError("a BlockingClient is not connected; use: with BlockingClient(...) as client")
 
     def _wait(self, work: Coroutine[Any, Any, T]) -> T:
-        """Run `work` and return its result. Raise RuntimeError outside the client's context, or after a fork."""
+        """Run `work` and return its result. Raise RuntimeError as `_check` does."""
         try:
             self._check()
         except RuntimeError:

@@ -61,6 +61,10 @@ class Refusal(Definite):
         super().__init__(sentence)
         self.outcome = outcome
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Let pickle pass both arguments, so that the error can leave a process pool."""
+        return type(self), (self.outcome, str(self)), self.__dict__
+
 
 def refusal(write: Write, outcome: Outcome) -> Refusal | None:
     """Return the error for this outcome of a write, or None if the write took effect."""

@@ -28,6 +28,7 @@ from tinysns.client.writing import SessionStream
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
+from tinysns.rpc.bearer import check_token
 from tinysns.runtime.tasks import Tasks, cancelled_from_outside
 
 
@@ -38,6 +39,7 @@ class Session:
 
     `rests`: close the stream after `Limits.try_seconds` instead, for processes with thousands of idle sessions.
     `on_submit`: called before each write. It can reject the write by raising an error.
+    `token`: that of a registered name. All writes of a session have the same one.
     """
 
     def __init__(
@@ -51,11 +53,12 @@ class Session:
         *,
         rests: bool = False,
         on_submit: Callable[[], None] = lambda: None,
+        token: str = "",
     ) -> None:
         if not 1 <= window <= SESSION_WINDOW:
             raise ValueError(f"window must be 1 to {SESSION_WINDOW} writes, not {window}")
         self._masters, self._tasks, self._limits, self._outbox, self._window = masters, tasks, limits, outbox, window
-        self._on_submit = on_submit
+        self._on_submit, self._token = on_submit, token
         self._waiting = waits.waiting("a write")
         self._tries = Tries(masters, self._waiting)
         self._runner: asyncio.Task[None] | None = None
@@ -76,11 +79,12 @@ class Session:
         return await self._call(Login(user))
 
     async def register(self, user: str, token: str) -> Answer:
-        """Register a name. From then on, only clients with this token (`Client`, `token`) can use it.
+        """Register a name. From then on, only calls with this token (`Client.user`) can use it.
 
         Use a random token: secrets.token_urlsafe(32). An empty token makes the name free for everyone. Raise Refusal
-        with DENIED if the name has another token.
+        with DENIED if the name has another token, and ValueError for a token that no call could send.
         """
+        check_token(token)
         return await self._call(Register(user, sha256(token.encode()).digest() if token else b""))
 
     async def follow(self, user: str, target: str) -> Answer:
@@ -216,7 +220,8 @@ class Session:
     async def _write(self, link: Link) -> Link | None:
         """Write on one stream until it ends. Return the link if the next stream should use it again."""
         try_seconds = self._limits.try_seconds * self._tries.backoff.timeout_factor
-        stream = self._stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds)
+        stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds, self._token)
+        self._stream = stream
         error: BaseException | None = None
         try:
             with link.carrying(stream.call):

@@ -6,6 +6,7 @@ A failover takes milliseconds, and causes no notice. A longer outage causes one,
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Self
 
 
@@ -60,9 +61,13 @@ class Waiting:
         self.reason = ""
         self._waits = waits
         self._after_seconds = after_seconds
-        self._loop = asyncio.get_running_loop()
         self._since: float | None = None  # None: it does not wait
         self._timer: asyncio.TimerHandle | None = None
+
+    @cached_property
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        """The loop of the first use. A program can create its sessions before its loop runs."""
+        return asyncio.get_running_loop()
 
     @property
     def has_begun(self) -> bool:

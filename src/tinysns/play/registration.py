@@ -1,31 +1,18 @@
-"""How `sns` in any terminal finds the running playground: by a symbolic link to its client.toml.
-
-The link is in the runtime folder that the system makes for a user at login, else in /tmp. Environment variables do not
-matter, because terminals can differ in them.
-"""
+"""Make the running playground known to `sns` and `Client()` in every terminal (runtime/discovery.py)."""
 
 import fcntl
-import os
 from contextlib import suppress
 from pathlib import Path
 
+from tinysns.runtime import discovery
 
-def find() -> Path | None:
-    """Return the client.toml of this user's playground, or None if none runs."""
-    link = _link()
-    try:
-        if link.lstat().st_uid != os.getuid():  # anyone can make one in /tmp
-            return None
-        settings = Path(os.readlink(link))
-        return settings if settings.exists() else None
-    except OSError:
-        return None
+find = discovery.find_playground
 
 
 def register(settings: Path) -> Path | None:
-    """Return the link, or None if another playground has one."""
-    link = _link()
-    if (other := find()) is None or not _runs(other):
+    """Link to this client.toml, and return the link. Return None if another playground has one."""
+    link = discovery.playground_link()
+    if (other := discovery.find_playground()) is None or not _runs(other):
         with suppress(OSError):  # there is none, or another user made it
             link.unlink()
     try:
@@ -33,12 +20,6 @@ def register(settings: Path) -> Path | None:
     except OSError:
         return None
     return link
-
-
-def _link() -> Path:
-    user = os.getuid()
-    own = Path(f"/run/user/{user}")
-    return own / "tinysns-playground" if os.access(own, os.W_OK) else Path(f"/tmp/tinysns-playground-{user}")
 
 
 def _runs(settings: Path) -> bool:

@@ -13,7 +13,8 @@ from tinysns.rpc.callers import CALLERS, Guard, Handler
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.lost_hosts import ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
-from tinysns.runtime.process import CannotStart
+from tinysns.runtime.access import no_port
+from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.settings import Tls
 from tinysns.runtime.tasks import Tasks
 
@@ -177,10 +178,7 @@ class Server:
         try:
             number = port.add_secure_port(address, credentials) if credentials else port.add_insecure_port(address)
         except RuntimeError as e:
-            raise CannotStart(
-                f"cannot listen on {address}: another process uses that port, or this host lacks that address;"
-                f" see `ss -ltnp` and the settings"
-            ) from e
+            raise CannotStart(no_port(address)) from e
         self._ports.append(port)
         self._port_numbers.add(number)
 

@@ -8,15 +8,16 @@ host and role from its common name, such as `h1.master`.
 import contextlib
 import ssl
 from collections.abc import Sequence
-from functools import lru_cache, partial
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import grpc
 
 from tinysns.rpc.channels import RARE_PINGS, Opener, Options, open_channel
-from tinysns.runtime.process import CannotStart
+from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.settings import Member, Tls
+from tinysns.runtime.text_files import read_certificates
 
 # Roles in a certificate. In its common name, the role follows the name of the host.
 MASTER, ROUTER, OPERATOR = "master", "router", "operator"
@@ -44,42 +45,29 @@ def opener_to_members(tls: Tls | None, members: Sequence[Member], options: Optio
     return lambda address: open_inner(inner.get(address, address))
 
 
-def opener_for_clients(ca: str | Path | None, role: str, token: str = "") -> Opener:
+def opener_for_clients(ca: str | Path | None, role: str) -> Opener:
     """Return an opener of channels for clients, which have no certificate.
 
     `ca`: file with the CA certificate. Without it, the channels are not encrypted.
-    `token`: sent with each call; needs `ca`.
-    Raise OSError if the file is missing or holds no certificate, and ValueError for a token without `ca`.
+    Raise OSError if the file is missing or holds no certificate.
     """
     if ca is None:
-        if token:
-            raise ValueError("a token goes over TLS only: pass the CA certificate of the service")
         return partial(open_channel, options=RARE_PINGS)
-    believed = client_credentials(ca)
+    credentials = client_credentials(ca)
 
-    def open_believing(address: str) -> grpc.aio.Channel:
+    def open_trusting(address: str) -> grpc.aio.Channel:
         # Read the file for each channel: it changes while clients run, when all certificates are replaced.
-        nonlocal believed
+        nonlocal credentials
         with contextlib.suppress(OSError):  # unreadable: use the last certificate
-            believed = client_credentials(ca)
-        credentials = believed
-        if token:
-            credentials = grpc.composite_channel_credentials(believed, grpc.access_token_call_credentials(token))
+            credentials = client_credentials(ca)
         return _opener(role, credentials, RARE_PINGS)(address)
 
-    return open_believing
+    return open_trusting
 
 
 def client_credentials(ca: str | Path) -> grpc.ChannelCredentials:
     """Return a client's credentials, for channels with the option `named`. Raise OSError if `ca` cannot be used."""
-    return _credentials_trusting(Path(ca).read_bytes(), str(ca))
-
-
-@lru_cache(maxsize=8)  # the check costs as much as a connection
-def _credentials_trusting(certificates: bytes, path: str) -> grpc.ChannelCredentials:
-    # gRPC would only report that it cannot connect.
-    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
-    return grpc.ssl_channel_credentials(certificates)
+    return grpc.ssl_channel_credentials(read_certificates(Path(ca)))
 
 
 def named(role: str) -> tuple[str, str]:

@@ -3,6 +3,7 @@
 import codecs
 import errno
 import re
+from functools import lru_cache
 from pathlib import Path
 
 BYTE_ORDER_MARK = "\ufeff"
@@ -44,3 +45,25 @@ def read_text(path: Path, errors: str = "strict") -> str:
         line = len(LINE_END.split(raw[: e.start].decode(encoding)))
         raise OSError(errno.EILSEQ, f"line {line} is not {encoding} text; save the file as UTF-8", str(path)) from None
     return LINE_END.sub("\n", text.removeprefix(BYTE_ORDER_MARK))
+
+
+def read_certificates(path: Path) -> bytes:
+    """Return the certificates of a PEM file, as gRPC takes them. Raise OSError, or ssl.SSLError if it has none."""
+    pem = read_text(path, errors="ignore").encode("ascii", "ignore")  # other characters can only be in comments
+    if not _has_certificates(pem):  # gRPC would only report that it cannot connect
+        import ssl
+
+        sentence = "expected a PEM file, with a whole block from -----BEGIN CERTIFICATE----- on"
+        raise ssl.SSLError(errno.EINVAL, sentence, str(path))
+    return pem
+
+
+@lru_cache(maxsize=8)  # the check costs as much as a connection
+def _has_certificates(pem: bytes) -> bool:
+    import ssl  # slow to import, and needed only for TLS
+
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=pem.decode())
+    except (ssl.SSLError, ValueError):  # ValueError: the file is empty
+        return False
+    return True

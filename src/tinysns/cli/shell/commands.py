@@ -5,7 +5,7 @@ import contextlib
 import sys
 from collections.abc import Coroutine
 
-from tinysns.cli import paging, running
+from tinysns.cli import following, paging, running
 from tinysns.cli.client_config import Endpoints
 from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.name_cache import Names
@@ -17,8 +17,8 @@ from tinysns.domain.writes import Outcome
 HELP = "commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (or QUIT)"
 
 
-async def run_shell(endpoints: Endpoints, user: str) -> int:
-    """Run the shell and return its exit status. Raise SnsError if the login fails."""
+async def run_shell(endpoints: Endpoints, user: str, encoding: str) -> int:
+    """Run the shell and return its exit status. `encoding`: of a pipe or file. Raise SnsError if the login fails."""
     notices = asyncio.Queue[str]()
 
     def on_wait(wait: Wait) -> None:
@@ -27,7 +27,7 @@ async def run_shell(endpoints: Endpoints, user: str) -> int:
 
     async with running.client_of(endpoints, user, on_wait) as client:
         names = Names(client, user)
-        with _screen(names) as screen:
+        with _screen(names, encoding) as screen:
             printer = asyncio.create_task(_print_notices(notices, screen), name="notices")
             try:
                 return await Shell(client, user, screen, names).run()
@@ -36,12 +36,12 @@ async def run_shell(endpoints: Endpoints, user: str) -> int:
                 await asyncio.gather(printer, names.close(), return_exceptions=True)
 
 
-def _screen(names: Names) -> contextlib.AbstractContextManager[Screen]:
-    if sys.stdin.isatty() and sys.stdout.isatty():
+def _screen(names: Names, encoding: str) -> contextlib.AbstractContextManager[Screen]:
+    if sys.stdin.isatty() and sys.stdout.isatty() and sys.platform != "win32":  # Windows has no termios
         from tinysns.cli.shell.terminal import Terminal  # prompt_toolkit is not for pipes
 
         return Terminal(names).opened()
-    return contextlib.nullcontext(Plain(sys.stdin.buffer))
+    return contextlib.nullcontext(Plain(sys.stdin.buffer, encoding))
 
 
 async def _print_notices(notices: asyncio.Queue[str], screen: Screen) -> None:
@@ -93,6 +93,8 @@ class Shell:
                 pass
             case (("EXIT" | "QUIT"), ""):
                 raise EndOfInput
+            case (("HELP" | "?"), ""):
+                await self._screen.show(HELP)
             case "LIST", "":
                 await self._wait_for(self._list())
             case "TIMELINE", "":
@@ -100,9 +102,9 @@ class Shell:
             case (("FOLLOW" | "UNFOLLOW"), ""):
                 await self._invalid_command(course_texts.NO_ARGUMENT if space else course_texts.NO_SUCH_COMMAND)
             case "FOLLOW", target:
-                await self._wait_for(self._change(self._session.follow(self._user, target)))
+                await self._wait_for(self._change(following.change(self._session, "follow", self._user, target)))
             case "UNFOLLOW", target:
-                await self._wait_for(self._change(self._session.unfollow(self._user, target)))
+                await self._wait_for(self._change(following.change(self._session, "unfollow", self._user, target)))
             case _, "":
                 await self._invalid_command(course_texts.NO_SUCH_COMMAND)
             case _:

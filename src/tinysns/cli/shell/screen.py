@@ -45,8 +45,8 @@ class Plain:
 
     interactive: ClassVar[bool] = False
 
-    def __init__(self, stream: BinaryIO) -> None:
-        self._batches = lines(stream)
+    def __init__(self, stream: BinaryIO, encoding: str) -> None:
+        self._batches = lines(stream, encoding)
         self._lines = deque[Line]()
 
     async def command(self) -> str:

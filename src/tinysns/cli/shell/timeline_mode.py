@@ -61,7 +61,7 @@ class TimelineMode:
         try:
             while True:
                 try:
-                    if text := await self._guarded(self._screen.post()):
+                    if (text := await self._guarded(self._screen.post())) and not text.isspace():
                         await self._post(text)
                 except SnsError as e:
                     await self._failed(e, "not posted")

@@ -1,0 +1,42 @@
+"""Look up the host names of routers. A client does this once, when it connects, so no failover waits for DNS."""
+
+import asyncio
+import socket
+from collections.abc import Sequence
+
+from tinysns.client.errors import Unreachable
+from tinysns.domain.addresses import is_literal
+
+
+async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
+    """Return the literal addresses of these routers, in their order. Raise Unreachable if there is none.
+
+    Leave out names that are unknown, or whose look-up takes longer than `seconds`.
+    """
+    found = {router: [router] if is_literal(router) else [] for router in routers}
+    reasons = {router: "no answer from DNS" for router, addresses in found.items() if not addresses}
+
+    async def ask(router: str) -> None:
+        try:
+            async with asyncio.timeout(seconds):
+                found[router] = await asyncio.to_thread(addresses_of, router)
+        except socket.gaierror as e:
+            reasons[router] = e.strerror or str(e)
+        except OSError:  # includes TimeoutError
+            pass
+
+    if reasons:
+        await asyncio.gather(*map(ask, reasons))
+    if not any(found.values()):
+        tried = "; ".join(map(": ".join, reasons.items()))
+        raise Unreachable(f"cannot look up any router ({tried}); check the name, or use an IP address")
+    return tuple(dict.fromkeys(address for addresses in found.values() for address in addresses))
+
+
+def addresses_of(router: str) -> list[str]:
+    """Return all literal addresses of a "host:port". This can block. Raise OSError."""
+    if is_literal(router):
+        return [router]
+    name, _, port = router.rpartition(":")
+    hosts = [str(address[0]) for *_, address in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
+    return [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host in hosts]

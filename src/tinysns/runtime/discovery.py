@@ -1,0 +1,115 @@
+"""Find a cluster, for `sns` and for `Client()`. This imports no gRPC, so that `sns --help` is fast.
+
+The routers come from the first of: the caller, SNS_ROUTERS, the client.toml in SNS_CONFIG, that of a deploy, that of a
+running playground. TLS is used if SNS_CA is set, or if client.toml has a CA certificate and lists these routers.
+"""
+
+import os
+import sys
+import tomllib
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from tinysns.domain.addresses import BadAddress, router_list
+from tinysns.runtime.text_files import read_certificates, read_text
+
+_DEPLOYED = Path("/etc/tinysns/client.toml")
+
+
+class NotConfigured(ValueError):
+    """No router is known, or the settings that name the routers cannot be used. str() says what to do."""
+
+
+class Endpoints(NamedTuple):
+    """The routers and the CA certificate, as `Client` takes them."""
+
+    routers: tuple[str, ...]
+    ca: Path | None  # None: without TLS
+
+
+def config_file() -> Path:
+    """Return the client.toml to use. It may not exist."""
+    if given := os.environ.get("SNS_CONFIG"):
+        return Path(given)
+    return _DEPLOYED if _DEPLOYED.exists() else find_playground() or _DEPLOYED
+
+
+def endpoints(config: Path, option: str, given: Sequence[str] = ()) -> Endpoints:
+    """Return the routers from the first source that has any. Raise NotConfigured.
+
+    `config`: from `config_file`. `option`: how the user passes `given`, for messages.
+    """
+    written = _read_config(config)
+    if given:
+        routers = _checked(given, option)
+    elif named := _checked(os.environ.get("SNS_ROUTERS", ""), "SNS_ROUTERS"):
+        routers = named
+    elif written is not None:
+        routers = written.routers
+    elif os.environ.get("SNS_CONFIG"):
+        raise NotConfigured(f"no router is known: SNS_CONFIG names {config}, which does not exist; correct or unset it")
+    else:
+        raise NotConfigured(f"no router is known: use {option}, set SNS_ROUTERS, or start a cluster with `sns play`")
+    if ca := os.environ.get("SNS_CA"):
+        return Endpoints(routers, _checked_ca(Path(ca)))
+    return Endpoints(routers, written.ca if written and set(routers) <= set(written.routers) else None)
+
+
+def playground_link() -> Path:
+    """Return the place of the symbolic link to the client.toml of this user's playground.
+
+    It is in the runtime folder that the system makes at login, else in /tmp. Environment variables do not matter,
+    because terminals can differ in them.
+    """
+    user = os.getuid()
+    own = Path(f"/run/user/{user}")
+    return own / "tinysns-playground" if os.access(own, os.W_OK) else Path(f"/tmp/tinysns-playground-{user}")
+
+
+def find_playground() -> Path | None:
+    """Return the client.toml of this user's playground, or None if none runs."""
+    if sys.platform != "linux":
+        return None
+    link = playground_link()
+    try:
+        if link.lstat().st_uid != os.getuid():  # anyone can make one in /tmp
+            return None
+        settings = link.readlink()
+        return settings if settings.exists() else None
+    except OSError:
+        return None
+
+
+def _read_config(config: Path) -> Endpoints | None:
+    """Read client.toml. Return None if it does not exist."""
+    try:
+        read = tomllib.loads(read_text(config))
+    except FileNotFoundError:
+        return None
+    except OSError as e:
+        raise NotConfigured(f"cannot read {config}: {e.strerror}") from None
+    except tomllib.TOMLDecodeError as e:
+        raise NotConfigured(f"{config} is not TOML: {e}") from None
+    routers, ca = read.get("routers"), read.get("ca", "")
+    is_text = isinstance(routers, str | list) and all(isinstance(router, str) for router in routers)
+    if not is_text or not (checked := _checked(read["routers"], str(config))):
+        raise NotConfigured(f'{config} must hold a line like routers = ["10.0.0.1:3010"]')
+    if not isinstance(ca, str):
+        raise NotConfigured(f'{config}: ca must be a path like "/etc/tinysns/tls/ca.pem", not {ca!r}')
+    return Endpoints(checked, _checked_ca(Path(ca)) if ca else None)
+
+
+def _checked_ca(ca: Path) -> Path:
+    try:
+        read_certificates(ca)
+    except OSError as e:
+        raise NotConfigured(f"{ca} does not contain a CA certificate: {e.strerror}") from None
+    return ca
+
+
+def _checked(routers: str | Sequence[str], where: str) -> tuple[str, ...]:
+    try:
+        return router_list(routers)
+    except BadAddress as e:
+        raise NotConfigured(f"{where}: {e}") from None

@@ -1,0 +1,127 @@
+"""`sns` reads files and standard input as people save them. Otherwise, its message names the file and the cause."""
+
+import asyncio
+import io
+import os
+import ssl
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from tests import certificates
+from tests.cli.conftest import Sns
+from tests.client.double import Service
+from tinysns.cli import client_config, lines, tokens
+from tinysns.domain.writes import Login
+from tinysns.runtime.text_files import read_certificates
+
+SAVED = [  # byte order mark, encoding and line end
+    ("", "utf-8", "\r"),
+    ("\ufeff", "utf-8", "\r\n"),
+    ("\ufeff", "utf-16-le", "\r\n"),
+    ("\ufeff", "utf-16-be", "\r"),
+    ("", "utf-16-le", "\n"),
+    ("\ufeff", "utf-32-le", "\n"),
+]
+as_saved = pytest.mark.parametrize("form", SAVED, ids=repr)
+Form = tuple[str, str, str]
+
+
+def saved(text: str, form: Form) -> bytes:
+    mark, encoding, end = form
+    return (mark + text.replace("\n", end)).encode(encoding)
+
+
+@as_saved
+async def test_lines_are_the_same_however_their_bytes_arrive(form: Form, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def byte_by_byte(stream: io.BytesIO) -> AsyncIterator[bytes]:
+        while byte := stream.read(1):
+            yield byte
+
+    raw = saved("café\n\n東京 \U0001f600\nlast", form)
+    for chunks in (lines._chunks, byte_by_byte):
+        monkeypatch.setattr(lines, "_chunks", chunks)
+        read = [(line.number, line.text()) async for batch in lines.lines(io.BytesIO(raw)) for line in batch]
+        assert read == [(1, "café"), (2, ""), (3, "東京 \U0001f600"), (4, "last")]
+
+
+async def test_a_short_line_arrives_at_once_if_the_loop_cannot_watch_the_pipe(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def as_on_windows(descriptor: int) -> None:
+        raise NotImplementedError
+
+    monkeypatch.setattr(lines, "readable", as_on_windows)
+    reader, writer = os.pipe()
+    with os.fdopen(reader, "rb") as pipe:
+        batches = lines.lines(pipe)
+        os.write(writer, b"a\r")
+        assert [line.text() for line in await asyncio.wait_for(anext(batches), 60)] == ["a"]
+        os.close(writer)
+        assert [batch async for batch in batches] == []
+
+
+def test_blank_lines_are_skipped_and_other_encodings_can_be_named(service: Service, sns: Sns) -> None:
+    service.write(Login("ada"))
+    result = sns("post", "ada", "-", "--encoding", "cp1252", input=" \t\r\n5 €\r\n".encode("cp1252"))
+    assert result.output == "posted 1 line\n"
+    assert "--encoding" in sns("post", "ada", "-", "--encoding", "utf-16", input="東京".encode("utf-16-le")).stderr
+    shell = sns("shell", "ada", input="help\r\nTIMELINE\r\n \r\nçà\r\n".encode("utf-16"))
+    assert (shell.exit_code, shell.stderr) == (0, "")
+    assert "Cmd> commands: LIST" in shell.stdout
+    assert service.cluster.posted == ["5 €", "çà"]
+
+
+@pytest.fixture(scope="module")
+def ca(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("pki")
+    certificates.make(folder, "h1.master")
+    return folder / "ca.pem"
+
+
+@pytest.fixture
+def config(sns: Sns, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    for name in ("SNS_ROUTERS", "SNS_CA", "SNS_TOKEN", "SNS_CONFIG"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    (tmp_path / "tinysns/tokens").mkdir(parents=True)
+    return client_config.CONFIG
+
+
+@as_saved
+def test_settings_certificates_and_tokens_are_read(form: Form, config: Path, ca: Path) -> None:
+    copy = config.with_name("ca.pem")
+    copy.write_bytes(saved(f"# für Zoë\n{ca.read_text()}", form))
+    config.write_bytes(saved(f'# für Zoë\nrouters = ["localhost:3016"]\nca = "{copy}"\n', form))
+    tokens._path("ada").write_bytes(saved("secret\n", form))
+    assert client_config.endpoints(()) == (("localhost:3016",), copy)
+    assert read_certificates(copy).endswith(ca.read_bytes())
+    assert tokens.find("ada") == "secret"
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        ("\n# für".encode("cp1252"), "line 2 is not UTF-8 text"),
+        ("routers = [“10.0.0.1:3010”]".encode(), "is not TOML"),
+        (b"routers = 3010", "must hold a line like"),
+        (b'routers = ["10.0.0.1:3010"]\nca = true', "ca must be a path"),
+    ],
+)
+def test_unusable_settings_are_named_with_the_cause(config: Path, content: bytes, cause: str) -> None:
+    config.write_bytes(content)
+    with pytest.raises(client_config.SettingsMissing, match=f"{config}.*{cause}"):
+        client_config.endpoints(())
+
+
+def test_other_unusable_files_are_named_with_the_cause(config: Path, ca: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SNS_CONFIG", str(config))
+    with pytest.raises(client_config.SettingsMissing, match=f"SNS_CONFIG names {config}, which does not exist"):
+        client_config.endpoints(())
+    binary = config.with_name("ca.cer")
+    binary.write_bytes(ssl.PEM_cert_to_DER_cert(ca.read_text()))
+    monkeypatch.setenv("SNS_CA", str(binary))
+    with pytest.raises(client_config.SettingsMissing, match=f"{binary}.*expected a PEM file"):
+        client_config.endpoints(["10.0.0.1:3016"])
+    tokens._path("ada").write_text("two\nlines")
+    with pytest.raises(client_config.SettingsMissing, match=r"ada\.token: a token has only printable"):
+        tokens.find("ada")
