@@ -76,7 +76,7 @@ def cli() -> None:
     type=click.IntRange(0),
     default=0,
     show_default=True,
-    help="Add a crowd of this many readers, who receive one post a second.",
+    help="Add a crowd of this many clients, which each read one post a second.",
 )
 @click.option(
     "--every-ms",
@@ -131,7 +131,7 @@ def run_command(
         plan = read_plan(plan_file)
         check_plan(remotes, plan)
     else:
-        wanted = read_faults(faults)
+        wanted = read_faults(faults, has_readers=bool(hosts.readers))
         if local and faults == "all":
             wanted = [name for name in wanted if not FAULTS[name].needs_real_host]
         possible, left_out = split_by_support(remotes, wanted)
@@ -172,7 +172,7 @@ def stop_command(inventory: Path, local: bool) -> None:
 
 @cli.command("faults")
 def faults_command() -> None:
-    """List all faults and their targets. The target `available` is the leader."""
+    """List all faults and their targets. The target `available` is the leader, `reader` a master without a vote."""
     table = Table(box=None)
     for heading in ("kind", "targets", "effect"):
         table.add_column(heading)

@@ -4,7 +4,6 @@ The lock is a file lock on the first host, held over SSH. It ends with the conne
 stop a runner, `stop` ends the process that holds the lock.
 """
 
-import getpass
 import os
 import shlex
 import signal
@@ -17,6 +16,7 @@ from typing import Self
 from chaos.cannot_run import CannotRun
 from chaos.faults.lasting import folder_of, undo_all
 from chaos.remotes import RemoteError, Remotes, Running
+from tinysns.runtime.access import user_name
 
 _AGAIN_SECONDS = 1.0
 _HOLD = """\
@@ -43,7 +43,7 @@ class ClusterLock:
 
     def __init__(self, remotes: Remotes) -> None:
         self._remotes = remotes
-        self._me = f"{getpass.getuser()} on {socket.gethostname()}, since {datetime.now():%H:%M:%S}"
+        self._me = f"{user_name()} on {socket.gethostname()}, since {datetime.now():%H:%M:%S}"
         self._leaving = False
 
     def __enter__(self) -> Self:

@@ -36,10 +36,11 @@ def _ssh_option(name: str, variable: str = "", then: str = "default('', true)") 
     return f"{{{{ ansible_ssh_{variable} | default(ansible_{variable}) | default({configured}) | {then} }}}}"
 
 
+_MASTERS = "(groups['masters'] | default([]) + groups['readers'] | default([]))"
 _FACTS = {
     "name": "{{ inventory_hostname }}",
     "groups": "{{ group_names }}",
-    "rank": "{{ (groups['masters'] | default([])).index(inventory_hostname) + 1 if 'masters' in group_names else 0 }}",
+    "rank": f"{{{{ {_MASTERS}.index(inventory_hostname) + 1 if inventory_hostname in {_MASTERS} else 0 }}}}",
     "address": "{{ ansible_ssh_host | default(ansible_host) | default(inventory_hostname) }}",
     "port": _ssh_option("port", then="default(0, true)"),
     "user": _ssh_option("remote_user", "user"),
@@ -52,6 +53,7 @@ _FACTS = {
     "router_port": "{{ router_port | default(3010) }}",
     "other_ports": " ".join(f"{{{{ {name} | default({port}) }}}}" for name, port in _OTHER_PORTS.items()),
     "service_user": "{{ tinysns_user | default('tinysns') }}",
+    "python": "{{ tinysns_python | default('/usr/bin/python3') }}",
     "data": "{{ tinysns_data | default('/srv/data/tinysns') }}",
     "power_off": "{{ power_off | default('') }}",
     "power_on": "{{ power_on | default('') }}",
@@ -72,7 +74,7 @@ class InventoryHost:
     master_port: int
     slave_port: int
     router_port: int
-    service_user: str = ""
+    service_user: str = ""  # name or number
     port: int = 0  # for SSH; 0: from the SSH configuration
     user: str = ""  # empty: from the SSH configuration
     key_file: str = ""  # empty: from the SSH configuration
@@ -83,6 +85,7 @@ class InventoryHost:
     allowed_cluster: str = ANY  # the id of the cluster in which faults are allowed
     playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host
     other_ports: tuple[int, ...] = tuple(_OTHER_PORTS.values())  # of the service; the runner does not call them
+    python: str = sys.executable  # the one that runs the service; `python3` may be too old, or missing
 
     @property
     def service_ports(self) -> tuple[int, ...]:
@@ -107,14 +110,23 @@ class InventoryHost:
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
-    """All hosts of an inventory, masters first."""
+    """All hosts of an inventory: voters, then readers, then those with only a router."""
 
     path: Path
     hosts: tuple[InventoryHost, ...]
 
     @property
     def masters(self) -> tuple[InventoryHost, ...]:
+        """The hosts that have a master, with or without a vote."""
+        return (*self.voters, *self.readers)
+
+    @property
+    def voters(self) -> tuple[InventoryHost, ...]:
         return tuple(host for host in self.hosts if "masters" in host.groups)
+
+    @property
+    def readers(self) -> tuple[InventoryHost, ...]:
+        return tuple(host for host in self.hosts if "readers" in host.groups and "masters" not in host.groups)
 
     @property
     def routers(self) -> tuple[InventoryHost, ...]:
@@ -123,7 +135,7 @@ class Inventory:
     @property
     def backup_routers(self) -> tuple[InventoryHost, ...]:
         """The hosts whose slaves are backup routers."""
-        return tuple(host for host in self.masters if host not in self.routers)
+        return tuple(host for host in self.voters if host not in self.routers)
 
     @property
     def router_addresses(self) -> tuple[str, ...]:
@@ -144,11 +156,12 @@ def read_inventory(path: Path) -> Inventory:
     if not path.exists():
         raise CannotRun(f"there is no inventory {path}; name one with --inventory (four-hosts.example.yml shows how)")
     command = beside_python("ansible")
-    pattern = "router:masters"
+    pattern = "router:masters:readers"
     arguments = [command, pattern, "-i", str(path), "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": _FACTS})]
     environment = os.environ | {
         "ANSIBLE_NOCOLOR": "1",
         "ANSIBLE_FORCE_COLOR": "0",  # it would override ANSIBLE_NOCOLOR
+        "ANSIBLE_HOST_PATTERN_MISMATCH": "ignore",  # the group `readers` is optional
         "ANSIBLE_DEPRECATION_WARNINGS": "0",
         "ANSIBLE_CALLBACK_RESULT_FORMAT": "json",
         "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1",
@@ -156,14 +169,14 @@ def read_inventory(path: Path) -> Inventory:
     try:
         done = subprocess.run(arguments, capture_output=True, text=True, timeout=_ANSIBLE_SECONDS, env=environment)
     except OSError as e:
-        raise CannotRun(f"cannot execute {command} to read {path}: {e.strerror}; `make setup` installs it") from e
+        raise CannotRun(f"cannot execute {command} to read {path}: {e.strerror}; `make setup-chaos` installs it") from e
     except subprocess.TimeoutExpired as e:
         raise CannotRun(f"ansible did not read {path} within {_ANSIBLE_SECONDS} s") from e
     if done.returncode != 0:
         raise CannotRun(f"ansible cannot read {path}: {_last_line(done.stdout + done.stderr)}")
     hosts = tuple(sorted(parse_hosts(done.stdout), key=lambda host: (host.rank == 0, host.rank, host.name)))
     inventory = Inventory(path, hosts)
-    if not inventory.masters or not inventory.routers:
+    if not inventory.voters or not inventory.routers:
         raise CannotRun(f"{path} needs hosts in both groups, `masters` and `router`; inventory/lab.yml shows how")
     return inventory
 

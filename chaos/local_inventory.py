@@ -2,8 +2,10 @@
 
 import os
 import tomllib
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import Inventory, InventoryHost
@@ -22,28 +24,35 @@ def read_playground() -> Inventory:
         raise CannotRun("no playground is running; start one with `sns play`")
     folder = client_settings.resolve().parents[1]
     try:
-        settings = tomllib.loads((folder / "h1/master.toml").read_text())
-        user = folder.owner()
-    except (OSError, KeyError) as e:  # KeyError: the user has no name
+        settings = _settings(folder)
+        user = str(folder.stat().st_uid)  # the user may have no name
+    except OSError as e:
         remedy = "unset SNS_CONFIG, or start `sns play`"
         raise CannotRun(f"cannot find a playground with {client_settings}: {e}; {remedy}") from e
-    members = zip(settings["members"], settings["routers"], strict=True)
-    return Inventory(folder, tuple(_host(folder, user, member, router) for member, router in members))
+    hosts = (
+        replace(host, service_user=user, data=str(folder / host.name / "data"), playground=str(folder))
+        for host in _hosts(settings)
+    )
+    return Inventory(folder, tuple(hosts))
 
 
 def inventory_of(cluster: LocalCluster) -> Inventory:
-    hosts = (_host_here(host.name, host.node, host.master, host.slave, host.router) for host in cluster.hosts.values())
-    return Inventory(cluster.folder, tuple(hosts))
+    return Inventory(cluster.folder, tuple(_hosts(_settings(cluster.folder))))
 
 
-def _host(folder: Path, user: str, member: dict[str, str | int], router: str) -> InventoryHost:
-    name = str(member["name"])
-    host = _host_here(name, int(member["node"]), str(member["address"]), str(member["slave"]), router)
-    return replace(host, service_user=user, data=str(folder / name / "data"), playground=str(folder))
+def _settings(folder: Path) -> dict[str, Any]:
+    return tomllib.loads((folder / "h1/master.toml").read_text())
 
 
-def _host_here(name: str, node: int, master: str, slave: str, router: str) -> InventoryHost:
-    """Return a host of a cluster on this machine, from the addresses of its processes. The first one has the router."""
-    master_port, slave_port, router_port = (int(address.rpartition(":")[2]) for address in (master, slave, router))
-    groups = frozenset({"masters", "router"} if node == 1 else {"masters"})
-    return InventoryHost(name, groups, node, "127.0.0.1", "127.0.0.1", master_port, slave_port, router_port)
+def _hosts(settings: dict[str, Any]) -> Iterator[InventoryHost]:
+    """Yield the hosts in the settings of a master. The first one has the router, and other voters a backup router."""
+    routers = iter(settings["routers"])
+    for rank, member in enumerate(settings["members"], 1):
+        votes = member.get("votes", True)
+        groups = {"masters" if votes else "readers"} | ({"router"} if rank == 1 else set())
+        ports = _port(member["address"]), _port(member["slave"]), _port(next(routers)) if votes else 0
+        yield InventoryHost(member["name"], frozenset(groups), rank, "127.0.0.1", "127.0.0.1", *ports)
+
+
+def _port(address: str) -> int:
+    return int(address.rpartition(":")[2])

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
-from chaos.faults import FAULTS
+from chaos.faults import FAULTS, Target
 from chaos.inventory import ANY, Inventory
 from chaos.plan import KILLS, Plan
 from chaos.remotes import Remotes
@@ -15,17 +15,26 @@ Name = tuple[str, str]  # kind and target, as in the registry
 _UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
 
 
-def read_faults(text: str) -> Sequence[Name]:
+def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
     """Parse the option --faults: "all", or kinds and "kind:target" with commas. "kill" alone means the default mixture.
 
+    Without `has_readers`, the result has the target `reader` only where the text names it.
     Raises CannotRun for an unknown fault.
     """
     if text == "kill":
-        return KILLS
+        return (*KILLS, ("kill", "available"), ("kill", "reader")) if has_readers else KILLS
     found: dict[Name, None] = {}
     for word in text.split(","):
         kind, _, target = word.strip().partition(":")
-        names = [name for name in FAULTS if kind in ("all", name[0]) and target in ("", name[1])]
+        target = Target.AVAILABLE if target == "leader" else target
+        of_kind = [name for name in FAULTS if kind in ("all", name[0])]
+        if target:
+            names = [name for name in of_kind if name[1] == target]
+        else:
+            names = [name for name in of_kind if has_readers or name[1] != Target.READER]
+        if of_kind and not names:
+            targets = ", ".join(dict.fromkeys(target for _, target in of_kind))
+            raise CannotRun(f"there is no fault {word.strip()!r}; the targets of {kind} are: {targets}")
         if not names:
             known = ", ".join(dict.fromkeys(kind for kind, _ in FAULTS))
             raise CannotRun(f"there is no fault {word.strip()!r}; choose from: {known}")

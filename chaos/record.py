@@ -83,6 +83,7 @@ class RunRecord:
     began_ns: int = 0  # start of the traffic: second 0 of the report
     ended_ns: int = 0  # end of the traffic; 0: not reached
     inventory: str = ""
+    local: bool = False  # `inventory` is the folder of a playground
     hosts: int = 0
     masters: tuple[str, ...] = ()
     doors: Mapping[str, str] = field(default_factory=dict)  # hosts by "address:port": the router, then the backups

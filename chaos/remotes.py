@@ -23,6 +23,8 @@ from chaos.ssh import log_in, ssh_command
 _LOGIN_SECONDS = 60.0  # as in ansible.cfg
 _SSH_OPTIONS = ("-T", "-oBatchMode=yes", "-oConnectTimeout=30", "-oServerAliveInterval=5")
 _SSH_FAILED = 255  # the exit status of ssh for its own errors
+# A host on which root logs in may lack sudo.
+_AS_ROOT = '$(test "$(id -u)" = 0 || echo sudo -n) env SSH_CONNECTION="${SSH_CONNECTION:-}" '
 _COMMAND_SECONDS = 10.0
 _SILENT_SECONDS = 60.0  # the longest wait for output of a running command
 _SHOWN_CHARACTERS = 100  # of a failed command, in its error
@@ -91,8 +93,7 @@ class Remote(ABC):
 
     def root_command(self, script: str) -> str:
         """Return the command that runs a script as root, with SSH_CONNECTION. The playground needs no root."""
-        sudo = "" if self.host.playground else 'sudo -n env SSH_CONNECTION="${SSH_CONNECTION:-}" '
-        return f"{sudo}sh -euc {shlex.quote(script)}"
+        return f"{'' if self.host.playground else _AS_ROOT}sh -euc {shlex.quote(script)}"
 
     @abstractmethod
     def close(self) -> None:

@@ -118,6 +118,7 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
         run=name,
         started=datetime.now().astimezone().isoformat(timespec="seconds"),
         inventory=str(inventory.path),
+        local=inventory.is_playground,
         hosts=len(inventory.hosts),
         masters=" ".join(host.name for host in inventory.masters),
         doors=" ".join(f"{host.router}={host.name}" for host in (*inventory.routers, *inventory.backup_routers)),

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from chaos.bare import KILL_SECONDS, Baseline
 from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
+from chaos.faults.base import WRITE_SECONDS
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
 from chaos.remotes import RemoteError, Remotes
@@ -105,7 +106,7 @@ class FaultWindow:
             recovered_ns=time.monotonic_ns(),
             after=fault.after(cluster, victim),
             waited_for=waited_for,
-            problem=fault.harm(cluster, victim),
+            problem=record.problem or fault.harm(cluster, victim),
         )
 
     def _inject_and_undo(self, fault: BaseFault, victim: Victim) -> FaultRecord:
@@ -116,11 +117,31 @@ class FaultWindow:
             self.recorder.fault(record)
             self.on_injected()
             time.sleep(seconds)
+            if fault.checks_writes:
+                record = replace(record, problem=self._no_writes())
         finally:
             evidence = self._revert(fault, victim) if fault.lasts else ""
         if not fault.lasts:
             return record
         return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
+
+    def _no_writes(self) -> str:
+        """Wait until a leader commits a new entry. Return "", or that none has."""
+        first_index = 0
+
+        def committed() -> None:
+            nonlocal first_index
+            if (leader := self._look().available) is None:
+                raise NotYet("no master leads")
+            first_index = first_index or leader.commit_index
+            if leader.commit_index <= first_index:
+                raise NotYet(f"the leader {leader.name} commits nothing")
+
+        try:
+            retry(committed, WRITE_SECONDS)
+        except NotYet as e:
+            return f"writes stopped although a quorum was up, {e}"
+        return ""
 
     def _record(self, fault: BaseFault, victim: Victim, injection: Injection) -> FaultRecord:
         return FaultRecord(
@@ -154,12 +175,13 @@ class FaultWindow:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.kind} of {fault.target}"
         if not fault.asked_ns:
             return f"{where} was not injected: {fault.problem}"
+        where += f" on {' and '.join((fault.host, *fault.others.split()))}"
         if fault.problem:
-            return f"{where} on {fault.host}, {fault.problem}"
+            return f"{where}, {fault.problem}"
         seconds = (fault.recovered_ns - (fault.healed_ns or fault.done_ns)) / 1e9
         pids = f"pid {fault.before.pid} -> {fault.after.pid}, " if fault.after.pid != fault.before.pid else ""
         last = f" (last problem: {fault.waited_for})" if seconds > _LONG_SECONDS else ""
-        return f"{where} on {fault.host}, {pids}healthy after {seconds:.1f} s{last}"
+        return f"{where}, {pids}healthy after {seconds:.1f} s{last}"
 
 
 def _pause_until(at: float) -> None:

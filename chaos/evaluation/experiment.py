@@ -72,7 +72,7 @@ class Evaluation:
         users = [(f"eval-{time.time_ns()}-a{n}", f"eval-{time.time_ns()}-f{n}") for n, _ in enumerate(setups)]
         complete(_log_in(self._inventory, users))
         with ExitStack() as stack:
-            *_, follows_on, writes_on = self._inventory.masters  # the router is on the first host
+            follows_on, writes_on = (self._inventory.masters * 2)[-2:]  # the router is on the first host
             bare = _start(self._remotes[self._inventory.masters[0].name], "serve", _bare_address(self._inventory))
             stack.callback(bare.close)
             clients = []
@@ -141,7 +141,7 @@ def _start(remote: Remote, *words: str) -> Running:
     environment = remote.run("systemctl show -P Environment tinysns-slave").split()
     release = [word for word in environment if word.startswith("PYTHONPATH=")]
     program = (files("chaos.evaluation") / "talker.py").read_text(encoding="utf-8")
-    return remote.start(shlex.join(("env", *release, "python3", "-c", program, *words)), "ready")
+    return remote.start(shlex.join(("env", *release, remote.host.python, "-c", program, *words)), "ready")
 
 
 async def _log_in(inventory: Inventory, pairs: Sequence[tuple[str, str]]) -> None:

@@ -8,7 +8,7 @@ from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Ino
 from chaos.faults.memory import Memory
 from chaos.faults.network import Clients, Deaf, Delay, LinkDown, Loss, Mute, Narrow, Partial, Partition, Split
 from chaos.faults.power import Blackout, Power
-from chaos.faults.signals import KillAgain, KillOnce, Pause, Restart, Rolling
+from chaos.faults.signals import KillAgain, KillOnce, Minority, Pause, Restart, Rolling
 
 __all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Target", "Unfinished", "Victim"]
 
@@ -21,8 +21,10 @@ _ALL: tuple[BaseFault, ...] = (
     *(KillOnce(target) for target in Target),
     *(KillAgain(target) for target in Target),
     *(Pause(target) for target in Target),
-    *(Restart(target) for target in (Target.AVAILABLE, Target.STANDBY, Target.ROUTER)),
+    *(Restart(target) for target in (Target.AVAILABLE, Target.STANDBY, Target.READER, Target.ROUTER)),
+    *(Minority(target) for target in (Target.AVAILABLE, Target.STANDBY)),
     *(fault(target) for fault in _OF_HOSTS for target in (Target.AVAILABLE, Target.STANDBY)),
+    *(fault(Target.READER) for fault in _OF_HOSTS if fault not in (Split, Partial)),  # these two separate voters
     *(fault(Target.AVAILABLE) for fault in (DisksSlow, Blackout, Rolling)),  # these affect all hosts
 )
 FAULTS: dict[tuple[str, str], BaseFault] = {(fault.kind, fault.target): fault for fault in _ALL}

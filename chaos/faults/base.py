@@ -1,7 +1,7 @@
 """The interface of all faults: choose a target, inject the fault, prove it, undo it, and check the recovery."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import ClassVar, TypeVar
@@ -9,6 +9,8 @@ from typing import ClassVar, TypeVar
 from chaos.cluster import ClusterView
 from chaos.remotes import Remotes
 from tinysns.client.status import MasterState, RouterState, SlaveState
+
+WRITE_SECONDS = 45.0  # how long a fault with `checks_writes` is prolonged at most
 
 _One = TypeVar("_One")
 State = MasterState | SlaveState | RouterState
@@ -40,6 +42,7 @@ class Victim:
     bystander: ProcessIdentity = field(default_factory=ProcessIdentity)  # must not change: the master of a killed slave
     apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
     together_with: tuple[str, ...] = ()  # more hosts that get the fault
+    pids: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # of master and slave by host, for `minority`
 
 
 class Target(StrEnum):
@@ -47,12 +50,13 @@ class Target(StrEnum):
 
     AVAILABLE = "available"
     STANDBY = "standby"
+    READER = "reader"  # a master without a vote
     SLAVE = "slave"
     ROUTER = "router"
 
     @property
     def is_master(self) -> bool:
-        return self in (Target.AVAILABLE, Target.STANDBY)
+        return self in (Target.AVAILABLE, Target.STANDBY, Target.READER)
 
     @property
     def unit(self) -> str:
@@ -71,7 +75,7 @@ class Target(StrEnum):
     def candidates(self, cluster: ClusterView) -> Sequence[State]:
         """Return the processes that have this role."""
         if self.is_master:
-            return [master for master in cluster.masters if (master is cluster.available) == (self is Target.AVAILABLE)]
+            return [master for master in cluster.masters if _role(master, cluster) is self]
         return cluster.slaves if self is Target.SLAVE else cluster.routers
 
     def process_on(self, cluster: ClusterView, host: str) -> ProcessIdentity:
@@ -81,6 +85,12 @@ class Target(StrEnum):
         else:
             found = {state.name: ProcessIdentity(state.pid) for state in self.candidates(cluster)}
         return found.get(host, ProcessIdentity())
+
+
+def _role(master: MasterState, cluster: ClusterView) -> Target:
+    if master is cluster.available:
+        return Target.AVAILABLE
+    return Target.READER if master.name in cluster.readers else Target.STANDBY
 
 
 def pick(several: Sequence[_One], choice: float) -> _One:
@@ -112,11 +122,16 @@ class BaseFault(ABC):
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
+    needs_standbys: ClassVar[bool] = False  # also if its target is the leader
+    checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write
 
     def available(self, remotes: Remotes) -> str:
         """Return "", or why the hosts do not support this fault. This changes nothing on them."""
-        if self.target is Target.STANDBY and len(remotes.inventory.masters) < 3:
-            return "a fault of a standby needs at least three masters"
+        inventory = remotes.inventory
+        if self.target is Target.READER and not inventory.readers:
+            return "the cluster has no readers"
+        if len(inventory.voters) < 3 and (self.needs_standbys or self.target is Target.STANDBY):
+            return "it needs at least three voters"
         return ""
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:

@@ -104,7 +104,7 @@ class DisksSlow(DiskSlow):
     """Writes and fsyncs take up to 400 ms on all hosts at once, so no quorum is fast."""
 
     kind = "disks-slow"
-    also_affects = (Target.STANDBY,)
+    also_affects = (Target.STANDBY, Target.READER)
 
 
 class Inodes(_OfDisk):
@@ -122,7 +122,8 @@ test "$left" -lt {_MOST_INODES} || {{ echo "$mount has $left inodes, too many to
         return f"""{_INODES_LEFT}
 mkdir -p "$mount/.sns-chaos-inodes"
 cd "$mount/.sns-chaos-inodes"
-python3 -c "import os; [os.mknod(str(n)) for n in range($left)]" 2>/dev/null || true  # quicker than touch"""
+python={shlex.quote(place.host.python)}  # quicker than touch
+"$python" -c "import os; [os.mknod(str(n)) for n in range($left)]" 2>/dev/null || true"""
 
     def proof(self, place: Place) -> str:
         return f"""{_INODES_LEFT}

@@ -13,6 +13,7 @@ from chaos.cluster import ClusterView
 from chaos.faults.base import Target, Victim, pick
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import InventoryHost
+from chaos.remotes import Remotes
 
 _LOST_PERCENT = 10  # of the packets in each direction
 
@@ -83,7 +84,12 @@ ALONE"""
         return _FILTER.format(ports=f"{{ {ports} }}", incoming=incoming, outgoing=outgoing)
 
 
-class Partition(Filtered):
+class _BetweenHosts(Filtered):
+    def available(self, remotes: Remotes) -> str:
+        return "the cluster has only one host" if len(remotes.inventory.hosts) == 1 else super().available(remotes)
+
+
+class Partition(_BetweenHosts):
     """The host cannot exchange packets with other hosts. Clients still reach it."""
 
     kind = "partition"
@@ -92,7 +98,7 @@ class Partition(Filtered):
         return _drop("saddr", others), _drop("daddr", others)
 
 
-class Deaf(Filtered):
+class Deaf(_BetweenHosts):
     """The host receives nothing from other hosts. They still receive its packets."""
 
     kind = "deaf"
@@ -101,7 +107,7 @@ class Deaf(Filtered):
         return _drop("saddr", others), ""
 
 
-class Mute(Filtered):
+class Mute(_BetweenHosts):
     """Other hosts receive nothing from the host. It still receives their packets."""
 
     kind = "mute"
@@ -114,24 +120,26 @@ class Partial(Partition):
     """The host and one standby cannot exchange packets. Both still reach all others."""
 
     kind = "partial"
+    needs_standbys = True
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
-        leader = cluster.available
-        others = [m.name for m in cluster.masters if m != leader and m.name != victim.host]
+        others = [m.name for m in Target.STANDBY.candidates(cluster) if m.name != victim.host]
         return replace(victim, apart_from=(pick(others, choice),))
 
 
 class Split(Partition):
-    """Half of the hosts cannot reach the other half. With four hosts, neither half is a quorum."""
+    """Half of the voters, rounded down, cannot reach the other hosts. With four voters, neither half is a quorum."""
 
     kind = "split"
+    needs_standbys = True
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
-        others = [m.name for m in cluster.masters if m.name != victim.host]
-        half = len(cluster.masters) // 2
-        return replace(victim, together_with=tuple(others[: half - 1]), apart_from=tuple(others[half - 1 :]))
+        others = [m.name for m in cluster.masters if m.name not in (victim.host, *cluster.readers)]
+        half = (len(others) + 1) // 2
+        apart_from = (*others[half - 1 :], *cluster.readers)
+        return replace(victim, together_with=tuple(others[: half - 1]), apart_from=apart_from)
 
 
 class Clients(Filtered):

@@ -1,12 +1,13 @@
 """Sends a signal to a process, after a check that it belongs to the service. Runs on a host as root:
 
-    python3 -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
+    PYTHON -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
 
 GROUP is the control group of the process. In the playground, it is a variable that all its processes have, as
-"NAME=value". The script needs nothing but the host's Python.
+"NAME=value". The script needs nothing but the Python of the service.
 """
 
 import contextlib
+import ctypes
 import itertools
 import os
 import pwd
@@ -17,6 +18,7 @@ import time
 _SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (signals.py)
 _FAILOVER_SECONDS = 0.1
 _EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
+_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # conda's Python has no functions for these system calls
 
 
 def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds: str) -> None:
@@ -28,30 +30,45 @@ def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds:
     end = time.monotonic() + _SUCCESSORS_SECONDS
     try:
         # The descriptor means this process only. If it ends and another one gets its pid, the signal fails.
-        descriptor = os.pidfd_open(int(pid))
+        descriptor = system_call(_PIDFD_OPEN, int(pid), 0)
         words = check(pid, module, user, group)
         print(f"{time.time():.9f}")
-        signal.pidfd_send_signal(descriptor, signal.Signals[name])
+        system_call(_PIDFD_SEND_SIGNAL, descriptor, signal.Signals[name], 0, 0)
         for age_seconds in ages_seconds:
             if not (pid := successor(pid, words, end)):
                 print(f"no other successor came within {_SUCCESSORS_SECONDS:g} s")
                 return
-            descriptor = os.pidfd_open(int(pid))
+            descriptor = system_call(_PIDFD_OPEN, int(pid), 0)
             check(pid, module, user, group)
             time.sleep(float(age_seconds))
-            signal.pidfd_send_signal(descriptor, signal.Signals[name])
+            system_call(_PIDFD_SEND_SIGNAL, descriptor, signal.Signals[name], 0, 0)
             print(f"to its successor {pid} after {age_seconds} s")
     except (ProcessLookupError, FileNotFoundError):
         sys.exit(f"pid {pid} is gone")
 
 
+def system_call(*numbers: int) -> int:
+    result: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, numbers))
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
+
+
+def names_of(uid: int) -> tuple[str, ...]:
+    """Return the number of a user, and its name if it has one."""
+    try:
+        return str(uid), pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return (str(uid),)
+
+
 def check(pid: str, module: str, user: str, group: str) -> list[str]:
     """Return the command line of the process. Exit with a sentence if it is not one of the service."""
     words = started_command_line(pid)  # first, because until exec is done, /proc may name root as the owner
-    owner = pwd.getpwuid(os.stat(f"/proc/{pid}").st_uid).pw_name
+    owner = names_of(os.stat(f"/proc/{pid}").st_uid)
     if ("-m", module) not in itertools.pairwise(words):
         sys.exit(f"pid {pid} is not {module}")
-    if owner != user:
+    if user not in owner:
         sys.exit(f"pid {pid} does not belong to {user}")
     if group and not group.startswith("/"):
         with open(f"/proc/{pid}/environ", "rb") as file:

@@ -46,7 +46,7 @@ class Blackout(Power):
     """All hosts lose their power, one right after the other. Only the data on their disks is left."""
 
     kind = "blackout"
-    also_affects = (Target.STANDBY,)
+    also_affects = (Target.STANDBY, Target.READER)
 
 
 def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:

@@ -1,18 +1,28 @@
-"""Faults of processes: kill, pause and restart. The service must recover without help.
+"""Faults of processes: kill, pause, restart, and the loss of several voters. The service must recover without help.
 
 Before a signal is sent, on_host.py checks on the host that the process belongs to the service.
 """
 
 import shlex
 import subprocess
-import sys
 import time
+from dataclasses import replace
 from importlib.resources import files
 from pathlib import Path
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
-from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Unfinished, Victim
+from chaos.faults.base import (
+    WRITE_SECONDS,
+    BaseFault,
+    CannotInject,
+    Injection,
+    ProcessIdentity,
+    Target,
+    Unfinished,
+    Victim,
+    pick,
+)
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import beside_python
 from chaos.remotes import Remote, Remotes
@@ -76,6 +86,60 @@ class Pause(Lasting):
         return f"kill -CONT {place.victim.before.pid} 2>/dev/null || true"
 
 
+class Minority(Lasting):
+    """As many voters as the cluster survives are killed and stay down: two of five. The others must commit writes."""
+
+    kind = "minority"
+    needs_real_host = False
+    needs_standbys = True
+    checks_writes = True
+    do_seconds = WRITE_SECONDS + 15.0
+    if_ended_early = "the master came back too early"
+
+    def disconnects(self, owner: Target) -> bool:
+        return owner is Target.SLAVE
+
+    def choose(self, cluster: ClusterView, choice: float) -> Victim:
+        victim = super().choose(cluster, choice)
+        standbys = [m.name for m in Target.STANDBY.candidates(cluster) if m.name != victim.host]
+        first, count = standbys.index(pick(standbys, choice)), (len(cluster.masters) - len(cluster.readers) - 1) // 2
+        others = tuple((standbys[first:] + standbys[:first])[: count - 1])
+        pids = {
+            host: (self.target.process_on(cluster, host).pid, Target.SLAVE.process_on(cluster, host).pid)
+            for host in (victim.host, *others)
+        }
+        if silent := [host for host, both in pids.items() if not all(both)]:
+            raise CannotInject(f"the master or the slave of {silent[0]} does not answer")
+        return replace(victim, together_with=others, pids=pids)
+
+    def do(self, place: Place) -> str:
+        if place.host.playground:  # it restarts each slave that ends, so the slave is only paused
+            return f"{self._signal(place, Target.SLAVE, 'SIGSTOP')}\n{self._signal(place, self.target, 'SIGKILL')}"
+        # SIGSTOP comes first, so that a leader cannot hand over. The stop comes before the kill, against a restart.
+        return """systemctl kill --signal=STOP tinysns-slave
+systemctl stop --no-block tinysns-slave
+systemctl kill --signal=KILL tinysns-slave || true
+systemctl stop tinysns-slave"""
+
+    def proof(self, place: Place) -> str:
+        master, slave = place.victim.pids[place.victim.host]
+        held = "systemctl show -P ActiveState tinysns-slave | grep -qx -e inactive -e failed"
+        if place.host.playground:
+            held = f"grep -q '^State:.*stopped' /proc/{slave}/status"
+        return f"""{held}
+if grep -qs '^State:.[^Z]' /proc/{master}/status; then exit 1; fi
+echo 'the master of {place.victim.host}, pid {master}, is down'"""
+
+    def undo(self, place: Place) -> str:
+        if place.host.playground:
+            return f"{self._signal(place, Target.SLAVE, 'SIGCONT')} 2>&1 || true"
+        return "systemctl start --no-block tinysns-slave"
+
+    def _signal(self, place: Place, target: Target, name: str) -> str:
+        pid = place.victim.pids[place.victim.host][target is Target.SLAVE]
+        return f"{_signalling(place.remote, target, Victim(place.victim.host, ProcessIdentity(pid)), name)} >/dev/null"
+
+
 class Restart(BaseFault):
     """systemd restarts the unit of the process. A slave's unit includes its master."""
 
@@ -101,7 +165,7 @@ class Rolling(BaseFault):
     """All processes are restarted, one master at a time, as in a deploy that changes something."""
 
     kind = "rolling"
-    also_affects = (Target.STANDBY, Target.ROUTER)
+    also_affects = (Target.STANDBY, Target.READER, Target.ROUTER)
 
     def disconnects(self, owner: Target) -> bool:
         return True
@@ -133,13 +197,12 @@ def _signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages
     """
     pid = victim.before.pid
     if remote.host.playground:
-        python, group = sys.executable, f"{keeper.VARIABLE}={remote.host.playground}"
+        group = f"{keeper.VARIABLE}={remote.host.playground}"
     else:
         answer = remote.run(f"systemctl show -P MainPID -P ControlGroup {target.unit}").split()
         unit_pid, group = (*answer, "", "")[:2]
         if not target.is_master and unit_pid != str(pid):
             raise CannotInject(f"the {target} of {victim.host} reports pid {pid}, but systemd reports {unit_pid}")
-        python = "python3"
     program = (files("chaos.faults") / "on_host.py").read_text(encoding="utf-8")
     arguments = (name, str(pid), target.module, remote.host.service_user, group, *map(str, ages_seconds))
-    return shlex.join((python, "-ISE", "-c", program, *arguments))
+    return shlex.join((remote.host.python, "-ISE", "-c", program, *arguments))

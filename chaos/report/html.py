@@ -16,7 +16,13 @@ from chaos.report.rendering import render_page
 _MOST_MS = 10_000  # longer waits are shown in seconds
 _MOST_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_VICTIMS = {"available": "the leader", "standby": "a standby", "slave": "a slave", "router": "the router"}
+_VICTIMS = {
+    "available": "the leader",
+    "standby": "a standby",
+    "reader": "a reader host",
+    "slave": "a slave",
+    "router": "the router",
+}
 
 
 def write_html(run: Run) -> None:

@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 from chaos.checks.verdict import CheckedFault
 from chaos.report.contents import Run
 
-COLOURS = {"available": "#c0392b", "standby": "#d68910", "slave": "#7d3c98", "router": "#2471a3"}
+COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
 _LEAST_GAP_MS = 1.0
 _MOST_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer

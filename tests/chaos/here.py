@@ -26,8 +26,9 @@ HOSTS = tuple(
 )
 
 
-def cluster(leader: int = 2, term: int = 5) -> ClusterView:
-    """Return the status of four healthy hosts."""
+def cluster(leader: int = 2, term: int = 5, readers: int = 0) -> ClusterView:
+    """Return the status of four healthy hosts. The last `readers` of them do not vote."""
+    voters = len(HOSTS) - readers
     masters = tuple(
         MasterState(
             host.master,
@@ -39,6 +40,9 @@ def cluster(leader: int = 2, term: int = 5) -> ClusterView:
             role="leader" if n == leader else "follower",
             leader=leader,
             term=term,
+            reader=n > voters,
+            voters=tuple(range(1, voters + 1)),
+            learners=tuple(range(voters + 1, len(HOSTS) + 1)),
         )
         for n, host in enumerate(HOSTS, 1)
     )

@@ -21,6 +21,14 @@ def test_the_lab_has_its_hosts_in_the_order_of_the_inventory(name: str, nodes: t
     assert inventory.host("h1").service_user == "tinysns"
 
 
+def test_readers_have_a_master_but_neither_a_vote_nor_a_backup_router(tmp_path: Path) -> None:
+    (tmp_path / "hosts.ini").write_text("[readers]\nc tinysns_python=/opt/python\n[masters]\nb\na\n[router]\nb\n")
+    inventory = read_inventory(tmp_path / "hosts.ini")
+    assert [(host.name, host.rank) for host in inventory.masters] == [("b", 1), ("a", 2), ("c", 3)]
+    assert (inventory.readers, inventory.router_addresses) == ((inventory.host("c"),), ("b:3010", "a:3010"))
+    assert [host.python for host in inventory.masters] == ["/usr/bin/python3", "/usr/bin/python3", "/opt/python"]
+
+
 @pytest.mark.parametrize(
     ("environment", "ssh_config"),
     [

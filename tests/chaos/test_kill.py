@@ -16,6 +16,7 @@ import pytest
 from chaos.cluster import ClusterView
 from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victim, on_host
 from chaos.faults.signals import KillAgain
+from chaos.preflight import read_faults
 from chaos.remotes import RemoteError
 from tests.chaos.here import HOSTS, Here, cluster
 from tinysns.client.status import MasterState, RouterState, SlaveState
@@ -51,6 +52,21 @@ def test_each_target_is_who_it_says() -> None:
         "h1", "h2", "h3", "h4",
     }  # fmt: skip
     assert FAULTS["kill", "router"].choose(cluster(), 0.5).before.pid == 300
+
+
+def test_a_reader_is_a_target_of_its_own_and_loses_its_power_in_a_blackout() -> None:
+    view = cluster(readers=1)
+    assert {FAULTS["kill", "standby"].choose(view, choice / 10).host for choice in range(10)} == {"h1", "h3"}
+    assert FAULTS["kill", "reader"].choose(view, 0.0).host == "h4"
+    assert FAULTS["blackout", "available"].choose(view, 0.0).together_with == ("h1", "h3", "h4")
+    assert FAULTS["kill", "reader"].available(Here()) == "the cluster has no readers"
+
+
+def test_only_a_cluster_with_readers_gets_their_faults_without_asking() -> None:
+    for text in ("kill", "pause", "all"):
+        assert "reader" in {target for _, target in read_faults(text, has_readers=True)}
+        assert "reader" not in {target for _, target in read_faults(text)}
+    assert read_faults("kill:reader,kill:leader") == (("kill", "reader"), ("kill", "available"))
 
 
 def test_without_a_leader_nobody_is_killed() -> None:

@@ -95,7 +95,7 @@ def test_a_host_that_cannot_have_it_says_why(fault: Mark, monkeypatch: pytest.Mo
 @pytest.mark.parametrize("name", [name for name, fault in FAULTS.items() if isinstance(fault, Lasting)], ids=str)
 def test_every_script_is_one_that_a_shell_understands(name: tuple[str, str]) -> None:
     fault = cast(Lasting, FAULTS[name])
-    victim = fault.choose(cluster(), 0.5)
+    victim = fault.choose(cluster(readers=1), 0.5)
     place = lasting._place(Here(victim.before.pid), victim)
     for script in (fault.possible(place.host), fault.do(place), fault.proof(place), fault.undo(place)):
         subprocess.run(("sh", "-n", "-c", f"{fault.prelude(place.host)}\n{script}"), check=True)
@@ -122,6 +122,11 @@ def test_a_partial_partition_is_between_the_leader_and_one_standby() -> None:
 def test_a_split_leaves_no_quorum_on_either_side() -> None:
     victim = FAULTS["split", "available"].choose(cluster(leader=2), 0.4)
     assert (victim.host, victim.together_with, victim.apart_from) == ("h2", ("h1",), ("h3", "h4"))
+
+
+def test_a_split_counts_voters_and_leaves_the_readers_with_the_majority() -> None:
+    victim = FAULTS["split", "available"].choose(cluster(leader=2, readers=1), 0.4)
+    assert (victim.host, victim.together_with, victim.apart_from) == ("h2", (), ("h1", "h3", "h4"))
 
 
 def test_a_host_whose_switch_the_inventory_does_not_name_keeps_its_power() -> None:

@@ -35,7 +35,8 @@ class Damage:
 
 def taking(port: int, ip: str = ADDRESS) -> str:
     """Return a script that returns once another program listens on this port."""
-    return f"""systemd-run --quiet --collect --unit=squatter python3 -m http.server --directory /var/empty -b {ip} {port}
+    program = f"import socket, signal; taken = socket.create_server(('{ip}', {port})); signal.pause()"
+    return f"""systemd-run --quiet --collect --unit=squatter python3 -c "{program}"
 until ss -Hltn sport = :{port} | grep -q .; do sleep 0.1; done"""
 
 
@@ -45,7 +46,7 @@ DAMAGES = {
         taking(3012),
         "systemctl stop squatter",
         "slave cannot start: .*:3012: another process",
-        "ss -ltnp sport = :3012",
+        "sport = :3012",
     ),
     "port of the master": Damage(
         taking(3011), "systemctl stop squatter", "master cannot start: .*:3011: another process", "sport = :3011"

@@ -42,7 +42,7 @@ def _remedy(number: int, path: Path) -> str:
     match number:
         case errno.EACCES | errno.EPERM:
             quoted = shlex.quote(str(folder))
-            return f"run `chown -R {_user()}: {quoted}` and `chmod -R u+rwX {quoted}`"
+            return f"run `chown -R {user_name()}: {quoted}` and `chmod -R u+rwX {quoted}`"
         case errno.EROFS:
             return f"run `mount -o remount,rw {shlex.quote(str(_mount_point(folder)))}`, and see `dmesg` if that fails"
         case errno.ENOSPC | errno.EDQUOT:
@@ -52,11 +52,11 @@ def _remedy(number: int, path: Path) -> str:
     return "check that disk, and see `dmesg`"
 
 
-def _user() -> str:
-    """Return the name of the user that runs this process."""
+def user_name() -> str:
+    """Return the name of the user that runs this process, or the number of a user without a name."""
     try:
         return pwd.getpwuid(os.geteuid()).pw_name
-    except KeyError:  # the user has no name
+    except KeyError:
         return str(os.geteuid())
 
 
