@@ -10,7 +10,7 @@ from typing import Any
 from chaos.cannot_run import CannotRun
 from chaos.inventory import Inventory, InventoryHost
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.play import registration
+from tinysns.runtime.discovery import find_playground
 
 
 def read_playground() -> Inventory:
@@ -19,7 +19,7 @@ def read_playground() -> Inventory:
     With several playgrounds, SNS_CONFIG selects one, as for `sns`.
     """
     given = os.environ.get("SNS_CONFIG")
-    client_settings = Path(given) if given else registration.find()
+    client_settings = Path(given) if given else find_playground()
     if client_settings is None:
         raise CannotRun("no playground is running; start one with `sns play`")
     folder = client_settings.resolve().parents[1]

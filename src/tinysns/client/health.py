@@ -110,6 +110,7 @@ def _of_members(cluster: "ClusterStatus", leader: "MasterState") -> Iterator[Pro
     if len(followed) > 1:
         yield Problem("the masters do not agree on the leader", f"{_AGAIN}see the elections in `sns logs`")
         return
-    for m in cluster.masters:
-        if m.serving and m.name in cluster.readers and (m.leader, m.term) != (leader.leader, leader.term):
-            yield Problem(f"the reader {m.name} does not know the leader", _AGAIN + _ask(m.name), of_reader=True)
+    for reader in (m for m in cluster.masters if m.serving and m.name in cluster.readers):
+        if (reader.leader, reader.term) != (leader.leader, leader.term):
+            sentence = f"the reader {reader.name} does not know the leader"
+            yield Problem(sentence, _AGAIN + _ask(reader.name), of_reader=True)

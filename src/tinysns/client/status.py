@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from tinysns.client import calls
 from tinysns.client.errors import Indefinite, Unreachable
 from tinysns.client.health import problems_of
+from tinysns.client.lookup import look_up
 from tinysns.client.reasons import no_router_answers, reason
 from tinysns.client.states import KnownMaster as KnownMaster
 from tinysns.client.states import ListedMaster as ListedMaster
@@ -208,10 +209,13 @@ async def _routers(
     given: Sequence[str], ca: str | Path | None
 ) -> tuple[tuple[RouterState, ...], tuple[RouterState, ...]]:
     """Return the routers and the backup routers. If no router reports which is which, all count as routers."""
-    states = dict(zip(given, await _ask_routers(given, ca), strict=True))
+    addresses = await look_up(given, _ANSWER_SECONDS)
+    states = dict(zip(addresses, await _ask_routers(addresses, ca), strict=True))
     if all(router.unreachable for router in states.values()):
         raise no_router_answers({address: router.unreachable for address, router in states.items()})
     named = list(dict.fromkeys(address for state in states.values() for address in state.routers))
+    # A host name can have further addresses, such as ::1, at which no router listens.
+    states = {a: state for a, state in states.items() if not state.unreachable or a in given or a in named}
     more = [address for address in named if address not in states]
     states |= zip(more, await _ask_routers(more, ca), strict=True)
     backup_routers = tuple(states[address] for address in named[1:])
