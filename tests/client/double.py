@@ -18,7 +18,7 @@ import grpc
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
-from tinysns.client.masters import LINKS
+from tinysns.client.choosing import LINKS
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
@@ -121,7 +121,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.name, self.cluster, self.model = name, cluster, cluster.model
         self.since = 0  # of the last write
         self.streams = 0
-        self.timelines = 0
+        self.timelines = 0  # that were opened
         self.sent = 0  # posts to readers
         self.refusing = ""
         self.full = False  # of timelines
@@ -129,6 +129,8 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.reading = set[str]()  # users whose timelines count for a single login
         self.beating = set[SharedStream]()
         self.course_reads = 0
+        self.lists = 0
+        self.is_older = False  # it does not know List
         self.answers_reads = asyncio.Event()  # cleared: it computes
         self.answers_reads.set()
 
@@ -236,6 +238,9 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         await SharedStream(_WhileRunning(context, self.running), serve, self.beating).carry()
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
+        self.lists += 1
+        if self.is_older:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         await self._may_serve(context)
         if request.user not in self.model.users:
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -294,6 +299,7 @@ class Router(Process, router_pb2_grpc.RouterServicer):
         self.cluster = cluster
         self.term: int | None = None
         self.empty = False
+        self.is_deserted = False  # its host was removed, so masters do not report to it
         self.asked = 0
         self.answer_seconds = 0.0  # which it takes for an answer
         self.stays: list[str] = []  # what each Watch asked for
@@ -317,7 +323,7 @@ class Router(Process, router_pb2_grpc.RouterServicer):
             await changed.wait()
 
     def _route(self) -> router_pb2.Route:
-        route = self.cluster.route()
+        route = router_pb2.Route() if self.is_deserted else self.cluster.route()
         if self.term is not None:
             route.term = self.term
         return route
@@ -368,6 +374,8 @@ class Cluster:
         self.masters = [Master(f"127.0.0.{10 + n}:{port}", f"h{n}", self) for n in (1, 2, 3)]
         self.slaves = [Slave(f"127.0.0.{10 + n}:{slave_port}", f"h{n}") for n in (1, 2, 3)]
         self.routers = [Router(f"127.0.0.{100 + n}:{port}", self) for n in range(routers)]
+        self.readers: list[Master] = []  # those that routes name
+        self._all_readers: list[Master] = []
         self.leader = self.masters[0]
         self.dead: list[str] = []  # addresses, by the word of the routers
         self.clients = 0  # that the routers report
@@ -382,7 +390,7 @@ class Cluster:
         await asyncio.gather(*(process.kill() for process in self._processes()))
 
     def _processes(self) -> "itertools.chain[Process]":
-        return itertools.chain[Process](self.masters, self.slaves, self.routers)
+        return itertools.chain[Process](self.masters, self._all_readers, self.slaves, self.routers)
 
     @property
     def router_addresses(self) -> list[str]:
@@ -400,6 +408,15 @@ class Cluster:
         """Apply writes of other clients."""
         for write in writes:
             self.model.apply(command_to_wire(Command(random_session(), 1, write)))
+
+    async def add_reader(self) -> Master:
+        n = 4 + len(self._all_readers)
+        reader = Master(f"127.0.0.{10 + n}:{self.leader.address.rpartition(':')[2]}", f"h{n}", self)
+        self._all_readers.append(reader)
+        await reader.start()
+        self.readers.append(reader)
+        self.tell_routers()
+        return reader
 
     def hang_masters(self) -> None:
         for master in self.masters:
@@ -428,11 +445,11 @@ class Cluster:
 
     def route(self) -> router_pb2.Route:
         primary = self.primary or self.leader
-        backups = [m.address for m in self.masters if m is not primary]
+        backups = [m.address for m in (*self.masters, *self.readers) if m is not primary]
         return router_pb2.Route(
             primary=primary.address, backups=backups, leader=self.leader.address, term=self.term,
             routers=self.router_addresses, policy="balanced" if self.primary else "available", dead=self.dead,
-            log_index=self.model.index, clients=self.clients,
+            log_index=self.model.index, clients=self.clients, readers=[m.address for m in self.readers],
         )  # fmt: skip
 
     def fault(self) -> str:

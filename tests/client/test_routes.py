@@ -74,6 +74,28 @@ async def test_a_router_that_hangs_is_left_for_another(monkeypatch: pytest.Monke
         await until(lambda: cluster.routers[1].stays)
 
 
+async def test_a_client_outlives_all_routers_that_it_has_known() -> None:
+    async with Cluster(routers=3) as cluster:
+        first, second, third = cluster.routers
+        cluster.routers = [first]
+        async with Client(cluster.router_addresses, limits=PATIENT) as client:
+            for old, new in ((first, second), (second, third)):
+                cluster.routers = [old, new]
+                cluster.tell_routers()
+                await until(lambda: list(client.route.routers) == cluster.router_addresses)
+                cluster.routers = [new]
+                await old.kill()
+                await until(lambda: list(client.route.routers) == cluster.router_addresses)
+
+
+async def test_a_router_to_which_no_master_reports_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 0.0)
+    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1], limits=PATIENT) as client:
+        cluster.routers[0].is_deserted = True
+        cluster.elect()
+        await _route_has(client, 2)
+
+
 async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None:
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses) as client:
         first, second = cluster.routers

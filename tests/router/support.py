@@ -17,17 +17,18 @@ def free_address() -> str:
     return f"127.0.0.1:{free_ports(1)[0]}"
 
 
-def members(addresses: int | Sequence[str]) -> tuple[Member, ...]:
-    """h1, h2 ... at these addresses; of a number: at 10.0.0.1:3011 and so on."""
+def members(addresses: int | Sequence[str], readers: int = 0) -> tuple[Member, ...]:
+    """h1, h2 ... at these addresses; of a number: at 10.0.0.1:3011 and so on. The last ones are `readers`."""
     if isinstance(addresses, int):
         addresses = [f"10.0.0.{n}:3011" for n in range(1, addresses + 1)]
-    return tuple(Member(f"h{n}", n, address, address, address) for n, address in enumerate(addresses, start=1))
+    voters = len(addresses) - readers
+    return tuple(Member(f"h{n}", n, a, a, a, votes=n <= voters) for n, a in enumerate(addresses, start=1))
 
 
-def settings(masters: int | Sequence[str] = 4, **changes: Any) -> RouterSettings:
+def settings(masters: int | Sequence[str] = 4, readers: int = 0, **changes: Any) -> RouterSettings:
     listen = free_address()
     usual = {"name": "h1", "listen": listen, "routers": (listen, "10.0.0.9:3010"), "silence_seconds": 600.0}
-    return RouterSettings(members=members(masters), **usual | changes)
+    return RouterSettings(**usual | {"members": members(masters, readers)} | changes)
 
 
 def new_routing(masters: int, seed: int = 1, **changes: Any) -> Routing:

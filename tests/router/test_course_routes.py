@@ -9,6 +9,7 @@ import pytest
 from tests.router.support import new_routing, report
 from tests.service.support import fails
 from tinysns.router import course_routes
+from tinysns.router.addresses import Addresses
 from tinysns.router.course_routes import CALLS
 from tinysns.router.policy import Routing
 from tinysns.runtime.settings import MASTER, PROXY
@@ -39,7 +40,7 @@ async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) ->
     for rank in range(1, masters + 1):
         report(routing, rank, leader=2)
     server = grpc.aio.server()
-    server.add_generic_rpc_handlers([*course_routes.handlers(routing)])
+    server.add_generic_rpc_handlers([*course_routes.handlers(routing, Addresses(routing.settings))])
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:

@@ -22,6 +22,6 @@ def _without_limit(*, options: Sequence[tuple[str, Any]] = (), **others: Any) ->
 
 
 if __name__ == "__main__":
-    grpc.aio.server = _without_limit  # type: ignore[assignment]
+    grpc.aio.server = _without_limit  # type: ignore[assignment]  # masters pass only keyword arguments
     sys.argv[0] = "tinysns.master"
     runpy.run_module("tinysns.master", run_name="__main__", alter_sys=True)

@@ -1,19 +1,16 @@
-"""Keep links to two masters, and choose the master for each call.
+"""Keep links to a few masters, and choose the link for each call. Reads use voters only if no reader answers.
 
-One link goes to the first master of the route. The other is a spare, so that a failover need not connect first. Few
-clients all take the next in line, which usually becomes the leader. In a crowd, each client takes a random one: the
-readers of a lost master then spread over the others. Further links are opened when calls need them, and closed when
-they are idle.
+choosing.py says which links stay open. Further links are opened when calls need them, and closed when they are idle.
 """
 
 import asyncio
 import contextlib
-import random
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 
-from tinysns.client import timing
+from tinysns.client import spreading, timing
 from tinysns.client.backoff import Backoff, turn_in_crowd
+from tinysns.client.choosing import LINKS, Choice
 from tinysns.client.errors import Definite
 from tinysns.client.links import Link
 from tinysns.client.routes import Route
@@ -21,11 +18,9 @@ from tinysns.client.watchdog import answer_seconds
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
 
-LINKS = 2
-
 
 class Masters:
-    """All masters that a route has named. One that the newest route leaves out may be alive, and is tried last.
+    """The links of a client.
 
     `answer_seconds`: how long a master may take to connect, or to answer a health check.
     `to_master`: opens a channel to a master.
@@ -47,22 +42,23 @@ class Masters:
         self._backoffs = defaultdict[str, Backoff](lambda: Backoff(timing.DIAL_PAUSES_SECONDS))
         self._paused: dict[str, asyncio.TimerHandle] = {}  # masters that are not dialed until their timer ends
         self._reads_timelines = False
-        self._listeners: set[Callable[[], None]] = set()
+        self._listeners = set[Callable[[], None]]()
         self._changed = asyncio.Event()
         self._left = ""
-        self.order: tuple[str, ...] = ()
-        """The addresses of all masters, in the order in which to try them."""
-        self.route = Route()
+        self._choice = Choice()
+        self._mover = spreading.Mover(self._choice, self.connected, self._homes)
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
 
     def set_route(self, route: Route) -> None:
         """Use this route. End the links to masters that it reports as dead."""
-        before, self.route = self.route, route
+        before = self.route
+        self._choice.set_route(route)
         self.note_log_index(route.log_index)
         if route == before:
             return
-        self.order = tuple(dict.fromkeys((*route.order, *self.order)))
+        for address in self._backoffs.keys() - self.order:
+            del self._backoffs[address]
         for address in self._paused.keys() & route.order:  # it may be back
             self._paused.pop(address).cancel()
         for address in (set(route.dead) - set(before.dead)) & self._links.keys():
@@ -88,6 +84,15 @@ class Masters:
         self._listeners.discard(listener)
 
     @property
+    def route(self) -> Route:
+        return self._choice.route
+
+    @property
+    def order(self) -> tuple[str, ...]:
+        """The addresses of all masters, in the order in which to try them."""
+        return self._choice.order
+
+    @property
     def leader(self) -> Link | None:
         """The link to the leader, if the link is ready and the policy sends clients to the leader."""
         link = self._links.get(self.route.leader) if self.route.follows_leader else None
@@ -95,7 +100,7 @@ class Masters:
 
     def connected(self, only: Collection[str] = ()) -> list[Link]:
         """Return the links that are ready, in the order in which to try them. `only`: choose from these masters."""
-        return [link for a in self._among(only) if (link := self._links.get(a)) and link.ready]
+        return [link for a in self._choice.among(only) if (link := self._links.get(a)) and link.ready]
 
     @property
     def problem(self) -> str:
@@ -105,22 +110,36 @@ class Masters:
         named = ", ".join(self.order)
         return f"cannot connect to any master that the routers name: {named}" if named else "no master is known"
 
-    # -- choosing a master ---------------------------------------------------------------------------------------------
+    async def pick(self, avoid: Collection[Link] = ()) -> Link:
+        """Return the link for a write: the first that is ready, if possible not in `avoid`. Wait for one."""
+        if not self._choice.writes:
+            self._choice.writes = True
+            if self._choice.readers:
+                await self._connect_to_wanted(self._answer_seconds)
+        return (await self._candidates(avoid, ()))[0]
 
-    async def pick(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
-        """Return the first link that is ready, and if possible not in `avoid`. Wait while there is none."""
+    async def pick_for_read(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
+        """Return the link for a page or list. Wait while no master is connected."""
+        if not only and (readers := await self._reader_links(avoid)):
+            return min(readers, key=lambda link: len(link.calls) - link.timelines)
         return (await self._candidates(avoid, only))[0]
 
     async def pick_for_timeline(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
         """Return the link for a timeline. Wait while no master is connected.
 
-        After a failure, and always under the policy `balanced`, choose the master with the fewest timelines of this
-        client. Routers balance clients, and do not know how many timelines each client has.
+        Among readers, after a failure, and under the policy `balanced`, choose the master with the fewest timelines of
+        this client. Routers do not know how many timelines each client has.
         """
+        if not only and (readers := await self._reader_links(avoid)):
+            if len(readers) < LINKS and readers[0].movable and not avoid:  # else the second gets its share later
+                await self._connect_to(self._wanted(), self._answer_seconds)
+            if readers := self._homes(avoid):
+                return spreading.least_used(readers)
         is_balanced = self.route.policy == "balanced" and not only
         if is_balanced and not avoid and all(link.timelines for link in self.connected()):
             await self._connect_to(self.route.order, self._answer_seconds)
         links = await self._candidates(avoid, only)
+        self._mover.wake()
         if is_balanced and self._primary is not None:
             address = self._primary()
             return next((link for link in links if link.address == address), links[0])
@@ -130,17 +149,16 @@ class Masters:
         """Keep a stream for timelines open on each link. After a failover, a crowd then needs no new calls."""
         if not self._reads_timelines:
             self._reads_timelines = True
+            self.add_listener(self._mover.wake)
+            self._tasks.start("move timelines", self._mover.run())
             for link in self.connected():
                 link.shared_timelines()
 
     def dial_another(self, only: Collection[str] = ()) -> None:
         """Connect to one more master, because the connected ones do not help. Do nothing while a new link connects."""
-        if self._left:
-            return
-        since = asyncio.get_running_loop().time() - self._patience_seconds
-        order = self._among(only)
-        if not any(not link.ready and link.used_at > since for a in order if (link := self._links.get(a))):
-            for address in [a for a in self._preferred(order) if a not in self._links and a not in self._paused][:1]:
+        if not self._is_connecting(only):
+            preferred = self._choice.preferred(self._choice.among(only), self._links)
+            for address in [a for a in preferred if a not in self._links and a not in self._paused][:1]:
                 self._dial(address)
 
     async def changed(self, seconds: float | None) -> None:
@@ -159,26 +177,52 @@ class Masters:
             self.dial_another(only)
             await self.changed(self._patience_seconds)
 
-    def _among(self, only: Collection[str]) -> Sequence[str]:
-        return [address for address in self.order if address in only] if only else self.order
+    async def _reader_links(self, avoid: Collection[Link]) -> list[Link]:
+        """Return `_homes`. If there are none, connect to another reader, but wait only once for silent ones."""
+        choice = self._choice
+        had_read, choice.reads = choice.reads, True
+        if choice.readers and not had_read:
+            self._notify()
+        if choice.readers and not choice.readers_silent and not self._homes(avoid):
+            try:
+                async with asyncio.timeout(self._patience_seconds):
+                    while choice.readers and not self._homes(avoid):
+                        self.dial_another(choice.readers)
+                        if not self._is_connecting(choice.readers):
+                            break
+                        await self.changed(None)
+            except TimeoutError:
+                choice.readers_silent = True
+        return self._homes(avoid)
+
+    def _homes(self, avoid: Collection[Link] = ()) -> list[Link]:
+        """Return the links for reads: to the first connected readers, and in routers to all."""
+        links = [link for a in self._choice.readers if (link := self._links.get(a)) and link.ready]
+        return [link for link in links if link not in avoid][: None if self._primary else LINKS]
+
+    def _is_connecting(self, only: Collection[str]) -> bool:
+        since = asyncio.get_running_loop().time() - self._patience_seconds
+        links = (self._links.get(address) for address in self._choice.among(only))
+        return any(link and not link.ready and link.used_at > since for link in links)
 
     @property
     def _patience_seconds(self) -> float:
         return answer_seconds(self._answer_seconds, self.route.crowd_seconds)
 
-    # -- opening and closing links -------------------------------------------------------------------------------------
-
     async def connect(self, seconds: float) -> None:
-        """Open the first links, and keep links from here on. Call this once, after the first `set_route`.
-
-        Wait up to `seconds` for the first master of the route. Otherwise, the first calls go to the fastest one. Under
-        the policy `balanced`, wait for all links, so that the first timelines are spread.
-        """
-        wanted = self._wanted()
-        for address in wanted:
-            self._dial(address)
+        """Open the first links, and keep links from here on. Call this once, after the first `set_route`."""
         self._tasks.start("keep links", self._keep())
-        await self._connect_to(wanted if self.route.policy == "balanced" else wanted[:1], seconds)
+        await self._connect_to_wanted(seconds)
+
+    async def _connect_to_wanted(self, seconds: float) -> None:
+        """Wait up to `seconds` for the preferred master. Otherwise, the first calls go to the fastest one.
+
+        Under the policy `balanced`, wait for all links, so that the first timelines are spread.
+        """
+        if wanted := self._wanted():
+            for address in wanted:
+                self._dial(address)
+            await self._connect_to(wanted if self.route.policy == "balanced" else wanted[:1], seconds)
 
     async def _connect_to(self, addresses: Sequence[str], seconds: float) -> None:
         """Wait up to `seconds` for these masters. Once any master is connected, wait only for a moment."""
@@ -201,23 +245,13 @@ class Masters:
                 for address in self._wanted():
                     self._dial(address)
             self._close_idle()
-            await self.changed(timing.IDLE_LINK_SECONDS if len(self._links) > LINKS and not self._primary else None)
+            has_more = len(self._links) > max(LINKS, len(self._wanted())) and not self._primary
+            await self.changed(timing.IDLE_LINK_SECONDS if has_more else None)
 
     def _wanted(self) -> list[str]:
-        """Return the masters to keep links to: the first of the route, those in use, and spares."""
-        named = [a for a in self._preferred(self.route.order) if a not in self._paused]
         if self._primary is not None:
-            return named
-        in_use = [address for address, link in self._links.items() if link.calls]
-        return list(dict.fromkeys((*named[:1], *in_use, *named)))[:LINKS]
-
-    def _preferred(self, order: Sequence[str]) -> list[str]:
-        """Return these masters in the order in which to connect to them. Those that are reported dead come last."""
-        preferred = list(order)
-        if self.route.crowd_seconds or self.route.policy == "balanced":
-            random.shuffle(preferred)
-            preferred.sort(key=lambda a: (a != self.route.primary, a not in self.route.order, a not in self._links))
-        return sorted(preferred, key=lambda address: address in self.route.dead)
+            return [a for a in self._choice.preferred(self.route.order, self._links) if a not in self._paused]
+        return self._choice.wanted(self._links, [a for a, link in self._links.items() if link.calls], self._paused)
 
     def _close_idle(self) -> None:
         wanted = self._wanted()
@@ -248,8 +282,10 @@ class Masters:
                 backoff.succeeded()
             seconds = backoff.failed(self.route.crowd_seconds)
             self._paused[link.address] = asyncio.get_running_loop().call_later(seconds, self._end_pause, link.address)
-        elif self._reads_timelines:
-            link.shared_timelines()
+        else:
+            self._choice.readers_silent &= link.address not in self._choice.readers
+            if self._reads_timelines:
+                link.shared_timelines()
         self._notify()
 
     def _end_pause(self, address: str) -> None:

@@ -99,12 +99,17 @@ async def read(
 
     Raise Definite if all masters would return the same error; its cause is the error of the master.
     """
-    tries = Tries(masters, waiting)
+    newer: list[str] = []  # after a master has not known the method: those that may run a newer release
+    tries = Tries(masters, waiting, newer)
     while True:
-        link = await masters.pick(tries.avoid)
+        link = await masters.pick_for_read(tries.avoid, newer)
         try:
             return await answer_of(method(link.channel)(request, metadata=bearer(token)), link, try_seconds)
         except CALL_ERRORS as e:
+            if isinstance(e, grpc.aio.AioRpcError) and e.code() is grpc.StatusCode.UNIMPLEMENTED:
+                newer[:] = [a for a in masters.route.order if a != link.address and (a in newer or not newer)]
+                if newer:
+                    continue
             raise_if_final(e)
             await tries.failed(link, e)
 

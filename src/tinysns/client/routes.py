@@ -6,10 +6,14 @@ A client needs routers only to connect. If all of them are lost, it continues wi
     follow         watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
     lower terms    the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
                    them: it is a new cluster
+    no leader      if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
+
+Each route names the routers, so a client can outlive all routers that it was given.
 """
 
 import asyncio
 import contextlib
+import math
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
@@ -43,6 +47,7 @@ class Route:
     dead: tuple[str, ...] = ()  # masters that most others have lost, and that are not back
     log_index: int = field(default=0, compare=False)  # the log has reached it
     clients: int = field(default=0, compare=False)  # how many watch the same router
+    readers: tuple[str, ...] = ()  # the masters in `order` that have no vote; for timelines and pages
 
     @property
     def primary(self) -> str:
@@ -119,7 +124,7 @@ class Routes:
         self._channel = None
         while True:
             async with channel or self._to_router(router) as channel:
-                if await self._watch_one(channel, backoff.timeout_factor):
+                if await self._watch_one(router, channel, backoff.timeout_factor):
                     self._answered = router
                     backoff.succeeded()
                     tried.clear()
@@ -129,6 +134,7 @@ class Routes:
                 tried.clear()
                 await asyncio.sleep(backoff.failed(crowd_seconds))
             left = [router for router in self._in_turn() if router not in tried]
+            left = [router for router in left if router in self.current.routers] or left  # the others may be gone
             router, channel = random.choice(left) if crowd_seconds else left[0], None
             await asyncio.sleep(turn_in_crowd(crowd_seconds))
 
@@ -140,7 +146,7 @@ class Routes:
                 channel = await closing.enter_async_context(self._to_router(router))
                 try:
                     seconds = timing.ROUTER_ANSWER_SECONDS * backoff.timeout_factor
-                    route = decode(await calls.route(channel)(router_pb2.RouteRequest(), timeout=seconds))
+                    route = decode(await calls.route(channel)(router_pb2.RouteRequest(router=router), timeout=seconds))
                     replies[router] = _KNOWS_NO_MASTER
                     if route.order:
                         if self._channel is None:  # keep it: a second TLS handshake costs more than all the rest
@@ -159,8 +165,8 @@ class Routes:
         at = known.index(self._answered) if self._answered in known else 0
         return known[at:] + known[:at]
 
-    async def _watch_one(self, channel: grpc.aio.Channel, timeout_factor: int) -> bool:
-        """Watch a router until the stream ends or the router hangs. Return whether it sent a usable route."""
+    async def _watch_one(self, router: str, channel: grpc.aio.Channel, timeout_factor: int) -> bool:
+        """Watch a router until it fails, hangs or is outdated. Return whether it sent a usable route."""
 
         async def ask() -> None:
             # Older routers send no heartbeats. A client that rarely writes then gets the log index only here.
@@ -176,13 +182,15 @@ class Routes:
             timeout_factor,
         )
         watchdog.watch(True)
-        call = calls.watch_route(channel)(router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True))
+        request = router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True, router=router)
+        call = calls.watch_route(channel)(request)
         watching = self._tasks.start("watchdog of the router", watchdog.silence())
         watching.add_done_callback(lambda _: call.cancel())
-        answered = False
+        loop, answered, leave_at = asyncio.get_running_loop(), False, math.inf
         try:
             async for message in call:
-                if not self._take(decode(message)):
+                leave_at = math.inf if message.leader else min(leave_at, loop.time() + timing.LEADERLESS_SECONDS)
+                if not self._take(decode(message)) or loop.time() >= leave_at:
                     break
                 answered = True
                 watchdog.note_message(message.heartbeat_ms / 1000)
@@ -217,5 +225,5 @@ class Routes:
 def decode(route: router_pb2.Route) -> Route:
     order = (route.primary, *route.backups) if route.primary else tuple(route.backups)
     policy = route.policy or "available"
-    routers, dead = tuple(route.routers), tuple(route.dead)
-    return Route(order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients)
+    routers, dead, readers = tuple(route.routers), tuple(route.dead), tuple(route.readers)
+    return Route(order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients, readers)

@@ -8,6 +8,7 @@ from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 CALL_PAUSES_SECONDS = 0.005, 0.2  # after each connected master has failed a call
 ROUTER_PAUSES_SECONDS = 0.02, 0.5  # after each router has failed
 DIAL_PAUSES_SECONDS = 0.05, 2.0  # after a link has ended
+MOVE_PAUSES_SECONDS = 0.1, 30.0  # before timelines move to a reader; it grows while the reader refuses them
 MAX_TIMEOUT_FACTOR = 16  # timeouts double with each failure, for servers that are busy or far away
 
 # -- masters -----------------------------------------------------------------------------------------------------------
@@ -26,6 +27,7 @@ ROUTER_ANSWER_SECONDS = 1.0
 # this client in its load balancing, so ask few.
 NEXT_ROUTER_SECONDS = 0.01
 LOWER_TERM_SECONDS = 3.0  # if only lower terms arrive for so long, the cluster is a new one
+LEADERLESS_SECONDS = 5.0  # a client leaves a router that names no leader for so long: its host may have been removed
 
 
 def broken_relations(limits: Limits) -> list[str]:

@@ -1,6 +1,7 @@
 """Choose the masters for a client: the order in which it tries them, computed from their reports.
 
-A master that does not serve comes last, but stays in the list: there may be no other.
+A master that does not serve comes last, but stays in the list: there may be no other. Readers come after the voters
+that serve. The route also lists them separately, and each client chooses among them (client/spreading.py).
 """
 
 import asyncio
@@ -26,19 +27,19 @@ log = logging.getLogger(__name__)
 
 def available(masters: Iterable[pb.KnownMaster], leader: str) -> tuple[str, ...]:
     """Return the leader first, then the others in order of succession (native/member/src/succession.rs)."""
-    order = sorted(masters, key=lambda m: (not m.state.serving, m.address != leader, m.state.rank))
+    order = sorted(masters, key=lambda m: (not m.state.serving, m.address != leader, m.reader, m.state.rank))
     return tuple(master.address for master in order)
 
 
 def balanced(masters: Iterable[pb.KnownMaster], sent: Counter[str], chance: Random, stay: str = "") -> tuple[str, ...]:
-    """Return the least loaded master first. The order of equally loaded masters is random.
+    """Return the least loaded voter first. The order of equally loaded masters is random.
 
     `sent`: the number of clients that are on their way to each master. `stay`: the master that this client already
     uses. It comes first while it serves, whatever its load.
     """
     order = sorted(masters, key=lambda m: m.address)
     chance.shuffle(order)
-    order.sort(key=lambda m: (not m.state.serving, m.address != stay, m.state.open_streams + sent[m.address]))
+    order.sort(key=lambda m: (not m.state.serving, m.reader, m.address != stay, m.state.open_streams + sent[m.address]))
     return tuple(master.address for master in order)
 
 
@@ -84,6 +85,7 @@ class Routing:
             routers=self.settings.routers,
             policy=self.settings.policy,
             dead=self.table.dead(),
+            readers=self.table.readers(),
         )
 
     def dated(self, route: pb.Route) -> pb.Route:

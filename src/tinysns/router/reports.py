@@ -42,7 +42,7 @@ def report_of(message: pb.Message) -> pb.KnownMaster:
 
 
 def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iterable[pb.KnownMaster]) -> None:
-    """Raise ReportRejected unless a member sent this report. Set its rank, and reduce numbers that are impossible.
+    """Raise ReportRejected unless a member sent this report. Set its rank and role, and reduce impossible numbers.
 
     `others`: the reports of the other connected masters.
     """
@@ -56,14 +56,15 @@ def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iter
             f"unknown master {name} at {report.address} (configured: {known});"
             " if it belongs to this cluster, run deploy.yml on all hosts"
         )
-    # Only a majority decides: one master that reports a wrong cluster id first must not exclude the others.
-    for cluster_id, count in Counter(other.state.cluster_id for other in others if other.state.cluster_id).items():
-        if 2 * count > len(members) and state.cluster_id not in ("", cluster_id):
+    # Only a majority of the voters decides: one master that reports a wrong cluster id first must not exclude others.
+    for cluster_id, count in Counter(o.state.cluster_id for o in others if o.state.cluster_id and not o.reader).items():
+        if 2 * count > sum(m.votes for m in members) and state.cluster_id not in ("", cluster_id):
             raise ReportRejected(
                 f"{report.address} belongs to cluster {state.cluster_id[:80]!r}, but most masters belong to"
                 f" {cluster_id!r}; rebuild the wrong one with replace.yml"
             )
     state.rank, state.open_streams = rank, min(state.open_streams, MOST_OPEN_STREAMS)
+    report.reader = not members[rank - 1].votes
     del state.lost_peers[MOST_LOST_PEERS:]
 
 

@@ -7,6 +7,7 @@ from random import Random
 
 from tinysns.course.gateway import Gateway
 from tinysns.router import course_routes
+from tinysns.router.addresses import Addresses
 from tinysns.router.policy import Routing
 from tinysns.router.proxy import Proxy
 from tinysns.router.v1 import RouterService
@@ -39,12 +40,12 @@ class RoutingServer:
 
     async def start(self) -> None:
         """Return once the router accepts calls. Raise CannotStart."""
-        own, handlers, address = RouterService(self.routing), self._server.handlers, self._settings.listen
-        router_pb2_grpc.add_RouterServicer_to_server(own, handlers)
-        handlers.add_generic_rpc_handlers((*course_routes.handlers(self.routing), *self.gateway.handlers()))
+        addresses, handlers = Addresses(self._settings), self._server.handlers
+        router_pb2_grpc.add_RouterServicer_to_server(RouterService(self.routing, addresses), handlers)
+        handlers.add_generic_rpc_handlers((*course_routes.handlers(self.routing, addresses), *self.gateway.handlers()))
         names = (_OWN_SERVICE, *course_routes.CALLS, *self.gateway.names)
-        plain = [address] if self._settings.plaintext else []
-        await self._server.start(plain, names, own.tls_addresses.get(address, ""))
+        plain = [self._settings.listen] if self._settings.plaintext else []
+        await self._server.start(plain, names, addresses.own_tls)
         self._tasks.start("silence", self.routing.watch_silence())
         await self._server.set_serving(True)
         if self._settings.zookeeper:
@@ -66,6 +67,7 @@ class RoutingServer:
         yield Figure(
             "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve"
         )
+        yield Figure("tinysns_router_readers", len(table.readers()), "Readers that it sends timelines and pages to")
         yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
 
     async def stop(self) -> None:

@@ -2,10 +2,13 @@
 
 - The leader is the one of the newest term that connected masters report (reports.py). So a router never contradicts
   the consensus group.
-- Clients are not sent to a master if its stream has ended, if it is silent, or if most other masters have lost it.
+- Clients are not sent to a master if its stream has ended, if it is silent, or if most other voters have lost it.
   The other masters notice a hang first. A master that most others cannot reach has no quorum. In the first two cases,
   only this router has lost the master, and the next report brings it back.
 - If the leader reports that it does not lead, the table has no leader until a newer term, or until it leads again.
+- Roles come from the settings. While hosts change, they can differ from those in the consensus group. That costs only
+  time, because every master accepts all calls.
+- A reader gets clients only while it serves and keeps up with the voters. No write waits for it, so it can fall behind.
 - The table is empty after a restart, and fills as soon as the masters have connected again.
 
 This module has no clock and no IO. Callers pass monotonic times.
@@ -18,6 +21,23 @@ from tinysns.router.reports import agreed_leader, check_report
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
+MAX_LAG_SECONDS = 5.0  # a reader that applies entries later than this gets no clients; several report intervals
+
+
+@dataclass(frozen=True, slots=True)
+class Lag:
+    """Measures how long a reader takes to reach `goal_index`, which the voters had applied at the time `goal_at`."""
+
+    goal_index: int
+    goal_at: float
+    is_behind: bool
+
+    def after_report(self, applied_index: int, voters_index: int, at: float) -> "Lag":
+        is_late = at - self.goal_at > MAX_LAG_SECONDS
+        if applied_index >= min(self.goal_index, voters_index):  # the voters' index falls after a restore
+            return Lag(voters_index, at, is_late and applied_index < voters_index)
+        return Lag(self.goal_index, self.goal_at, is_late or self.is_behind)
+
 
 @dataclass(slots=True)
 class Row:
@@ -26,6 +46,7 @@ class Row:
     report: pb.KnownMaster
     reported_at: float
     stream: int  # of its last report; the end of an older stream is ignored
+    lag: Lag | None  # None for a voter
     has_ended: bool = False  # that stream
 
 
@@ -39,7 +60,8 @@ class Table:
         self._rows: dict[str, Row] = {}
         self._connected: list[pb.KnownMaster] = []
         self._dead: list[str] = []
-        self._shape: object = ("", 0, [], [])
+        self._readers: list[str] = []
+        self._shape: object = ("", 0, [], [], [])
         self.leader = ""
         """The address of the leader; empty while none is known and connected."""
         self.term = 0
@@ -52,7 +74,7 @@ class Table:
         if old is not None and not report.state.name:
             report = old.report  # a report with only an address replaces nothing
         report.connected = True
-        self._rows[report.address] = Row(report, at, stream)
+        self._rows[report.address] = Row(report, at, stream, self._lag(report, old, at))
         self._update()
 
     def check(self, report: pb.KnownMaster) -> None:
@@ -80,11 +102,15 @@ class Table:
         return min((row.reported_at + self._silence_seconds for row in self._connected_rows()), default=None)
 
     def connected(self) -> list[pb.KnownMaster]:
-        """Return the masters that clients can be sent to."""
+        """Return the masters that clients can be sent to: the connected voters, and the `readers`."""
         return self._connected
 
+    def readers(self) -> list[str]:
+        """Return the addresses of the readers that are connected, serve, and are not behind."""
+        return self._readers
+
     def dead(self) -> list[str]:
-        """Return the addresses of the masters that most others have lost."""
+        """Return the addresses of the masters that most other voters have lost."""
         return self._dead
 
     def hanging(self) -> set[str]:
@@ -97,8 +123,16 @@ class Table:
 
     @property
     def log_index(self) -> int:
-        """The log index that all connected masters have applied."""
-        return min((r.state.applied_index for r in self._reports()), default=0)
+        """The log index that all connected voters have applied."""
+        return min((r.state.applied_index for r in self._voters()), default=0)
+
+    def _lag(self, report: pb.KnownMaster, old: Row | None, at: float) -> Lag | None:
+        if not report.reader:
+            return None
+        index, voters_index = report.state.applied_index, self.log_index
+        if old is None or old.lag is None:
+            return Lag(voters_index, at, index < voters_index)
+        return old.lag.after_report(index, voters_index, at)
 
     def _connected_rows(self) -> Iterator[Row]:
         return (row for row in self._rows.values() if row.report.connected)
@@ -106,10 +140,13 @@ class Table:
     def _reports(self) -> list[pb.KnownMaster]:
         return [row.report for row in self._connected_rows()]
 
-    def _lost_to_most(self, reports: Sequence[pb.KnownMaster]) -> list[str]:
-        """Return the addresses of the masters that most others have lost.
+    def _voters(self) -> list[pb.KnownMaster]:
+        return [report for report in self._reports() if not report.reader]
 
-        If these are all connected masters, return none. There is no quorum then, so no other master would serve a
+    def _lost_to_most(self, reports: Sequence[pb.KnownMaster]) -> list[str]:
+        """Return the addresses of the masters that most others have lost. `reports`: those of the connected voters.
+
+        If these are all connected voters, return none. There is no quorum then, so no other master would serve a
         client better.
         """
         named = {peer.name for r in reports for peer in r.state.lost_peers}
@@ -125,12 +162,15 @@ class Table:
     def _update(self) -> None:
         """Evaluate the reports once for all clients, which wait for their routes during a failover."""
         reports = self._reports()
-        self._dead = self._lost_to_most(reports)
-        self._connected = [r for r in reports if r.address not in self._dead]
+        self._dead = self._lost_to_most(self._voters())
         leader, self.term = agreed_leader(reports)
+        rows = [row for row in self._connected_rows() if row.report.address not in self._dead]
+        self._readers = [r.report.address for r in rows if r.lag and not r.lag.is_behind and r.report.state.serving]
+        self._connected = [r.report for r in rows if not r.lag or r.report.address in (*self._readers, leader)]
         self.leader = leader if any(r.address == leader for r in self._connected) else ""
         # The load is left out: clients do not move because of a new load.
-        shape = self.leader, self.term, [(r.address, r.state.serving) for r in self._connected], self._dead
+        serving = [(r.address, r.state.serving) for r in self._connected]
+        shape = self.leader, self.term, serving, self._dead, self._readers
         if shape != self._shape:
             self._shape = shape
             self._on_change()

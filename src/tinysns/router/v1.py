@@ -1,7 +1,6 @@
 """tinysns.v1.Router: accepts the reports of masters, and returns routes to clients.
 
-table.py stores the reports. policy.py orders the masters for a client. Both identify masters and routers by their plain
-addresses, even if the plain ports are closed. Only this module translates them for clients that ask over TLS.
+table.py stores the reports. policy.py orders the masters for a client. addresses.py translates their addresses.
 """
 
 import contextlib
@@ -10,10 +9,11 @@ import os
 import time
 from collections.abc import AsyncIterator
 
+from tinysns.router.addresses import Addresses, Translate
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected
 from tinysns.rpc.failures import AnyContext, sends_errors
-from tinysns.rpc.tls import came_over_tls, holder
+from tinysns.rpc.tls import holder
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
 
@@ -25,13 +25,10 @@ ANSWER_EVERY_SECONDS = 0.95
 class RouterService(router_pb2_grpc.RouterServicer):
     """The handlers of tinysns.v1.Router."""
 
-    def __init__(self, routing: Routing) -> None:
-        self._routing, settings = routing, routing.settings
+    def __init__(self, routing: Routing, addresses: Addresses) -> None:
+        self._routing, self._addresses = routing, addresses
         self._started_unix_ns = time.time_ns()  # for display
         self._streams = itertools.count(1)
-        self.tls_addresses = {member.address: member.tls for member in settings.members if member.tls}
-        """of all masters and routers, by their plain addresses"""
-        self.tls_addresses.update(zip(settings.routers, settings.tls_routers, strict=False))
 
     @sends_errors
     async def AddMaster(self, request: pb.Message, context: AnyContext) -> pb.Response:
@@ -43,7 +40,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
 
     async def GetAvailable(self, request: pb.Message, context: AnyContext) -> pb.Response:
         if address := self._routing.for_course_client():
-            return pb.Response(result=pb.SUCCESS, msg=address)
+            return pb.Response(result=pb.SUCCESS, msg=self._addresses.for_course_client(context)(address))
         return pb.Response(result=pb.NOT_FOUND, msg=str(self._routing.no_master()))
 
     @sends_errors
@@ -66,15 +63,16 @@ class RouterService(router_pb2_grpc.RouterServicer):
 
     @sends_errors
     async def GetRoute(self, request: pb.RouteRequest, context: AnyContext) -> pb.Route:
-        route = self._routing.route(self._plain(request.stay))
+        route = self._routing.route(self._addresses.plain(request.stay))
         if route is None:
             raise self._routing.no_master()
-        return self._translated(self._routing.dated(route), context)
+        return _translated(self._routing.dated(route), self._addresses.for_client(context, request.router))
 
     async def Watch(self, request: pb.RouteRequest, context: AnyContext) -> None:
-        async with contextlib.aclosing(self._routing.routes(self._plain(request.stay), request.heartbeats)) as routes:
+        stay, translate = self._addresses.plain(request.stay), self._addresses.for_client(context, request.router)
+        async with contextlib.aclosing(self._routing.routes(stay, request.heartbeats)) as routes:
             async for route in routes:
-                await context.write(self._translated(route, context))
+                await context.write(_translated(route, translate))
 
     async def GetMasters(self, request: pb.MastersRequest, context: AnyContext) -> pb.Masters:
         found = pb.Masters(
@@ -84,22 +82,17 @@ class RouterService(router_pb2_grpc.RouterServicer):
             router_name=self._routing.settings.name,
             routers=self._routing.settings.routers,
         )
-        if came_over_tls(context):
-            for master in found.masters:
-                master.address, master.state.leader = self._tls(master.address), self._tls(master.state.leader)
-            found.routers[:] = map(self._tls, found.routers)
+        translate = self._addresses.for_client(context, request.router)
+        for master in found.masters:
+            master.address = translate(master.address)
+            master.state.leader, master.state.slave = translate(master.state.leader), translate(master.state.slave)
+        found.routers[:] = map(translate, found.routers)
         return found
 
-    def _translated(self, route: pb.Route, context: AnyContext) -> pb.Route:
-        """Change the addresses in the route to those that this client needs, and return the route."""
-        if self.tls_addresses and came_over_tls(context):
-            route.primary, route.leader = self._tls(route.primary), self._tls(route.leader)
-            for addresses in (route.backups, route.routers, route.dead):
-                addresses[:] = map(self._tls, addresses)
-        return route
 
-    def _tls(self, address: str) -> str:
-        return self.tls_addresses.get(address, address)
-
-    def _plain(self, address: str) -> str:
-        return next((plain for plain, tls in self.tls_addresses.items() if tls == address), address)
+def _translated(route: pb.Route, translate: Translate) -> pb.Route:
+    """Change the addresses in the route, and return it."""
+    route.primary, route.leader = translate(route.primary), translate(route.leader)
+    for addresses in (route.backups, route.readers, route.routers, route.dead):
+        addresses[:] = map(translate, addresses)
+    return route

@@ -1,9 +1,10 @@
-"""Check the tokens of readers. The tokens of writers are checked when a write is applied (domain/writes.py)."""
+"""Check the tokens and cursors of reads. The token of a write is checked when it is applied (domain/writes.py)."""
 
 from hashlib import sha256
 
 import grpc
 
+from tinysns.domain.positions import end_of
 from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
 from tinysns.rpc.tls import came_over_tls
@@ -51,3 +52,15 @@ def check_token(user: str, token: bytes | None, proof: bytes) -> None:
         raise unknown_user(user)
     if token and token != proof:
         raise denied(user)
+
+
+def check_cursor(cursor: int, applied_index: int) -> None:
+    """Raise CallFailed if the cursor is ahead of the log. Read `applied_index` after Queries.barrier: it then covers
+    every position that this cluster has sent to a client."""
+    if cursor > end_of(applied_index):
+        raise CallFailed(
+            grpc.StatusCode.OUT_OF_RANGE,
+            "CURSOR_AHEAD",
+            f"the cursor {cursor} is ahead of all posts of this cluster: it comes from another one, or from a"
+            " state that was lost; begin again from 0",
+        )

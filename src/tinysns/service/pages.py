@@ -10,10 +10,9 @@ from functools import partial
 import grpc
 
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
-from tinysns.domain.positions import end_of
-from tinysns.rpc.failures import CallFailed, denied, unknown_user
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse
-from tinysns.service.admission import proof_of
+from tinysns.service.admission import check_cursor, check_token, proof_of
 from tinysns.service.call_limits import errors_answered, held
 from tinysns.service.queries import Queries
 from tinysns.service.v1 import SERVICE
@@ -22,8 +21,7 @@ from tinysns.storage.reader import Reader
 from tinysns.storage.views import ReadView
 from tinysns.wire.v1 import sns_pb2
 
-# Returns the serialised page. It returns an error instead of raising it, which would close the database connection.
-_Query = Callable[[ReadView], bytes | CallFailed]
+_Query = Callable[[ReadView], bytes]  # returns the serialised page, or raises CallFailed
 
 
 class PageService:
@@ -67,20 +65,19 @@ class PageService:
 
 def _in_one_view(reader: Reader, query: _Query) -> bytes:
     with reader.view() as view:
-        page = query(view)
-    if isinstance(page, CallFailed):
-        raise page
-    return page
+        try:
+            return query(view)
+        except CallFailed as e:  # inside the view, an error would close the database connection
+            refusal = e
+    raise refusal
 
 
-def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> bytes | CallFailed:
+def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> bytes:
     user = request.author or request.timeline_of
-    # An author's posts need no token, because anyone can follow the author.
-    if error := _refusal(view, user, None if request.author else proof):
-        return error
-    if request.cursor > end_of(view.applied_index):
-        sentence = f"the cursor {request.cursor} is ahead of all posts of this cluster; begin again from 0"
-        return CallFailed(grpc.StatusCode.OUT_OF_RANGE, "CURSOR_AHEAD", sentence)
+    token = pages.token_of(view, user)
+    if token is None or not request.author:  # an author's posts need no token, because anyone can follow the author
+        check_token(user, token, proof)
+    check_cursor(request.cursor, view.applied_index)
     read = pages.by_author if request.author else pages.timeline
     rows, more = read(view, user, request.cursor, request.limit, forwards=request.forwards)
     page = sns_pb2.PostPage(more=more)
@@ -89,20 +86,11 @@ def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> b
     return page.SerializeToString()
 
 
-def _user_page(request: sns_pb2.UsersRequest, proof: bytes, view: ReadView) -> bytes | CallFailed:
+def _user_page(request: sns_pb2.UsersRequest, proof: bytes, view: ReadView) -> bytes:
     user, of = request.followers_of or request.followed_by, pages.Names.USERS
     if user:
-        if error := _refusal(view, user, proof):
-            return error
+        check_token(user, pages.token_of(view, user), proof)
         of = pages.Names.FOLLOWERS if request.followers_of else pages.Names.FOLLOWING
     users, more = pages.names(view, of, user, request.prefix, request.cursor, request.limit)
     total = pages.count_names(view, of, user, request.prefix) if request.count else 0
     return sns_pb2.UserPage(users=users, more=more, total=total).SerializeToString()
-
-
-def _refusal(view: ReadView, user: str, proof: bytes | None) -> CallFailed | None:
-    """Return the error if the user is unknown, or has a token with another hash than `proof`. None fits all tokens."""
-    token = pages.token_of(view, user)
-    if token is None:
-        return unknown_user(user)
-    return denied(user) if token and proof not in (None, token) else None

@@ -18,7 +18,7 @@ from tinysns.domain.positions import end_of
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
-from tinysns.service.admission import check_token
+from tinysns.service.admission import check_cursor, check_token
 from tinysns.service.batches import Batch, split
 from tinysns.service.call_limits import held
 from tinysns.service.counters import Counters
@@ -179,14 +179,7 @@ class Timeline:
         check_token(self._user, opening.token, self._proof)
         subscription.admit(self._proof, index)
         subscription.check()
-        # The index is newer than the call, so it covers every position that this cluster has sent to a client.
-        if start.cursor > end_of(index):
-            raise CallFailed(
-                grpc.StatusCode.OUT_OF_RANGE,
-                "CURSOR_AHEAD",
-                f"the cursor {start.cursor} is ahead of all posts of this cluster: it comes from another one, or from a"
-                " state that was lost; begin again from 0",
-            )
+        check_cursor(start.cursor, index)
         self._cursor, self._first_page, self._stored_index = opening.cursor, opening.page, index
         if self._live:
             self._hub.join(subscription, index, opening.authors)

@@ -1,0 +1,152 @@
+"""Timelines and lists go to readers, evenly, and to voters only while no reader serves."""
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
+
+import pytest
+
+from tests.client.conftest import PATIENT
+from tests.client.double import Cluster, Master
+from tests.waiting import until
+from tinysns.client import Client, Definite, Limits
+from tinysns.client.choosing import MAX_KNOWN_MASTERS, Choice
+from tinysns.client.routes import Route
+from tinysns.domain.writes import Follow, Login, Post
+
+
+class Following:
+    """Timelines of bob, who follows ada."""
+
+    def __init__(self, cluster: Cluster, client: Client, count: int) -> None:
+        self.cluster, self.client = cluster, client
+        self.texts: list[list[str]] = [[] for _ in range(count)]
+
+    async def spread_is(self, masters: Iterable[Master], each: int) -> None:
+        wanted = {master.address: each for master in masters}
+        links = self.client._masters.connected
+        await until(lambda: {link.address: link.timelines for link in links() if link.timelines} == wanted)
+
+    async def receive_one_more(self) -> None:
+        self.cluster.write(Post("ada", (str(len(self.cluster.posted)),)))
+        await until(lambda: all(texts == self.cluster.posted for texts in self.texts))
+
+
+@asynccontextmanager
+async def following(cluster: Cluster, count: int, only: tuple[str, ...] = ()) -> AsyncIterator[Following]:
+    async def read(texts: list[str]) -> None:
+        async for post in client.timeline("bob", only=only):
+            texts.append(post.text)
+
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        found = Following(cluster, client, count)
+        tasks = [asyncio.create_task(read(texts)) for texts in found.texts]
+        try:
+            await found.receive_one_more()
+            yield found
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+
+def route_with(readers: Iterable[int]) -> Route:
+    addresses = tuple(f"r{n}" for n in readers)
+    return Route(("v1", "v2", "v3", *addresses), "v1", readers=addresses)
+
+
+def test_clients_spread_evenly_and_only_the_share_of_a_new_reader_moves() -> None:
+    moves = Counter[tuple[str, str]]()
+    for choice in (Choice() for _ in range(4000)):
+        choice.set_route(route_with(range(3)))
+        before = choice.readers[0]
+        choice.set_route(route_with(reversed(range(4))))
+        moves[before, choice.readers[0]] += 1
+    assert {after for before, after in moves if after != before} == {"r3"}
+    for reader in ("r0", "r1", "r2", "r3"):  # seven standard deviations
+        assert 800 < sum(count for (_, after), count in moves.items() if after == reader) < 1200
+
+
+def test_a_client_drops_masters_that_are_long_gone() -> None:
+    choice = Choice()
+    for n in range(100):
+        choice.set_route(route_with([n]))
+    assert choice.order[:5] == ("v1", "v2", "v3", "r99", "r98")
+    assert len(choice.order) == MAX_KNOWN_MASTERS > len(choice.former_readers)
+
+
+async def test_a_client_connects_to_two_readers_once_it_reads_and_to_two_voters_once_it_writes(
+    cluster: Cluster,
+) -> None:
+    readers = {(await cluster.add_reader()).address for _ in range(5)}
+    async with following(cluster, 1) as bob:
+        await bob.client.list("bob")
+        await until(lambda: len(bob.client.connected) == 2)
+        assert readers.issuperset(bob.client.connected)
+        assert not any(master.timelines or master.lists for master in cluster.masters)
+        session = bob.client.session()
+        await session.login("ada")
+        await until(lambda: len(bob.client.connected) == 4)
+        assert bob.client.connected[:2] == tuple(master.address for master in cluster.masters[:2])
+        await session.login("ada")
+        await cluster.leader.kill()
+        await session.login("ada")
+        assert session.master == cluster.masters[1].address
+
+
+async def test_timelines_move_to_new_readers_and_to_the_voters_when_none_is_left(cluster: Cluster) -> None:
+    async with following(cluster, 6) as bob:
+        first = await cluster.add_reader()
+        await bob.spread_is([first], 6)
+        second = await cluster.add_reader()
+        await bob.spread_is([first, second], 3)
+        assert (first.timelines, second.timelines) == (6, 3), "no timeline has moved in vain"
+        await bob.receive_one_more()
+        await first.kill()
+        await bob.spread_is([second], 6)
+        cluster.readers.clear()  # it runs, but is far behind
+        cluster.tell_routers()
+        await bob.spread_is([cluster.leader], 6)
+        await bob.receive_one_more()
+
+
+async def test_timelines_return_to_a_reader_that_has_refused_them(cluster: Cluster) -> None:
+    reader = await cluster.add_reader()
+    reader.refusing = "no contact with a leader"
+    async with following(cluster, 2) as bob:
+        assert (await bob.client.list("bob")).users == ("ada", "bob")
+        reader.refusing = ""
+        await bob.spread_is([reader], 2)
+        await bob.receive_one_more()
+
+
+async def test_a_timeline_for_chosen_masters_does_not_move(cluster: Cluster) -> None:
+    reader = await cluster.add_reader()
+    async with following(cluster, 1, only=(cluster.leader.address,)) as bob:
+        assert not any(link.movable for link in bob.client._masters.connected())
+        assert (cluster.leader.timelines, reader.timelines) == (1, 0)
+
+
+async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) -> None:
+    cluster.write(Login("ada"))
+    killed, silent = await cluster.add_reader(), await cluster.add_reader()
+    await asyncio.gather(killed.kill(), silent.kill())
+    host, port = silent.address.split(":")
+    server = await asyncio.start_server(lambda *_: None, host, int(port))
+    async with server, Client(cluster.router_addresses, limits=Limits(deadline_seconds=60.0)) as client:
+        assert (await client.list("ada")).users == ("ada",)
+
+
+async def test_a_call_that_a_master_does_not_know_goes_to_each_other_master_once(
+    cluster: Cluster, client: Client
+) -> None:
+    cluster.write(Login("ada"))
+    for master in cluster.masters:
+        master.is_older = True
+    with pytest.raises(Definite, match="Method not found"):
+        await client.list("ada")
+    assert [master.lists for master in cluster.masters] == [1, 1, 1]
+    cluster.masters[2].is_older = False
+    assert (await client.list("ada")).users == ("ada",)

@@ -1,0 +1,87 @@
+"""Routers offer readers for reads, and count only voters in majorities."""
+
+from typing import Any
+
+import pytest
+
+from tests.router.support import new_routing
+from tinysns.router.policy import Routing
+from tinysns.router.reports import ReportRejected
+from tinysns.router.table import MAX_LAG_SECONDS
+from tinysns.wire.v1.router_pb2 import KnownMaster, LostPeer, MasterState
+
+VOTERS, READERS = (1, 2, 3), (4, 5, 6, 7)
+
+
+def at(*hosts: int) -> list[str]:
+    return [f"10.0.0.{host}:3011" for host in hosts]
+
+
+def report(routing: Routing, *hosts: int, seconds: float = 0.0, lost: str = "", **changes: Any) -> None:
+    for host, address in zip(hosts, at(*hosts), strict=True):
+        usual = {"incarnation": 1, "serving": True, "term": 1, "leader": at(1)[0], "cluster_id": "c"}
+        peers = [LostPeer(name=name, incarnation=1) for name in lost.split()]
+        state = MasterState(name=f"h{host}", lost_peers=peers, **usual | changes)
+        routing.table.record(KnownMaster(address=address, state=state), host, seconds)
+
+
+def cluster(**changes: Any) -> Routing:
+    routing = new_routing(7, readers=len(READERS), **changes)
+    report(routing, *VOTERS, open_streams=9)
+    report(routing, *READERS)
+    return routing
+
+
+@pytest.mark.parametrize("policy", ["available", "balanced"])
+def test_writes_go_to_voters_first_and_reads_to_the_readers_that_serve(policy: str) -> None:
+    routing = cluster(policy=policy)
+    report(routing, 5, serving=False)
+    routing.table.ended(*at(6), 6)
+    route = routing.route(stay=at(4)[0])
+    assert route is not None
+    assert sorted([route.primary, *route.backups[:2]]) == at(*VOTERS)
+    assert sorted(route.backups[2:]) == route.readers == at(4, 7)
+
+
+def test_only_voters_decide_that_a_master_is_lost() -> None:
+    routing = cluster()
+    report(routing, *READERS, lost="h1")
+    assert routing.table.dead() == []
+    report(routing, *READERS)
+    report(routing, 2, 3, lost="h1 h7")
+    assert routing.table.dead() == at(1, 7)
+    assert routing.table.readers() == at(4, 5, 6)
+
+
+def test_only_voters_decide_which_cluster_this_is() -> None:
+    routing = new_routing(7, readers=len(READERS))
+    report(routing, *READERS, cluster_id="other")
+    report(routing, 1, 2)
+    with pytest.raises(ReportRejected, match="most masters belong to 'c'"):
+        report(routing, 4, cluster_id="other")
+
+
+def test_a_reader_gets_no_clients_while_it_is_far_behind() -> None:
+    routing = new_routing(4, readers=1)
+
+    def is_offered(second: float, voters_index: int, reader_index: int) -> bool:
+        report(routing, *VOTERS, applied_index=voters_index, seconds=second)
+        report(routing, 4, applied_index=reader_index, seconds=second)
+        assert routing.table.log_index == voters_index
+        return routing.table.readers() == at(4)
+
+    assert not is_offered(0, 100, 0), "it is new"
+    assert is_offered(1, 200, 150)
+    assert is_offered(2, 300, 160), "reports of the same second differ"
+    assert not is_offered(2 + MAX_LAG_SECONDS, 400, 170)
+    assert not is_offered(3 + MAX_LAG_SECONDS, 500, 250), "it has taken too long to reach 200"
+    assert is_offered(4 + MAX_LAG_SECONDS, 600, 550)
+    assert is_offered(1000, 600, 600), "nobody has written"
+
+
+def test_a_router_with_an_older_list_sends_clients_to_the_masters_that_it_knows() -> None:
+    routing = cluster()
+    report(routing, *VOTERS, leader=at(8)[0], term=2, lost="h9")
+    route = routing.route()
+    assert route is not None
+    assert (route.leader, route.primary, route.readers) == ("", *at(1), at(*READERS))
