@@ -22,6 +22,44 @@ tests:
           - exp_labels: {severity: warning, job: tinysns, instance: h1}
             exp_annotations: {summary: The process at h1 does not answer}
 
+  - name: Of five voters and two readers, a reader fails, then a voter, and then another voter
+    interval: 1m
+    input_series:
+      - {series: 'tinysns_master_leading{instance="h1"}', values: '1x30'}
+      - {series: 'tinysns_master_voters{instance="h1"}', values: '5x30'}
+      - {series: 'tinysns_master_serving{instance="h1"}', values: '1x30'}
+      - {series: 'tinysns_master_serving{instance="h2"}', values: '1x30'}
+      - {series: 'tinysns_master_serving{instance="h3"}', values: '1x30'}
+      - {series: 'tinysns_master_serving{instance="h4"}', values: '1x20 0x9'}
+      - {series: 'tinysns_master_serving{instance="h5"}', values: '1x10 stale'}
+      - {series: 'tinysns_master_serving{instance="h6"}', values: '1x30'}
+      - {series: 'tinysns_master_voting{instance="h1"}', values: '1x30'}
+      - {series: 'tinysns_master_voting{instance="h6"}', values: '0x30'}
+      - {series: 'tinysns_router_configured_readers{instance="h1"}', values: '2x30'}
+      - {series: 'tinysns_router_readers{instance="h1"}', values: '2x2 1x27'}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: TinySNSReaderMissing, exp_alerts: []}
+      - eval_time: 9m
+        alertname: TinySNSReaderMissing
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: Routers send no clients to 1 of the readers}
+      - {eval_time: 20m, alertname: TinySNSQuorumAtRisk, exp_alerts: []}
+      - eval_time: 23m
+        alertname: TinySNSQuorumAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: Only 3 voters serve; one more failure stops writes}
+
+  - name: A cluster with a single voter misses none
+    interval: 1m
+    input_series:
+      - {series: 'tinysns_master_leading{instance="h1"}', values: '1x5'}
+      - {series: 'tinysns_master_voters{instance="h1"}', values: '1x5'}
+      - {series: 'tinysns_master_serving{instance="h1"}', values: '1x5'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: TinySNSQuorumAtRisk, exp_alerts: []}
+
   - name: A master refuses clients, is behind, ends again and again, and its disk is slow and full
     interval: 1m
     input_series:
@@ -39,7 +77,7 @@ tests:
         alertname: TinySNSMasterNotServing
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
-            exp_annotations: {summary: The master of h3 does not serve; one more failure may stop writes}
+            exp_annotations: {summary: The master of h3 does not serve}
       - eval_time: 15m
         alertname: TinySNSPostsRefused
         exp_alerts:

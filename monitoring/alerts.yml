@@ -10,12 +10,29 @@ groups:
         annotations:
           summary: The cluster has no leader, so writes wait
 
+      - alert: TinySNSQuorumAtRisk  # a voter is missing, and the others are just a quorum. Readers do not count
+        expr: >-
+          sum(tinysns_master_serving unless tinysns_master_voting == 0)
+          < max(tinysns_master_voters and tinysns_master_leading == 1)
+          <= floor(max(tinysns_master_voters and tinysns_master_leading == 1) / 2) + 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Only {{ $value }} voters serve; one more failure stops writes
+
+      - alert: TinySNSReaderMissing
+        expr: max(tinysns_router_configured_readers) - max(tinysns_router_readers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Routers send no clients to {{ $value }} of the readers
+
       - alert: TinySNSMasterNotServing
         expr: tinysns_master_serving == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The master of {{ $labels.instance }} does not serve; one more failure may stop writes
+          summary: The master of {{ $labels.instance }} does not serve
 
       - alert: TinySNSPostsRefused
         expr: max(tinysns_master_refusing_posts) == 1

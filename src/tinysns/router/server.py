@@ -68,6 +68,8 @@ class RoutingServer:
             "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve"
         )
         yield Figure("tinysns_router_readers", len(table.readers()), "Readers that it sends timelines and pages to")
+        configured = sum(not member.votes for member in self._settings.members)
+        yield Figure("tinysns_router_configured_readers", configured, "Readers in its settings")
         yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
 
     async def stop(self) -> None:
