@@ -102,8 +102,8 @@ async def test_timelines_move_to_new_readers_and_to_the_voters_when_none_is_left
         await bob.spread_is([first], 6)
         second = await cluster.add_reader()
         await bob.spread_is([first, second], 3)
-        assert (first.timelines, second.timelines) == (6, 3), "no timeline has moved in vain"
         await bob.receive_one_more()
+        assert (first.timelines, second.timelines) == (6, 3), "no timeline has moved in vain"
         await first.kill()
         await bob.spread_is([second], 6)
         cluster.readers.clear()  # it runs, but is far behind

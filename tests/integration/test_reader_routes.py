@@ -29,9 +29,10 @@ async def test_timelines_of_both_kinds_of_clients_follow_the_readers(service: Lo
         theirs = [await stack.enter_async_context(course_user.timeline()) for _ in range(EACH)]
 
         async def all_receive(text: str) -> None:
-            await session.post("ada", [text])
-            assert [post.text for post in (await client.timeline_page("bob", limit=1)).posts] == [text]
-            assert [(await anext(posts)).text for posts in ours] == [text] * EACH
+            line = f"{text}\n"
+            await session.post("ada", [line])
+            assert [post.text for post in (await client.timeline_page("bob", limit=1)).posts] == [line]
+            assert [(await anext(posts)).text for posts in ours] == [line] * EACH
             assert [await stream.read(1) for stream in theirs] == [[("ada", text)]] * EACH
 
         await all_receive("first")
@@ -42,12 +43,9 @@ async def test_timelines_of_both_kinds_of_clients_follow_the_readers(service: Lo
             service.kill_host(reader)
             await all_receive(f"without {reader}")
         service.revive_host("h5")
-        count = 0
 
         async def have_returned() -> bool:
-            nonlocal count
-            count += 1
-            await all_receive(f"while they move {count}")
+            await all_receive("while they move")  # a timeline moves only while its program reads it
             status = await service.master_status("h5")
             return status is not None and status.open_streams == 2 * EACH
 

@@ -24,9 +24,6 @@ class OpenAgain(Exception):
     """The timeline was closed because it is read slowly, or belongs on another master. Open it from its cursor."""
 
 
-TooManyUnread = OpenAgain
-
-
 class SharedTimelines:
     """The timelines of one channel. If their stream ends, each of them ends with an error.
 
