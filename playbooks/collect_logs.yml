@@ -4,12 +4,11 @@
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Collect the journals
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   become: true
   vars:
-    collect_logs_since: -1h
-    collect_logs_folder: "{{ playbook_dir }}/../build/logs"
+    collect_logs_path: "{{ collect_logs_folder | default(cluster_home ~ '/build/logs') | realpath }}"
   tasks:
     - name: Check root access
       tinysns.cluster.check_root: {}
@@ -19,7 +18,7 @@
         argv:
           - journalctl
           - --unit=tinysns-*
-          - --since={{ collect_logs_since }}
+          - --since={{ collect_logs_since | default('-1h') }}
           - --output=short-iso-precise
           - --utc
           - --no-pager
@@ -28,7 +27,7 @@
 
     - name: Create the log folder
       ansible.builtin.file:
-        path: "{{ collect_logs_folder }}"
+        path: "{{ collect_logs_path }}"
         state: directory
         mode: "0755"
       run_once: true
@@ -41,7 +40,7 @@
     - name: Save the journal
       ansible.builtin.copy:
         content: "{{ collect_logs_journal.stdout }}\n"
-        dest: "{{ collect_logs_folder }}/{{ inventory_hostname }}.log"
+        dest: "{{ collect_logs_path }}/{{ inventory_hostname }}.log"
         mode: "0644"
       delegate_to: localhost
       become: false
@@ -50,7 +49,7 @@
     - name: Merge the journals by time
       ansible.builtin.shell:
         cmd: LC_ALL=C sort --merge {{ ansible_play_hosts | map('regex_replace', '$', '.log') | join(' ') }} > all.log
-        chdir: "{{ collect_logs_folder }}"
+        chdir: "{{ collect_logs_path }}"
       delegate_to: localhost
       become: false
       vars: *here
@@ -60,6 +59,6 @@
     - name: Show the result
       ansible.builtin.debug:
         msg:
-          - "logs  {{ collect_logs_folder | realpath }}/all.log, and one for each host beside it"
+          - "logs  {{ collect_logs_path }}/all.log, and one for each host beside it"
           - "next  grep for `leader`: each election names the old and the new leader"
       run_once: true

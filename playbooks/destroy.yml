@@ -20,7 +20,7 @@
   ansible.builtin.import_playbook: parts/take_lock.yml
 
 - name: Remove the service
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   become: true
   vars:
@@ -60,8 +60,8 @@
       when: not ansible_check_mode
       vars:
         destroy_empty: >-
-          {{ groups['masters'] | select('in', ansible_play_hosts) | map('extract', hostvars)
-             | rejectattr('cluster_probe.stdout', 'search', 'has_data=yes') | map(attribute='inventory_hostname') }}
+          {{ groups['slaves'] | select('in', ansible_play_hosts) | map('extract', hostvars)
+             | rejectattr('cluster_seen.has_data') | map(attribute='inventory_hostname') }}
         destroy_not_found: >-
           none found on {{ destroy_empty | join(', ') }}: if a disk is not mounted there, mount it and run this again
         destroy_ca: >-

@@ -16,7 +16,7 @@
   ansible.builtin.import_playbook: parts/take_lock.yml
 
 - name: Check the hosts  # adds reachable hosts to the group `taking_part`
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
   become: true

@@ -22,7 +22,7 @@
   ansible.builtin.import_playbook: preflight.yml
 
 - name: Check the host to replace
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -39,7 +39,7 @@
   ansible.builtin.import_playbook: parts/build_releases.yml
 
 - name: Remove the lost member
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -82,7 +82,7 @@
         name: tinysns.cluster.slave
 
 - name: Add the new member
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true

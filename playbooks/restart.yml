@@ -1,4 +1,4 @@
-# Restarts all processes, one host at a time: the router, the standbys, and then the leader.
+# Restarts all processes, one host at a time: the router, the standbys, the leader, and then the readers.
 # If it is interrupted, run it or deploy.yml again. Both restart the remaining processes.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
@@ -7,7 +7,7 @@
   ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Mark all processes as outdated
-  hosts: router:slaves:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -22,12 +22,11 @@
 
 - name: Finish the restart
   hosts: router:&taking_part
-  vars_files: ../roles/slave/vars/main.yml
   gather_facts: false
   tasks:
     - name: Show the result
       ansible.builtin.debug:
         msg:
-          - "restarted  the router, then {{ slave_turns | join(', ') }}"
+          - "restarted  all processes on {{ groups['taking_part'] | join(', ') }}"
           - "next       sns status"
       when: not ansible_check_mode

@@ -11,29 +11,17 @@
   ansible.builtin.import_playbook: parts/require_deployed.yml
 
 - name: Check and prepare the restore
-  hosts: masters
+  hosts: slaves
   gather_facts: false
   any_errors_fatal: true
   vars:
     restore_path: "{{ restore_from | default('') | realpath }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
     restore_hosts: "{{ ansible_play_hosts | map('extract', hostvars) }}"
-    restore_left: >-  # the plans of interrupted runs
-      {{ restore_hosts | map(attribute='restore_held.plan') | select
-         | selectattr('backup', 'eq', restore_file.stat.checksum) }}
-    # Continue an interrupted run only if it has replaced the data of a host. Otherwise, make a new plan, because the
-    # log may have passed the old one. If all hosts are in the new cluster and its log has grown, that run is complete.
-    restore_plans: >-
-      {{ restore_left | selectattr('cluster_id', 'in', restore_hosts | map(attribute='restore_held.cluster_id'))
-         | selectattr('applied_index', 'ge', restore_reached | int) }}
-    restore_reached: >-
-      {{ (restore_hosts if restore_founded else restore_hosts
-          | rejectattr('restore_held.cluster_id', 'in', restore_left | map(attribute='cluster_id')))
-         | map(attribute='restore_held.applied_index') | max | default(0, true) }}
-    restore_founded: >-
-      {{ restore_hosts | map(attribute='restore_held.state') | unique == ['founded']
-         and restore_hosts | map(attribute='restore_held.cluster_id') | unique | length == 1 }}
-    restore_absent: "{{ groups['masters'] | difference(ansible_play_hosts) | join(', ') }}"
+    restore_left: >-
+      {{ restore_hosts | map(attribute='restore_held')
+         | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}
+    restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
   tasks:
     - name: Look for the backup file
       ansible.builtin.stat:
@@ -58,9 +46,9 @@
 
     - name: Require all masters
       ansible.builtin.assert:
-        that: ansible_play_hosts | length == groups['masters'] | length
+        that: ansible_play_hosts | length == groups['slaves'] | length
         fail_msg: >-
-          Nothing was changed, because a restore needs all masters:
+          Nothing was changed, because a restore needs all masters and readers:
           {{ 'run it without --limit.' if ansible_limit is defined else restore_absent ~ ' failed (see above). Fix that,
           and run the same command again: an interrupted restore continues. Until then, playbooks/start.yml starts the
           masters that have data; a quorum is enough to serve.' }}
@@ -68,8 +56,9 @@
       run_once: true
 
     - name: Inspect the data of each host
-      tinysns.cluster.ask:
-        command: /usr/local/bin/sns restore look
+      ansible.builtin.command: /usr/local/bin/sns restore look
+      changed_when: false
+      check_mode: false
       become: true
       register: restore_look
 
@@ -85,11 +74,11 @@
           {{ restore_unnamed | map(attribute='inventory_hostname') | join(', ') }}. To replace that cluster with the
           backup, add -e restore_replaces={{ restore_names | unique | join(' or ') }}
           (the old data stays on each host, in another folder).
-          {{ restore_done if restore_left | selectattr('cluster_id', 'in', restore_names) | length > 0 else '' }}
+          {{ restore_done if restore_left.clusters | intersect(restore_names) else '' }}
         quiet: true
       run_once: true
       vars:
-        restore_expected: "{{ restore_plans | map(attribute='cluster_id') | union([restore_replaces | default('')]) }}"
+        restore_expected: "{{ restore_left.plans | map(attribute='cluster_id') + [restore_replaces | default('')] }}"
         restore_unnamed: >-
           {{ restore_hosts | rejectattr('restore_held.users', 'eq', 0)
              | rejectattr('restore_held.cluster_id', 'in', restore_expected) }}
@@ -101,7 +90,7 @@
     # index twice.
     - name: Choose the id and the first log index of the new cluster
       ansible.builtin.set_fact:
-        restore_plan: "{{ restore_plans | first | default(restore_new, true) }}"
+        restore_plan: "{{ restore_left.plans | first | default(restore_new, true) }}"
       run_once: true
       vars:
         restore_new:
@@ -128,7 +117,7 @@
   ansible.builtin.import_playbook: stop.yml
 
 - name: Move the old data aside
-  hosts: masters
+  hosts: slaves
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -138,7 +127,7 @@
       changed_when: true
 
 - name: Create the new cluster
-  hosts: masters
+  hosts: slaves
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -151,7 +140,7 @@
   ansible.builtin.import_playbook: start.yml
 
 - name: Finish the restore
-  hosts: masters
+  hosts: slaves
   gather_facts: false
   become: true
   tasks:
@@ -169,7 +158,7 @@
       run_once: true
       when: not ansible_check_mode
       vars:
-        restore_lost: "{{ groups['masters'] | difference(ansible_play_hosts) }}"
+        restore_lost: "{{ groups['slaves'] | difference(ansible_play_hosts) }}"
         restore_again: "run this again when {{ restore_lost | join(', ') }} can be reached; the others serve"
         restore_check: >-
           check the restored data, then remove the old data to free disk space

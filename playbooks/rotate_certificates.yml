@@ -13,8 +13,8 @@
     - name: Require TLS and all hosts
       ansible.builtin.assert:
         that:
-          - cluster_seen.tls == '1'
-          - groups['taking_part'] | length == (groups['router'] + groups['masters']) | unique | length
+          - cluster_seen.tls is true
+          - groups['taking_part'] | length == groups['tinysns_hosts'] | length
           - not ansible_check_mode  # each round needs the files of the previous one
         fail_msg: >-
           Nothing was changed: certificates are replaced on all hosts together, without --limit, skip_unreachable

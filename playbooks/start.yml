@@ -15,9 +15,10 @@
   become: true
   tasks:
     - name: Start the slave, which starts its master
-      tinysns.cluster.run_units:
-        units: [tinysns-slave]
+      ansible.builtin.systemd_service:
+        name: tinysns-slave
         state: started
+        daemon_reload: true
 
 - name: Start the router
   hosts: router
@@ -25,9 +26,10 @@
   become: true
   tasks:
     - name: Start the router
-      tinysns.cluster.run_units:
-        units: [tinysns-router]
+      ansible.builtin.systemd_service:
+        name: tinysns-router
         state: started
+        daemon_reload: true
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml

@@ -3,22 +3,23 @@
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Show the status
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   vars:
-    status_answers: "{{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('rc', 'defined') }}"
+    status_answers: "{{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('stdout', 'defined') }}"
     status_tables: "{{ status_answers | selectattr('stdout') }}"
     status_silent: >-
       No host can be reached over SSH; the errors are above. In the lab, run `lab/hosts up`.
     status_no_service: >-
       No host can report the status. If it was never deployed: ansible-playbook deploy.yml. If it was stopped:
       ansible-playbook playbooks/start.yml.
-      {{ status_answers | map(attribute='stderr') | select | reject('search', 'sns: not found') | first | default('') }}
+      {{ status_answers | map(attribute='stderr') | select | first | default('') }}
   tasks:
     - name: Run sns status
-      tinysns.cluster.ask:
-        command: /usr/local/bin/sns status
+      ansible.builtin.command: /usr/local/bin/sns status
       register: status
+      changed_when: false
+      check_mode: false
       failed_when: false
       ignore_unreachable: true
 

@@ -15,8 +15,8 @@
   become: true
   tasks:
     - name: Stop the slave, which stops its master first
-      tinysns.cluster.run_units:
-        units: [tinysns-slave]
+      ansible.builtin.systemd_service:
+        name: tinysns-slave
         state: stopped
 
 - name: Stop the router
@@ -25,12 +25,12 @@
   become: true
   tasks:
     - name: Stop the router
-      tinysns.cluster.run_units:
-        units: [tinysns-router]
+      ansible.builtin.systemd_service:
+        name: tinysns-router
         state: stopped
 
 - name: Report the stop
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   tasks:
     - name: Show the result

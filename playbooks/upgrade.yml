@@ -1,4 +1,5 @@
-# Upgrades a running cluster to the release of this checkout. It upgrades one host at a time, the leader last.
+# Upgrades a running cluster to the release of this checkout, or of release_file.
+# It upgrades one voter at a time, the leader last, and then the readers.
 # A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
 # back, all hosts return to the previous release.
 - name: Check the inventory and the hosts
@@ -20,6 +21,12 @@
         quiet: true
       run_once: true
 
+    - name: Require that the router stays on its host  # a rollback could not move it back
+      ansible.builtin.assert:
+        that: inventory_hostname not in groups['router'] or not cluster_seen.has_backup_router
+        fail_msg: "Nothing was changed: move the router to {{ inventory_hostname }} with deploy.yml, before or after."
+        quiet: true
+
 - name: Build
   ansible.builtin.import_playbook: parts/build_releases.yml
 
@@ -27,7 +34,7 @@
   ansible.builtin.import_playbook: verify.yml
 
 - name: Save the running release
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -48,8 +55,8 @@
     - name: Upgrade the router, or abort
       block:
         - name: Stop the probe client of an interrupted upgrade
-          tinysns.cluster.run_units:
-            units: [tinysns-probe]
+          ansible.builtin.systemd_service:
+            name: tinysns-probe
             state: stopped
           failed_when: false  # it may not exist
           changed_when: false
@@ -96,7 +103,7 @@
   serial: 1
   tasks:
     - name: Upgrade this master unless an earlier step failed
-      when: groups['upgrade_failed'] is not defined
+      when: groups['upgrade_failed'] is not defined and inventory_hostname in members_plan.voters
       block:
         - name: Refresh the slave
           ansible.builtin.import_role:
@@ -104,8 +111,8 @@
             tasks_from: refresh.yml
 
         - name: Read the result of the probe client
-          tinysns.cluster.ask:
-            command: cat /run/tinysns-probe.json
+          ansible.builtin.command: cat /run/tinysns-probe.json
+          changed_when: false
           delegate_to: "{{ groups['router'] | first }}"
           register: upgrade_seen
 
@@ -124,6 +131,10 @@
             name: tinysns.cluster.release
             tasks_from: give_up.yml
 
+- name: Upgrade the readers
+  ansible.builtin.import_playbook: parts/restart_readers.yml
+  when: groups['upgrade_failed'] is not defined
+
 - name: Roll back after a failure
   ansible.builtin.import_playbook: parts/restore_previous_release.yml
   when: groups['upgrade_failed'] is defined
@@ -135,7 +146,7 @@
   ansible.builtin.import_playbook: parts/check_processes.yml
 
 - name: Finish the upgrade
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -148,8 +159,8 @@
         tasks_from: kept.yml
 
     - name: Read the final result of the probe client
-      tinysns.cluster.ask:
-        command: cat /run/tinysns-probe.json
+      ansible.builtin.command: cat /run/tinysns-probe.json
+      changed_when: false
       delegate_to: "{{ groups['router'] | first }}"
       run_once: true
       register: upgrade_seen
@@ -158,7 +169,7 @@
     - name: Show the result
       ansible.builtin.debug:
         msg:
-          - "release    {{ 'as before' if upgrade_problem else 'that of this checkout' }}"
+          - "release    {{ 'as before' if upgrade_problem else 'the new one' }}"
           - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
           - "next       {{ 'fix it, and try again' if upgrade_problem else 'playbooks/rollback.yml undoes it' }}"
       run_once: true

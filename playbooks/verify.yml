@@ -1,4 +1,5 @@
 # Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
+# A reader that is down or behind causes only a warning.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
@@ -8,22 +9,20 @@
   any_errors_fatal: true
   become: true
   vars:
-    verify_seconds: 60
+    verify_timeout: "{{ verify_seconds | default(60) | int }}"
     # Masters that are unreachable, left out by --limit, or lost in an earlier play.
-    verify_absent: "{{ groups['left_out'] | default([]) + groups['masters'] | difference(ansible_play_hosts) }}"
-    verify_asker: "{{ ansible_play_hosts | reject('in', verify_absent) | first }}"
-    verify_backup_routers: "{{ groups['slaves'] | difference(groups['router']) }}"
-    verify_found: "{{ (verify_status.stdout if verify_status.stdout is match('{') else '{}') | from_json }}"
-    verify_serving: "{{ verify_found.masters | default([]) | selectattr('serving') | map(attribute='name') }}"
+    verify_absent: >-
+      {{ (groups['router'] + groups['masters']) | intersect(groups['left_out'] | default([]))
+         + groups['masters'] | difference(ansible_play_hosts) }}
+    verify_asker: "{{ ansible_play_hosts | reject('in', verify_absent) | first | default('') }}"
+    verify_found: "{{ verify_status | tinysns.cluster.health(groups['masters']) }}"
     verify_all_healthy: >-
-      {{ verify_status.rc == 0 and verify_serving | length == groups['masters'] | length
-         and verify_found.backup_routers | length == verify_backup_routers | length }}
+      {{ verify_found.healthy and verify_found.backup_routers >= groups['masters'] | difference(groups['router']) | length }}
     verify_rest_healthy: >-
-      {{ verify_absent | length > 0 and verify_found.leader | default('', true) != ''
-         and groups['masters'] | difference(verify_serving + verify_absent) | length == 0 }}
-    verify_missing: "{{ verify_status.stderr is search('/usr/local/bin/sns: not found') }}"  # not deployed
+      {{ verify_absent | length > 0 and verify_found.leader != '' and verify_found.down is subset(verify_absent) }}
+    verify_missing: "{{ verify_status.stdout == '' and verify_status.stderr == '' }}"  # there is no command sns
     verify_error: >-
-      The service did not become healthy within {{ verify_seconds }} s; the journals of its hosts are above. If it
+      The service did not become healthy within {{ verify_timeout }} s; the journals of its hosts are above. If it
       was stopped, playbooks/start.yml starts it. {{ verify_status.stderr }}
   tasks:
     - name: Check root access
@@ -35,24 +34,29 @@
       when: not ansible_check_mode and inventory_hostname == verify_asker
       block:
         - name: Wait until all processes are healthy
-          tinysns.cluster.ask:
-            command: /usr/local/bin/sns status --json
+          ansible.builtin.command: /usr/local/bin/sns status --json
           register: verify_status
+          changed_when: false
           failed_when: not (verify_all_healthy or verify_rest_healthy)
-          until: verify_status is not failed or verify_missing
-          retries: "{{ verify_seconds }}"
+          until: verify_missing or (verify_status is not failed and not verify_awaits_readers)
+          retries: "{{ verify_timeout }}"
           delay: 1
+          vars:
+            verify_awaits_readers: >-
+              {{ verify_all_healthy and verify_status.rc != 0 and verify_status.attempts < verify_timeout // 6 }}
 
         - name: Show the leader
           ansible.builtin.debug:
-            msg: "{{ verify_found.leader }} leads, and {{ verify_serving | join(', ') }} serve"
+            msg: >-
+              {{ [verify_found.leader ~ ' leads, and ' ~ verify_found.serving | sort | join(', ') ~ ' serve']
+                 + verify_found.problems | map('regex_replace', '^', 'Warning: ') }}
       rescue:
         - name: Read the journals
-          tinysns.cluster.ask:
-            command: journalctl --unit=tinysns-* --lines=25 --no-pager --output=short
+          ansible.builtin.command: journalctl --unit=tinysns-* --lines=25 --no-pager --output=short
           loop: "{{ (groups['router'] + groups['masters']) | unique }}"
           delegate_to: "{{ item }}"
           register: verify_journals
+          changed_when: false
           failed_when: false  # otherwise, a host without a journal would end the play without a message
           ignore_unreachable: true
           any_errors_fatal: false

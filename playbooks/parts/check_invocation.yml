@@ -1,4 +1,5 @@
-# Refuses a run that would do nothing or fail halfway. It connects to no host. A part of every playbook that you run.
+# Refuses a run that would do nothing or fail halfway, and puts all hosts of the cluster into the group `tinysns_hosts`.
+# It connects to no host. A part of every playbook that you run.
 - name: Check how Ansible was started
   # With --limit and no inventory, not even localhost matches, and no task could report the problem.
   hosts: "{{ 'localhost:all' if groups['all'] or ansible_limit is not defined else undef(invocation_no_cluster) }}"
@@ -10,14 +11,15 @@
     invocation_no_cluster: >-
       There is no cluster in this inventory: give yours with -i (see inventory/four-hosts.example.yml).
       Ansible reads ansible.cfg only in the current folder, and only if that folder is not world-writable.
+    invocation_hosts: "{{ (groups.get('router', []) + groups.get('masters', []) + groups.get('readers', [])) | unique }}"
     invocation_strategy: "{{ lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
     invocation_problem: >-
       {% if ansible_version.full is version(invocation_oldest_ansible, '<') -%}
       This is ansible-core {{ ansible_version.full }}, and the playbooks need {{ invocation_oldest_ansible }} or newer:
-      run `make setup`, then `export PATH={{ playbook_dir | dirname | dirname }}/.venv/bin:$PATH`.
+      upgrade it. In a checkout, run `make setup`, then `export PATH=$PWD/.venv/bin:$PATH`.
       {%- elif not groups.get('router') and not groups.get('masters') -%}
       {{ invocation_no_cluster }}
-      {%- elif not ansible_play_hosts_all | intersect(groups.get('router', []) + groups.get('masters', [])) -%}
+      {%- elif not ansible_play_hosts_all | intersect(invocation_hosts) -%}
       --limit {{ ansible_limit }} selects no host of the cluster: name one of its hosts, or leave it out.
       {%- elif invocation_strategy is search('free|host_pinned') -%}
       The strategy is {{ invocation_strategy }}, and hosts must take each step together: set ANSIBLE_STRATEGY=linear.
@@ -37,3 +39,20 @@
       when: invocation_checked is not defined
       run_once: true
       tags: always
+
+    - name: Complete the inventory
+      ansible.builtin.add_host:
+        name: "{{ item }}"
+        groups: "{{ ['tinysns_hosts'] + (['slaves'] if item in groups.get('readers', []) else []) }}"
+        service_ip: "{{ given.service_ip | default(given.ansible_host | default(item), true) }}"
+        ansible_python_interpreter: >-
+          {{ given.ansible_python_interpreter | default(given.tinysns_python | default('/usr/bin/python3', true)) }}
+        # The folder for the CA, backups and logs. An installed collection has no galaxy.yml, and an update replaces it.
+        cluster_home: "{{ root if (root ~ '/galaxy.yml') is file else source | dirname }}"
+      loop: "{{ invocation_hosts }}"
+      changed_when: false
+      when: item not in groups.get('tinysns_hosts', [])
+      vars:
+        given: "{{ hostvars[item] }}"
+        root: "{{ playbook_dir | realpath | dirname | dirname }}"
+        source: "{{ ansible_inventory_sources | select('in', hostvars[invocation_hosts[0]].inventory_file) | first }}"

@@ -1,7 +1,7 @@
 # Checks that every process runs the installed release and files.
-# A part of deploy.yml, upgrade.yml, replace.yml and renew.yml, after their restarts and verify.yml.
+# A part of deploy.yml, upgrade.yml, replace.yml and start_and_verify.yml, after their restarts and verify.yml.
 - name: Check what the processes run
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true

@@ -1,8 +1,7 @@
 # Removes old releases, and lists the hosts that were skipped. The last part of deploy.yml and replace.yml.
 - name: Clean up
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
-  any_errors_fatal: true
   become: true
   tasks:
     - name: Remove old releases
@@ -15,19 +14,30 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.release
         tasks_from: kept.yml
-      when: cluster_seen.upgrading != '' and ansible_limit is not defined and groups['left_out'] is not defined
+      when: cluster_seen.upgrading and ansible_limit is not defined and groups['left_out'] is not defined
 
     - name: Show the result
       ansible.builtin.debug:
-        msg: "{{ [tidy_clients, tidy_ca, tidy_next, tidy_left_out if 'left_out' in groups else ''] | select }}"
+        msg: >-
+          {{ ([tidy_restarts] if ansible_check_mode else [tidy_clients, tidy_ca, tidy_alone, tidy_next]) | select
+             + ([tidy_left_out] if 'left_out' in groups else []) }}
       run_once: true
       vars:
+        tidy_hosts: "{{ ansible_play_hosts | map('extract', hostvars) }}"
+        tidy_outdated: >-
+          {% for host in tidy_hosts %}{% for name in ['router', 'slave'] -%}
+          {{ name ~ '@' ~ host.inventory_hostname if 'outdated:' in host[name ~ '_compared'].stdout | default('') else '' }}
+          {% endfor %}{% endfor %}
+        tidy_restarts: "restarts   {{ tidy_outdated.split() | join(', ') | replace('@', ' on ') | default('none', true) }}"
         tidy_ports: >-
           {{ ([router_port] if tinysns_plaintext | bool else [])
           + ([router_tls_port ~ ' (TLS)'] if tinysns_mutual_tls | bool else []) }}
         tidy_clients: >-
           clients    connect to port {{ tidy_ports | join(' or ') }} of any of
-          {{ tinysns_routers | map('split', ':') | map('first') | join(', ') }}
+          {{ cluster_layout.public_routers | join(', ') }}
         tidy_ca: "{{ 'CA         ' ~ pki_ca.path ~ ': keep a copy of this folder' if pki_ca.path is defined else '' }}"
+        tidy_alone: >-
+          {{ 'warning    one master survives no failure of its host or disk; see docs/hosts.md'
+             if groups['masters'] | length == 1 else '' }}
         tidy_next: "next       `sns status` and `sns why` on any host; see docs/operations.md"
         tidy_left_out: "left out   {{ groups['left_out'] | default([]) | join(', ') }}: deploy again when they are back"

@@ -1,12 +1,18 @@
 # Installs the release and its settings, creates the cluster once, and starts processes that do not run.
 # A part of deploy.yml, upgrade.yml and replace.yml. Running processes stay as they are until a later play.
+# A host that fails drops out. Unless it is a reader, the last play then ends the playbook.
 # The roles do not check their settings again, because preflight.yml has done it.
 - name: Install the release
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
-  any_errors_fatal: true
   become: true
   tasks:
+    - name: Inspect the hosts again if this playbook has changed them
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: inspect.yml
+      when: base_written is defined
+
     - name: Prepare the hosts
       ansible.builtin.import_role:
         name: tinysns.cluster.base
@@ -23,9 +29,8 @@
         rolespec_validate: false
 
 - name: Set up masters and slaves
-  hosts: masters:&taking_part
+  hosts: slaves:&taking_part
   gather_facts: false
-  any_errors_fatal: true
   become: true
   tasks:
     - name: Configure the master and create its data
@@ -41,10 +46,36 @@
 - name: Set up the router
   hosts: router:&taking_part
   gather_facts: false
-  any_errors_fatal: true
   become: true
   tasks:
     - name: Configure and start the router
       ansible.builtin.import_role:
         name: tinysns.cluster.router
         rolespec_validate: false
+
+- name: Finish the installation
+  hosts: taking_part
+  gather_facts: false
+  become: true
+  vars:
+    install_failed: >-
+      {{ (groups['router'] + groups['masters']) | intersect(ansible_play_hosts_all) | difference(ansible_play_hosts) }}
+  tasks:
+    - name: Require the router and all voters
+      ansible.builtin.assert:
+        that: install_failed == []
+        fail_msg: "Nothing was restarted, because {{ install_failed | join(', ') }} failed (see above)."
+        quiet: true
+      run_once: true
+
+    - name: Remove a router that has moved to another host
+      ansible.builtin.import_role:
+        name: tinysns.cluster.router
+        tasks_from: remove.yml
+        rolespec_validate: false
+      when: inventory_hostname not in groups['router'] and 'tinysns-router' in cluster_seen.units
+
+    - name: Flush the new files to disk  # `template` and `copy` do not
+      ansible.builtin.raw: sync {{ cluster_written | map('quote') | join(' ') }}
+      changed_when: false
+      when: cluster_written | length > 0

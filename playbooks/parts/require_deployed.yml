@@ -1,6 +1,6 @@
 # Checks that the service is installed on all hosts. A part of playbooks that need it.
 - name: Check that the service is deployed
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   tasks:
     - name: Check root access
@@ -8,13 +8,12 @@
       become: true
 
     - name: Look for the command sns
-      tinysns.cluster.ask:
-        command: test -e /usr/local/bin/sns
+      ansible.builtin.stat:
+        path: /usr/local/bin/sns
       register: deployed_sns
-      failed_when: false
 
     - name: Require the command sns
       ansible.builtin.assert:
-        that: deployed_sns.rc == 0
+        that: deployed_sns.stat.exists
         fail_msg: "Nothing is deployed on {{ inventory_hostname }} yet: run ansible-playbook deploy.yml"
         quiet: true

@@ -1,6 +1,6 @@
 # Restarts outdated processes: those that run another release or other files than the installed ones.
-# Each master must serve before the next one restarts.
-# A part of deploy.yml and replace.yml, after install.yml, and of renew.yml.
+# Each voter must serve before the next one restarts.
+# A part of deploy.yml and replace.yml, after install.yml, and of start_and_verify.yml.
 - name: Restart the router if it is outdated
   hosts: router:&taking_part
   gather_facts: false
@@ -35,3 +35,18 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.slave
         tasks_from: refresh.yml
+
+- name: Restart outdated readers
+  ansible.builtin.import_playbook: restart_readers.yml
+
+- name: Start a router that has moved
+  hosts: router:&taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Take the ports that the backup router has freed
+      ansible.builtin.import_role:
+        name: tinysns.cluster.router
+        tasks_from: start.yml
+      when: cluster_seen.has_backup_router

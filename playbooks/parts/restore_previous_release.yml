@@ -1,6 +1,6 @@
 # Restores the release and settings from before the last upgrade. A part of rollback.yml and upgrade.yml.
 - name: Return to the previous release
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true
@@ -11,20 +11,21 @@
         tasks_from: put_back.yml
 
     - name: Reload the restored units
-      tinysns.cluster.run_units: {}
+      ansible.builtin.systemd_service:
+        daemon_reload: true
 
     # Releases before 0.3.0 do not record their settings. After a finished upgrade, all processes have the newer ones.
     - name: Mark the processes
       ansible.builtin.import_role:
         name: tinysns.cluster.cluster
         tasks_from: mark_outdated.yml
-      when: cluster_seen.upgrading == '' and groups['upgrade_failed'] is not defined
+      when: not cluster_seen.upgrading and groups['upgrade_failed'] is not defined
 
 - name: Restart outdated processes
   ansible.builtin.import_playbook: start_and_verify.yml
 
 - name: Finish the rollback
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true

@@ -1,7 +1,7 @@
 # Takes one step of replacing all certificates (see scripts/make_certificates), and restarts all processes.
 # A part of rotate_certificates.yml.
 - name: Take one step of the certificate rotation
-  hosts: router:masters:&taking_part
+  hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   become: true

@@ -1,9 +1,8 @@
 # Restarts outdated processes, and installs nothing.
-# A part of restart.yml, certify.yml and go_back.yml. preflight.yml must have run.
+# A part of restart.yml, rotation_step.yml and restore_previous_release.yml. preflight.yml must have run.
 - name: Find outdated slaves and masters
   hosts: slaves:&taking_part
   gather_facts: false
-  any_errors_fatal: true
   become: true
   tasks:
     - name: Start the slave and compare it with its files

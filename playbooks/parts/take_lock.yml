@@ -3,7 +3,7 @@
 # It must come before all other plays that connect to hosts. If one of them lost the first host, no host would
 # take the lock.
 - name: Lock the service
-  hosts: router:masters
+  hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
   become: true

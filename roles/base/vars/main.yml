@@ -1,4 +1,11 @@
-base_runs: >-
-  {{ (['the router'] if inventory_hostname in groups['router'] else [])
-     + (['a master', 'its slave'] if inventory_hostname in groups['masters'] else [])
-     + (['a backup router'] if inventory_hostname in groups['slaves'] | difference(groups['router']) else []) }}
+base_folders:
+  - {dest: "{{ tinysns_config }}", mode: "0755"}
+  - {dest: "{{ tinysns_data }}", mode: "0750", owner: "{{ tinysns_user }}"}
+  - {dest: "{{ release_root }}/tinysns", mode: "0755"}
+  - {dest: /etc/ansible/facts.d}
+  - {dest: /etc/update-motd.d}
+  - {dest: /usr/local/share/bash-completion/completions}
+base_files:
+  - {src: client.toml.j2, dest: "{{ tinysns_config }}/client.toml", mode: "0644"}
+  - {src: motd.j2, dest: /etc/update-motd.d/50-tinysns, mode: "0755"}
+  - {src: "{{ role_path }}/../cluster/templates/tinysns.fact.j2", dest: /etc/ansible/facts.d/tinysns.fact, mode: "0755"}

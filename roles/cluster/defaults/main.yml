@@ -2,6 +2,7 @@
 
 # An address, because looking up a name could delay a failover.
 service_ip: "{{ ansible_host | default(inventory_hostname) }}"
+service_public_ip: ""
 router_port: 3010
 master_port: 3011
 slave_port: 3012

@@ -1,7 +1,10 @@
 """Compares the running processes of systemd units with the installed release and files. It reads no clock.
 
-    outdated.py compare UNIT...    prints "disabled", "stopped", and a line "outdated: ..." for each difference
-    outdated.py mark UNIT...       makes the running processes count as outdated, until they restart
+    outdated.py compare UNITS [PLANNED]   prints "disabled", "stopped", and a line "outdated: ..." for each difference
+    outdated.py mark UNITS                makes the running processes count as outdated, until they restart
+
+UNITS has commas between the names. PLANNED is for --check, which installs nothing. It is JSON with the SHA-256 of each
+file that would change, and the path of the `release`.
 
 The environment of a process names its release. At its start, a process records the hashes of its files
 (src/tinysns/runtime/process.py). Releases before 0.3.0 record nothing, so only their release is compared.
@@ -28,8 +31,9 @@ class Process:
     environment: dict[str, str]
 
 
-def main(action: str, *units: str) -> None:
-    for unit in units:
+def main(action: str, units: str, planned_json: str = "{}") -> None:
+    planned = json.loads(planned_json)
+    for unit in units.split(","):
         if action == "mark":
             mark(unit)
             continue
@@ -38,8 +42,9 @@ def main(action: str, *units: str) -> None:
         if systemctl("is-active", unit) != "active":
             print("stopped")
             continue
+        release = planned.get("release") or unit_setting(unit, "Environment=PYTHONPATH")
         for process in processes(unit):
-            for difference in differences(process, unit_setting(unit, "Environment=PYTHONPATH")):
+            for difference in differences(process, release, planned):
                 print(f"outdated: the {process.name} {difference}")
 
 
@@ -60,7 +65,7 @@ def processes(unit: str) -> Iterator[Process]:
             yield Process(name, int(pid), environment)
 
 
-def differences(process: Process, release: str) -> Iterator[str]:
+def differences(process: Process, release: str, planned: dict[str, str]) -> Iterator[str]:
     environment = process.environment
     if environment["INVOCATION_ID"] in read(RUN / MARKS).split():
         yield "is marked for a restart"
@@ -71,7 +76,8 @@ def differences(process: Process, release: str) -> Iterator[str]:
     record = json.loads(read(Path(environment["TINYSNS_RECORD_FOLDER"], f"{process.name}.loaded")) or "{}")
     if record.get("pid") == process.pid:
         for path, sha256 in record["files"].items():
-            if not Path(path).is_file() or hashlib.sha256(Path(path).read_bytes()).hexdigest() != sha256:
+            installed = hashlib.sha256(Path(path).read_bytes()).hexdigest() if Path(path).is_file() else None
+            if planned.get(path, installed) != sha256:
                 yield f"has loaded another {path}"
     elif process.name != "master":  # a master may still be starting, and will load the installed files
         yield f"has not recorded its files in {environment['TINYSNS_RECORD_FOLDER']}"

@@ -3,12 +3,17 @@
 # would then check it again for each role that depends on this one.
 argument_specs:
   settings:
-    short_description: Settings that several roles use. Set them for all hosts alike, except `service_ip`
+    short_description: Settings that several roles use. Set them for all hosts alike, except the addresses
     options:
       service_ip:
         type: str
         description: IPv4 address at which clients and the other hosts reach this host; `ansible_host` by default
         example: 198.51.100.11
+      service_public_ip:
+        type: str
+        default: ""
+        description: IPv4 address at which clients outside a NAT reach this host, with the same ports; empty for none
+        example: 203.0.113.11
       router_port:
         type: int
         default: 3010
@@ -80,7 +85,7 @@ argument_specs:
       tinysns_python:
         type: path
         default: /usr/bin/python3
-        description: Python that runs the service on the hosts, 3.11 or newer
+        description: Python that runs the service and Ansible's modules on the hosts, 3.11 or newer
         example: /bin/python3
       tinysns_config:
         type: path

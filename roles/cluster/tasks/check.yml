@@ -1,10 +1,11 @@
 # Runs scripts/preflight on the control machine, which prints one sentence for each problem.
 - name: Run the preflight checks
-  tinysns.cluster.ask:
-    command: >-
-      cd {{ (role_path | realpath ~ '/../../scripts') | quote }} &&
-      {{ ansible_playbook_python | quote }} -m preflight {{ cluster_purpose | default('deploy') }}
-    input: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
+  ansible.builtin.command:
+    cmd: "{{ ansible_playbook_python | quote }} -m preflight {{ cluster_purpose | default('deploy') }}"
+    chdir: "{{ role_path | realpath }}/../../scripts"
+    stdin: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
+  changed_when: false
+  check_mode: false
   register: cluster_check
   run_once: true
   delegate_to: localhost

@@ -1,4 +1,4 @@
-# Checks the hosts, and changes nothing there. One shell command collects everything, and needs no Python on the host.
+# Checks the hosts, and changes nothing there.
 - name: Check root access
   tinysns.cluster.check_root: {}
   register: cluster_root
@@ -12,9 +12,11 @@
     fail_msg: "{{ inventory_hostname }}: {{ cluster_root.msg | default('') }}"
     quiet: true
 
-- name: Require that every host is reachable
+- name: Require that every host is reachable, except readers
   ansible.builtin.assert:
-    that: cluster_root is not unreachable or skip_unreachable | default(false) | bool
+    that: >-
+      cluster_root is not unreachable or skip_unreachable | default(false) | bool
+      or inventory_hostname not in groups['router'] + groups['masters']
     fail_msg: >-
       {{ inventory_hostname }} ({{ ansible_host | default(inventory_hostname) }}) cannot be reached over SSH:
       {{ cluster_root.msg | default('') | split | join(' ') }}.
@@ -26,6 +28,12 @@
       Try `ssh {{ ansible_host | default(inventory_hostname) }}`, which must log you in without a prompt.
 
 - name: Inspect the hosts
+  ansible.builtin.import_tasks: inspect.yml
+  vars:
+    cluster_probes_ports: true
+  when: cluster_root is not unreachable
+
+- name: Look at the hosts
   ansible.builtin.raw: "{{ lookup('ansible.builtin.template', 'look.sh.j2') }}"
   register: cluster_probe
   changed_when: false
@@ -40,18 +48,5 @@
 - name: Check that the hosts can run the service
   ansible.builtin.import_tasks: check.yml
 
-- name: Parse the inspection
-  ansible.builtin.set_fact:
-    cluster_seen: "{{ dict(cluster_probe.stdout_lines | map('trim') | select('search', '=') | map('split', '=', 1)) }}"
-  when: cluster_root is not unreachable
-
-# A node id is the master's place in the group at first. A replaced host gets a new, higher id.
-- name: Assign the node ids
-  ansible.builtin.set_fact:
-    cluster_nodes: "{{ cluster_nodes | default({}) | combine({item: cluster_id}) }}"
-  vars:
-    cluster_id: "{{ cluster_ids | default([cluster_rank], true) | map('int') | max }}"
-    cluster_ids: "{{ cluster_lists | regex_findall('(?:^|,)' ~ (item | regex_escape) ~ '=([0-9]+)') }}"
-    cluster_rank: "{{ groups['masters'].index(item) + 1 }}"
-  loop: "{{ groups['masters'] }}"
-  run_once: true
+- name: Plan the members
+  ansible.builtin.import_tasks: plan.yml

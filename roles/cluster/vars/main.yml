@@ -1,46 +1,61 @@
 # Computed from the settings and the inventory. Do not set these.
-release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # playbooks/parts/build_releases.yml sets release_built
+release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # the role `release` sets release_built
 
 # Programs that tasks run on the hosts.
 cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"
 cluster_outdated_program: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/outdated.py') }}"
 
+# The files of the service outside its own folders, and the folders of those that a host may lack.
+cluster_system_files:
+  - /etc/systemd/system/tinysns-slave.service
+  - /etc/systemd/system/tinysns-router.service
+  - /etc/ansible/facts.d/tinysns.fact
+  - /etc/update-motd.d/50-tinysns
+  - /usr/local/bin/sns
+  - /usr/local/bin/sns-sql
+  - /usr/local/share/bash-completion/completions/sns
+cluster_system_folders: [/etc/ansible/facts.d, /etc/update-motd.d, /usr/local/share/bash-completion/completions]
+cluster_system_paths: "{{ cluster_system_files + cluster_system_folders }}"
+
+# The SHA-256 of each file that the roles have written. With --check, tasks compare the processes with these.
+cluster_written: >-
+  {{ [base_written, release_written, pki_written, master_written, slave_written, router_written] | select('defined')
+     | map(attribute='results', default=[]) | flatten | map(attribute='item') | items2dict('dest', 'sha256') }}
+cluster_planned: >-
+  {{ cluster_written | combine({'release': release_path ~ '/site'}) if ansible_check_mode and base_written is defined
+     else {} }}
+
 cluster_units: >-
-  {{ 'tinysns-router' if inventory_hostname in groups['router'] else '' }}
-  {{ 'tinysns-slave' if inventory_hostname in groups['slaves'] else '' }}
+  {{ (['tinysns-router'] if inventory_hostname in groups['router'] else [])
+     + (['tinysns-slave'] if inventory_hostname in groups['slaves'] else []) }}
+cluster_seen_by: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen', 'defined') }}"
 
-# The router, then the backup routers. These run in the slaves of the other hosts.
-tinysns_routers: "{{ tinysns_router_lines.split() }}"
-tinysns_router_lines: |
-  {% for host in (groups['router'] + groups['slaves']) | unique %}
-  {{ hostvars[host]['service_ip'] | default(hostvars[host]['ansible_host'] | default(host)) }}:{{ router_port }}
-  {% endfor %}
-
-# The routers' addresses for clients with TLS.
-tinysns_tls_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ router_tls_port) }}"
-
-# The routers' addresses for reports of masters.
-tinysns_inner_routers: "{{ tinysns_routers | map('regex_replace', ':.*', ':' ~ router_inner_port) }}"
+# The open ports.
+cluster_router_ports: >-
+  {{ ([router_port] if tinysns_plaintext | bool else [])
+     + ([router_inner_port, router_tls_port] if tinysns_mutual_tls | bool else []) }}
+cluster_master_ports: >-
+  {{ [slave_port, master_peer_port] + ([master_port] if tinysns_plaintext | bool else [])
+     + ([master_inner_port, master_tls_port] if tinysns_mutual_tls | bool else []) }}
+cluster_ports: "{{ cluster_router_ports + cluster_master_ports }}"
 
 # The addresses and ports that this host must reach on the other hosts.
 cluster_endpoints: |
-  {% for host in (groups['router'] + groups['masters']) | unique if host != inventory_hostname %}
-  {% set ip = hostvars[host]['service_ip'] | default(hostvars[host]['ansible_host'] | default(host)) %}
-  {% if tinysns_plaintext | bool %}{{ ip }}:{{ router_port }} {% endif %}
-  {% if tinysns_mutual_tls | bool %}{{ ip }}:{{ router_inner_port }} {{ ip }}:{{ router_tls_port }} {% endif %}
-  {% if host in groups['masters'] %}
-  {{ ip }}:{{ slave_port }} {{ ip }}:{{ master_peer_port }}
-  {% if tinysns_plaintext | bool %}{{ ip }}:{{ master_port }} {% endif %}
-  {% if tinysns_mutual_tls | bool %}{{ ip }}:{{ master_inner_port }} {{ ip }}:{{ master_tls_port }} {% endif %}
-  {% endif %}
+  {% for host in groups['tinysns_hosts'] if host != inventory_hostname %}
+  {% set ports = (cluster_router_ports if host in groups['router'] + groups['masters'] else [])
+                 + (cluster_master_ports if host in groups['slaves'] else []) %}
+  {{ [hostvars[host].service_ip] | product(ports) | map('join', ':') | join(' ') }}
   {% endfor %}
 
-# The node ids that the hosts have stored, such as "h1=1,h2=2". Each host has the list of all members in its settings,
-# and its own id in its data.
-cluster_seen_by: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen', 'defined') }}"
-cluster_lists: >-
-  {{ (cluster_seen_by | map(attribute='cluster_seen.members') + cluster_seen_by | map(attribute='cluster_seen.member'))
-     | join(',') }}
+cluster_layout: "{{ cluster_members | tinysns.cluster.layout(hostvars, groups['router'][0], cluster_member_ports) }}"
+cluster_member_ports: >-
+  {{ dict(address=master_port, slave=slave_port, peers=master_peer_port)
+     | combine(dict(inner=master_inner_port, tls=master_tls_port) if tinysns_mutual_tls | bool else {}) }}
+
+# The addresses of the router and the backup routers: for clients, for clients with TLS, and for reports of masters.
+tinysns_routers: "{{ cluster_layout.routers | product([router_port]) | map('join', ':') }}"
+tinysns_tls_routers: "{{ cluster_layout.routers | product([router_tls_port]) | map('join', ':') }}"
+tinysns_inner_routers: "{{ cluster_layout.routers | product([router_inner_port]) | map('join', ':') }}"
 
 # Part of the configuration files of all routers, masters and slaves.
 tinysns_cluster_toml: |
@@ -49,14 +64,7 @@ tinysns_cluster_toml: |
   tls_routers = {{ tinysns_tls_routers | to_json }}
   {% endif %}
   members = [
-  {% for host in groups['masters'] %}
-  {% set ip = hostvars[host]['service_ip'] | default(hostvars[host]['ansible_host'] | default(host)) %}
-  {% set ports = 'address = "' ~ ip ~ ':' ~ master_port ~ '", slave = "' ~ ip ~ ':' ~ slave_port ~ '"' %}
-  {% set ports = ports ~ ', peers = "' ~ ip ~ ':' ~ master_peer_port ~ '"' %}
-  {% if tinysns_mutual_tls | bool %}
-  {% set ports = ports ~ ', inner = "' ~ ip ~ ':' ~ master_inner_port ~ '"' %}
-  {% set ports = ports ~ ', tls = "' ~ ip ~ ':' ~ master_tls_port ~ '"' %}
-  {% endif %}
-    { name = "{{ host }}", node = {{ cluster_nodes[host] }}, {{ ports }} },
+  {% for member in cluster_layout.members %}
+    {{ member }},
   {% endfor %}
   ]

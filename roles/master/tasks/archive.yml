@@ -5,25 +5,27 @@
   become: true
 
 - name: Check whether the master runs
-  tinysns.cluster.ask:
-    command: systemctl is-active tinysns-slave
+  ansible.builtin.command: systemctl is-active tinysns-slave
   register: master_unit
+  changed_when: false
   failed_when: false
 
 - name: Require that all masters are stopped
   ansible.builtin.assert:
     that:
       - groups['masters'] is subset(ansible_play_hosts)
-      - groups['masters'] | map('extract', hostvars, ['master_unit', 'stdout']) is subset(['inactive', 'failed'])
+      - master_unit_states is subset(['inactive', 'failed'])
     fail_msg: >-
       Nothing was backed up: the installed release needs all masters stopped and reachable for a backup. Run
       playbooks/stop.yml, then this playbook without --limit.
     quiet: true
   run_once: true
+  vars:
+    master_unit_states: "{{ groups['masters'] | map('extract', hostvars, ['master_unit', 'stdout']) }}"
 
 - name: Name the backup
   ansible.builtin.set_fact:
-    master_archives: "{{ backup_folder | realpath }}/{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
+    master_archives: "{{ backup_path }}/{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}"
   run_once: true
 
 - name: Archive and download the data folder
@@ -32,7 +34,7 @@
     - name: Create a private folder
       ansible.builtin.tempfile:
         state: directory
-        path: "{{ backup_room }}"
+        path: "{{ backup_remote_folder }}"
         prefix: tinysns-backup-
       become: false
       register: master_room

@@ -1,7 +1,11 @@
 - name: Write master.toml and the command sns-sql
-  tinysns.cluster.put_files:
-    files:
-      - path: "{{ tinysns_config }}/master.toml"
-        content: "{{ lookup('ansible.builtin.template', 'master.toml.j2') }}"
-        mode: "0644"
-      - {path: /usr/local/bin/sns-sql, content: "{{ lookup('ansible.builtin.template', 'sns-sql.j2') }}", mode: "0755"}
+  ansible.builtin.template:
+    src: "{{ item.src }}"
+    dest: "{{ item.dest }}"
+    owner: root
+    group: root
+    mode: "{{ item.mode }}"
+  loop: "{{ query('tinysns.cluster.differing', *master_files) }}"
+  loop_control:
+    label: "{{ item.dest }}"
+  register: master_written

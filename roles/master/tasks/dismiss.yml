@@ -1,7 +1,7 @@
 # Part of playbooks/replace.yml: removes a member that has lost its data. All other masters must serve.
 - name: List the members
-  tinysns.cluster.ask:
-    command: /usr/local/bin/sns members --json
+  ansible.builtin.command: /usr/local/bin/sns members --json
+  changed_when: false
   register: master_members
   failed_when: false
   run_once: true

@@ -2,6 +2,13 @@
 # An interrupted first deploy can therefore continue, and a host that lost its disk is never taken for a new one. No
 # master starts before all hosts have their data. `raw` is used, because `command` would double the time.
 # preflight has checked that no two hosts have different cluster ids.
+- name: Require all members
+  ansible.builtin.assert:
+    that: cluster_members | difference(ansible_play_hosts) == []
+    fail_msg: "The cluster was not created, because a host has failed (see above). Fix that, and deploy again."
+    quiet: true
+  run_once: true
+
 - name: Choose the cluster id
   ansible.builtin.set_fact:
     master_cluster_id: "{{ master_clusters | first | default(master_fresh_id, true) }}"
@@ -10,9 +17,11 @@
 - name: Store the cluster id on every master
   ansible.builtin.raw: "{{ master_found }} --invite {{ master_cluster_id }} {{ tinysns_config }}/master.toml"
   changed_when: true
+  any_errors_fatal: true
   when: cluster_seen.founded == ''
 
 - name: Create the data of every master
   ansible.builtin.raw: "{{ master_found }} --confirm {{ tinysns_config }}/master.toml"
   changed_when: true
+  any_errors_fatal: true
   when: cluster_seen.founded != 'founded'

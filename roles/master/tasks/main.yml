@@ -3,4 +3,4 @@
 
 - name: Create the cluster, once
   ansible.builtin.include_tasks: found.yml
-  when: master_states != ['founded'] and not ansible_check_mode  # with --check, the user may not exist
+  when: members_plan.founding and not ansible_check_mode  # with --check, the user may not exist

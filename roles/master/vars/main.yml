@@ -1,12 +1,13 @@
+master_files:
+  - {src: master.toml.j2, dest: "{{ tinysns_config }}/master.toml", mode: "0644"}
+  - {src: sns-sql.j2, dest: /usr/local/bin/sns-sql, mode: "0755"}
+
 # The command that creates the data of a member. It uses runuser, because become_user needs sudo even for root, and
 # fails without the pipelining in ansible.cfg. After `su`, PATH lacks the folder of runuser.
 master_found: >-
   env PATH=/usr/sbin:/usr/bin:/sbin:/bin runuser -u {{ tinysns_user }} --
   env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ tinysns_python }} -P -m tinysns.master found
-master_seen: >-  # without a replaced host, which has its data already
-  {{ ansible_play_hosts | reject('eq', replace_host | default('')) | map('extract', hostvars, 'cluster_seen') }}
-master_states: "{{ master_seen | map(attribute='founded') | unique }}"
-master_clusters: "{{ master_seen | map(attribute='cluster') | select | unique }}"
+master_clusters: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'cluster']) | select }}"
 master_fresh_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
 
 # For playbooks/replace.yml. `master_witness` is a host that stays, and `master_group` its output of `sns members`.

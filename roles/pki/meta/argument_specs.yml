@@ -5,6 +5,6 @@ argument_specs:
       pki_folder:
         type: path
         description: >-
-          Folder of the certificate authority on the control machine; `pki/mine` in the checkout for
-          `inventory/mine.yml`
+          Folder of the certificate authority on the control machine; for `mine.yml`, it is `pki/mine` in the checkout,
+          or else beside the inventory
         example: /srv/authority

@@ -2,9 +2,9 @@
   tinysns.cluster.ca_folder:
     state: "{{ pki_state }}"
     folder: "{{ pki_folder }}"
-    root: "{{ role_path | realpath | dirname | dirname }}/pki"
-    inventory_files: "{{ (groups['router'] + groups['masters']) | map('extract', hostvars, 'inventory_file') }}"
+    root: "{{ cluster_home }}/pki"
+    inventory_files: "{{ groups['tinysns_hosts'] | map('extract', hostvars, 'inventory_file') }}"
     sources: "{{ ansible_inventory_sources }}"
-    trusted: "{{ cluster_seen_by | map(attribute='cluster_seen.authorities') | map('split') | flatten }}"
+    trusted: "{{ cluster_seen_by | map(attribute='cluster_seen.authorities') | flatten }}"
   register: pki_ca
   run_once: true

@@ -4,11 +4,11 @@
     pki_state: "{{ 'exclusive' if pki_step is defined else 'claimed' }}"
 
 - name: Create missing certificates
-  tinysns.cluster.ask:
-    command: "{{ (pki_command + pki_stepwise + [pki_ca.path] + pki_names) | map('quote') | join(' ') }}"
+  ansible.builtin.command:
+    argv: "{{ pki_command + pki_stepwise + [pki_ca.path] + pki_names }}"
   register: pki_make
-  changed_when: (pki_make.stdout | from_json).made | length > 0
-  when: not ansible_check_mode  # `ask` also runs with --check
+  changed_when: pki_make.rc == 0 and (pki_make.stdout | from_json).made | length > 0
+  when: not ansible_check_mode
   run_once: true
   delegate_to: localhost
   become: false

@@ -2,13 +2,13 @@
 # they trust different certificate authorities.
 - name: Require a stop before TLS is switched on or off
   ansible.builtin.assert:
-    that: cluster_seen.runs != 'active' or cluster_seen.tls in ['', tinysns_mutual_tls | bool | int | string]
+    that: not cluster_seen.runs or cluster_seen.tls in [none, tinysns_mutual_tls | bool]
     fail_msg: >-
-      {{ inventory_hostname }}: its master runs {{ 'with' if cluster_seen.tls == '1' else 'without' }} TLS, and
+      {{ inventory_hostname }}: its master runs {{ 'with' if cluster_seen.tls else 'without' }} TLS, and
       tinysns_mutual_tls is {{ tinysns_mutual_tls | bool | lower }}. Masters with and without TLS cannot connect, so
       stop all of them first: ansible-playbook playbooks/stop.yml
     quiet: true
-  when: cluster_seen is defined and inventory_hostname in groups['masters']
+  when: cluster_seen is defined
 
 - name: Find the CA folder
   ansible.builtin.import_tasks: folder.yml

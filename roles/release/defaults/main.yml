@@ -1,2 +1,3 @@
-# README.md describes this setting.
+# README.md describes each setting.
+release_file: ""
 release_keep: 3

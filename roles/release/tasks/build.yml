@@ -1,9 +1,8 @@
-# Builds one release for each Python version and machine type of the hosts, on the control machine.
+# Provides one release for each Python version and machine type of the hosts, on the control machine.
 - name: Build the releases
-  tinysns.cluster.ask:
-    command: >-
-      {{ ansible_playbook_python | quote }} {{ (role_path | realpath ~ '/../../scripts/build_release') | quote }}
-      --python={{ item[0] | quote }} --machine={{ item[1] | quote }}
+  ansible.builtin.command:
+    argv: "{{ release_builder + ['--python=' ~ item[0], '--machine=' ~ item[1]] + release_source }}"
+  check_mode: false
   loop: "{{ release_pythons | zip(release_machines) | unique }}"
   loop_control:
     label: Python {{ item[0] }} on {{ item[1] }}
@@ -16,6 +15,7 @@
   vars:
     ansible_become: false
     ansible_connection: local
+    release_builder: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../scripts/build_release"]
     release_pythons: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'python']) }}"
     release_machines: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'machine']) }}"
 

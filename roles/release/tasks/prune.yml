@@ -13,4 +13,4 @@
     executable: /bin/bash
   register: release_prune
   changed_when: release_prune.stdout != ''
-  when: ([release_built.id] + cluster_seen.releases.split()) | unique | length > release_keep | int
+  when: ([release_built.id] + cluster_seen.releases) | unique | length > release_keep | int

@@ -1,4 +1,11 @@
-release_archive: "{{ release_built.archive }}"
+release_files:
+  - {src: sns.j2, dest: /usr/local/bin/sns, mode: "0755"}
+  - {src: completion.j2, dest: /usr/local/share/bash-completion/completions/sns, mode: "0644"}
+
+# With release_file, scripts/build_release only copies an archive into Ansible's temporary folder.
+release_source: >-
+  {{ ['--from=' ~ release_file | expanduser | realpath, '--out=' ~ lookup('ansible.builtin.config', 'DEFAULT_LOCAL_TMP')]
+     if release_file else [] }}
 
 # The output of scripts/build_release for this host's Python and machine type.
 release_build: >-

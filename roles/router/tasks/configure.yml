@@ -1,10 +1,11 @@
-- name: Write the settings and the unit of the router
-  tinysns.cluster.put_files:
-    files:
-      - path: "{{ tinysns_config }}/router.toml"
-        content: "{{ lookup('ansible.builtin.template', 'router.toml.j2') }}"
-        mode: "0644"
-      - path: /etc/systemd/system/tinysns-router.service
-        content: "{{ lookup('ansible.builtin.template', 'tinysns-router.service.j2') }}"
-        mode: "0644"
-  register: router_files
+- name: Write router.toml and the unit
+  ansible.builtin.template:
+    src: "{{ item.src }}"
+    dest: "{{ item.dest }}"
+    owner: root
+    group: root
+    mode: "{{ item.mode }}"
+  loop: "{{ query('tinysns.cluster.differing', *router_files) }}"
+  loop_control:
+    label: "{{ item.dest }}"
+  register: router_written

@@ -1,4 +1,4 @@
-# playbooks/parts/restart_outdated.yml runs refresh.yml after all hosts are installed.
+# A later play runs refresh.yml after all hosts are installed.
 - name: Configure
   ansible.builtin.import_tasks: configure.yml
 

@@ -1,5 +1,6 @@
 - name: Restart the router  # cuts off its course clients; returns when the router is ready
-  tinysns.cluster.run_units:
-    units: [tinysns-router]
+  ansible.builtin.systemd_service:
+    name: tinysns-router
     state: restarted
+    daemon_reload: true
   when: router_compared.stdout is search('outdated:')

@@ -1,15 +1,14 @@
 # Asks the host. A handler would be lost if a deploy was interrupted between a file and its restart.
 - name: Compare the router with the installed files
-  tinysns.cluster.ask:
-    command: "{{ tinysns_python }} -I - compare tinysns-router"
-    input: "{{ cluster_outdated_program }}"
+  ansible.builtin.command:
+    argv: ["{{ tinysns_python }}", -I, "-", compare, tinysns-router, "{{ cluster_planned | to_json }}"]
+    stdin: "{{ cluster_outdated_program }}"
   register: router_compared
+  changed_when: false
+  check_mode: false
 
-- name: Enable and start the router  # also reloads a changed unit
-  tinysns.cluster.run_units:
-    units: [tinysns-router]
-    enabled: true
-    state: started
+- name: Start the router, unless the slave still has its ports
+  ansible.builtin.import_tasks: start.yml
   when:
-    - router_compared.stdout is search('(?m)^(disabled|stopped)') or router_files.changed | default(false)
-    - not (ansible_check_mode and router_files.changed | default(false))  # with --check, the unit may not exist
+    - router_compared.stdout is search('(?m)^(disabled|stopped)') or router_written.changed | default(false)
+    - not cluster_seen.has_backup_router

@@ -1,8 +1,8 @@
 argument_specs:
   main:
     short_description: >-
-      Configure and start the slave, which starts and watches the master. On hosts without the router, the slave is also
-      a backup router
+      Configure and start the slave, which starts and watches the master. On voters without the router, the slave is
+      also a backup router
     options:
       slave_restart_delay_seconds:
         type: float

@@ -1,3 +1,3 @@
-- name: Restart the slave if it is outdated
-  ansible.builtin.include_tasks: restart.yml
-  when: slave_outdated
+- name: Restart the slave of a voter if it is outdated
+  ansible.builtin.include_tasks: restart_voter.yml
+  when: slave_outdated and slave_votes

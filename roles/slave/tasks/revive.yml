@@ -1,24 +1,26 @@
-# Restarts a master that does not serve, if it is outdated. Clients lose nothing, and the other masters can
+# Restarts a voter that does not serve, if it is outdated. Clients lose nothing, and the other voters can
 # restart one by one only after it serves again.
 - name: Read the status of the masters
-  tinysns.cluster.ask:
-    command: /usr/local/bin/sns status --json
+  ansible.builtin.command: /usr/local/bin/sns status --json
   register: slave_status
-  failed_when: slave_answer is not match('{')
-  when: slave_outdated and not ansible_check_mode
+  changed_when: false
+  failed_when: not slave_health.answered
+  when: slave_outdated and slave_votes and not ansible_check_mode
 
 - name: Restart the master if it does not serve
-  tinysns.cluster.run_units:
-    units: [tinysns-slave]
+  ansible.builtin.systemd_service:
+    name: tinysns-slave
     state: restarted
-  when: slave_outdated and not slave_own.serving and not ansible_check_mode
+    daemon_reload: true
+  register: slave_revived
+  when: slave_health.answered and inventory_hostname not in slave_health.serving
 
-- name: Compare the processes with their files
-  ansible.builtin.import_tasks: compare.yml
-  when: slave_outdated and not ansible_check_mode
+- name: Compare the restarted processes with their files
+  ansible.builtin.include_tasks: compare.yml
+  when: slave_revived is not skipped
 
-- name: Record the leader
+- name: Record the leader and the readers
   ansible.builtin.group_by:
-    key: leads
+    key: "{{ 'leads' if slave_votes else 'without_vote' }}"
   changed_when: false
-  when: slave_own.role | default('') == 'leader'
+  when: not slave_votes or slave_health.leader == inventory_hostname

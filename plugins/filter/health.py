@@ -1,0 +1,50 @@
+"""The filter `health`."""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+DOCUMENTATION = """
+name: health
+short_description: Sum up the answer of C(sns status --json)
+description: A master counts as down unless the answer shows that it serves.
+positional: voters
+options:
+  _input: {description: The registered result of the command. It may have failed or been skipped., type: dict}
+  voters: {description: The names of the masters that vote., type: list}
+"""
+RETURN = """
+_value:
+  description:
+    - C(answered), C(healthy) and C(leaderless) are booleans. Readers do not count for C(healthy).
+    - C(leader) is a name or empty, and C(commit_index) is the leader's. C(backup_routers) is their number.
+    - C(serving) lists masters and readers, the most advanced last. C(lag) has the log entries that each of these lacks.
+    - C(down) lists the voters that do not serve. C(problems) has sentences.
+"""
+
+
+def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
+    answered = result.get("stdout", "").startswith("{")
+    status = json.loads(result["stdout"]) if answered else {}
+    masters = {master["name"]: master for master in status.get("masters", [])}
+    applied = {name: master.get("applied_index", 0) for name, master in masters.items()}
+    serving = sorted((name for name, master in masters.items() if master["serving"]), key=applied.__getitem__)
+    leader = status.get("leader") or ""
+    down = [name for name in voters if name not in serving]
+    return {
+        "answered": answered,
+        "healthy": answered and not down and status.get("voters_healthy", result["rc"] == 0),  # 0.2.0 lacks the key
+        "leaderless": bool(masters) and not leader and all(one.get("role") != "leader" for one in masters.values()),
+        "leader": leader,
+        "commit_index": masters.get(leader, {}).get("commit_index", 0),
+        "backup_routers": len(status.get("backup_routers", [])),
+        "serving": serving,
+        "lag": {name: max(applied.values()) - applied[name] for name in serving},
+        "down": down,
+        "problems": status.get("problems", []),
+    }
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Any]:
+        return {"health": health}

@@ -1,0 +1,205 @@
+"""Prints the facts about this host as one line of JSON, and changes nothing. templates/tinysns.fact.j2 runs it.
+
+    describe_host.py SETTINGS [ADDRESS:PORT ...]
+
+SETTINGS is JSON. The addresses are those that this host must reach. The installed service can have other settings, and
+can be of any release. Without root, the facts lack what only root can read.
+"""
+
+import ast
+import contextlib
+import hashlib
+import json
+import os
+import platform
+import pwd
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tarfile
+import tomllib
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+Facts = dict[str, Any]
+
+UNITS = Path("/etc/systemd/system")
+CONNECT_SECONDS = 4  # TCP repeats a lost request twice in this time
+
+
+def main(settings_json: str, *endpoints: str) -> None:
+    settings = json.loads(settings_json)
+    facts = system(settings) | network(settings, endpoints) | data(Path(settings["data"])) | service(settings)
+    print(json.dumps(facts))
+
+
+def system(settings: Facts) -> Facts:
+    config, folder, root = (Path(settings[name]) for name in ("config", "data", "release_root"))
+    disk = next(filter(os.path.exists, (folder, folder.parent)), None)
+    entered = {*config.parents, *folder.parents, root, *root.parents}
+    return {
+        "python": f"{sys.version_info.major}.{sys.version_info.minor}",
+        "machine": platform.machine(),
+        "kernel": platform.release(),
+        "glibc": run("getconf", "GNU_LIBC_VERSION").removeprefix("glibc "),
+        "sqlite": sqlite_version(),
+        "init": read(Path("/proc/1/comm")).strip(),
+        "has_tar": shutil.which("tar") is not None,
+        "has_user": bool(run("id", "-u", settings["user"])),
+        "missing_packages": [
+            name
+            for name in settings["packages"]
+            if run("dpkg-query", "-Wf", "${db:Status-Status}", name) != "installed"
+        ],
+        "free_mb": shutil.disk_usage(disk).free >> 20 if disk else None,
+        "closed": sorted(str(path) for path in entered if os.path.exists(path) and not path.stat().st_mode & 0o001),
+        "foreign": {f"tinysns_{kind}": os.environ[f"foreign_{kind}"] for kind in ("config", "data", "runtime")},
+        "has_data": os.environ["has_data"] == "yes",
+    }
+
+
+def sqlite_version() -> str:
+    try:
+        import sqlite3  # a Python that was built by hand often lacks it
+    except ImportError:
+        return ""
+    return sqlite3.sqlite_version
+
+
+def network(settings: Facts, endpoints: tuple[str, ...]) -> Facts:
+    taken, has_backup_router = [], False
+    for address, pid in re.findall(r"(?m)^(?:\S+ +){3}(\S+).*?pid=(\d+)", run("ss", "-Hltnp")):
+        ip, _, port = address.rpartition(":")
+        group = read(Path("/proc", pid, "cgroup"))
+        has_backup_router |= "tinysns-slave" in group and int(port) in settings["router_ports"]
+        ours = settings["listens"].get(port)
+        if ours and (ip in (ours, "0.0.0.0", "*", "[::]") or ours == "0.0.0.0") and "tinysns-" not in group:
+            taken.append(f"{port} (by {read(Path('/proc', pid, 'comm')).strip()}, pid {pid})")
+    with ThreadPoolExecutor(len(endpoints) or 1) as pool:
+        blocked = [one for one, result in zip(endpoints, pool.map(is_blocked, endpoints), strict=True) if result]
+    addresses = run("hostname", "-I").split()
+    return {"addresses": addresses, "taken": taken, "blocked": blocked, "has_backup_router": has_backup_router}
+
+
+def is_blocked(endpoint: str) -> bool:
+    """Without a firewall, a port accepts or refuses a connection at once, even if the service does not run."""
+    address, _, port = endpoint.partition(":")
+    try:
+        socket.create_connection((address, int(port)), CONNECT_SECONDS).close()
+    except OSError as error:
+        return not isinstance(error, ConnectionError)
+    return False
+
+
+def data(folder: Path) -> Facts:
+    files = {"founded": folder / "cluster.json", "invited": folder / "invitation.json"}
+    state = next((state for state, path in files.items() if os.path.exists(path)), "")
+    identity = {}
+    with contextlib.suppress(ValueError, TypeError, KeyError):  # preflight reports a damaged file
+        identity = dict(json.loads(read(files[state])))
+    return {
+        "founded": state,
+        "cluster": identity.get("cluster_id", ""),
+        "node": identity.get("node") if state == "founded" else None,
+        "owner": owner(files[state].stat()) if state == "founded" else "",
+    }
+
+
+def service(settings: Facts) -> Facts:
+    config, releases = Path(settings["config"]), Path(settings["release_root"], "tinysns")
+    units = {path.stem: read(path) for path in sorted(UNITS.glob("tinysns-*.service"))}
+    found = re.search(r"(?m)^ExecStart=.* (/\S*)/slave\.toml$", units.get("tinysns-slave", ""))
+    installed = Path(found[1]) if found else config
+    master = toml(read(installed / "master.toml")) if found else {}
+    holders = [path for path in (settings["data"], master.get("data")) if os.path.exists(f"{path}/cluster.json")]
+    paths = [config, *config.glob("*.toml"), config / "tls", *config.glob("tls/*"), settings["data"], releases]
+    return {
+        "units": list(units),
+        "runs": run("systemctl", "is-active", "tinysns-slave") == "active",
+        "members": members(master),
+        "tls": "tls" in master if master else None,
+        # One line of each certificate, from its signature: no two have it in common.
+        "authorities": re.findall(r"(.*)\n.*\n-----END", read(installed / "tls/ca.pem")),
+        "stranded": holders[0] if holders and holders[0] != settings["data"] else "",
+        "schema": schema("".join(units.values())),
+        "releases": sorted(path.parent.name for path in releases.glob("*/zz-complete")),
+        "upgrading": os.path.exists(config / "upgrading"),
+        "can_go_back": can_go_back(config, units),
+        "files": {str(path): found for path in (*paths, *settings["files"]) if (found := describe(Path(path)))},
+    }
+
+
+def members(settings: Facts) -> Facts:
+    return {member["name"]: {"votes": True} | member for member in settings.get("members", [])}
+
+
+def schema(unit: str) -> int | None:
+    """Return the schema version of the release that the unit names. An import would need that release's Python."""
+    site = re.search(r"(?m)^Environment=PYTHONPATH=(\S+)", unit)
+    source = read(Path(site[1], "tinysns/storage/schema.py")) if site else ""
+    with contextlib.suppress(SyntaxError, ValueError):  # a deploy replaces a damaged release
+        for node in ast.parse(source).body:
+            if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "SCHEMA_VERSION":
+                return int(ast.literal_eval(node.value))
+    return None
+
+
+def can_go_back(config: Path, units: dict[str, str]) -> bool:
+    """Whether the saved files have the installed schema, units and members. A master needs its node id and address."""
+    try:
+        with tarfile.open(config / "previous.tar") as tar:
+            saved = {Path(one.name).name: file.read().decode() for one in tar if (file := tar.extractfile(one))}
+    except (OSError, tarfile.TarError):
+        return False
+    saved_units = {name.removesuffix(".service"): text for name, text in saved.items() if name.endswith(".service")}
+    name = "master.toml" if "tinysns-slave" in units else "router.toml"
+    before, after = (
+        {host: (member["node"], member["address"], member["votes"]) for host, member in members(toml(text)).items()}
+        for text in (saved.get(name, ""), read(config / name))
+    )
+    old, new = (schema("".join(texts.values())) for texts in (saved_units, units))
+    return old is not None and new in (old, None) and saved_units.keys() == units.keys() and before == after
+
+
+def describe(path: Path) -> Facts | None:
+    try:
+        status = path.stat()
+        sha256 = hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
+    except OSError:
+        return None
+    return {"sha256": sha256, "owner": owner(status), "mode": f"{status.st_mode & 0o7777:04o}"}
+
+
+def owner(status: os.stat_result) -> str:
+    try:
+        return pwd.getpwuid(status.st_uid).pw_name
+    except KeyError:
+        return str(status.st_uid)
+
+
+def toml(text: str) -> Facts:
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError:  # a deploy replaces a damaged file
+        return {}
+
+
+def read(path: Path) -> str:
+    try:
+        return path.read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def run(*command: str) -> str:
+    try:
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+    except FileNotFoundError:
+        return ""
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
