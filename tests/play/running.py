@@ -1,6 +1,7 @@
 """`sns play` as a user starts it, who is not root."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -23,7 +24,10 @@ def as_user(*command: str) -> tuple[str, ...]:
 
 
 class Playground:
-    """Runs from `with` on, and is killed at the end of the block. `commands`: what it tells its user to type."""
+    """Runs from `with` on, and is killed at the end of the block.
+
+    `commands`: what it tells its user to type. `router`, `master`: the addresses that it prints, without TLS.
+    """
 
     def __init__(self, *options: str) -> None:
         command = as_user(sys.executable, "-m", "tinysns.cli", "play", *options)
@@ -34,9 +38,9 @@ class Playground:
             self.output += line
             if "Ctrl-C" in line:
                 break
-        self.commands = [
-            line.strip() for line in self.output.splitlines() if line.startswith("  ") and line[2] not in " h"
-        ]
+        commands = self.output.partition("in other terminals:")[2].splitlines()
+        self.commands = [line.strip() for line in commands if re.match(r"  \S", line)]
+        self.router, _, self.master = re.findall(r"  (127\.0\.0\.1:\d+)  ", self.output)
         self.address = next((word for word in self.output.split() if word.startswith("http://")), "")
         self.folder = Path(self.commands[-1].partition("$(cat ")[2].partition(")")[0]).parent
 

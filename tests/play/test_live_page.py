@@ -1,116 +1,248 @@
-"""The page kills the leader, shows what follows, and obeys no other site."""
+"""One playground with all that a visitor does there: the experiments on two screens, and programs that connect.
+
+To look at the page, run this with --basetemp: each experiment leaves screenshots in its folder there.
+"""
 
 import http.client
 import json
 import shutil
-import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, cast
+from typing import TypeAlias
 
 import pytest
 
-from tests.chaos.browser import Page
+from tests.integration.course_clients import SNS, User
 from tests.play.running import Playground, watch
+from tests.play.visitor import Visitor
 
+LAPTOP, PHONE = (1366, 768, "light"), (390, 844, "dark")
 MARKUP = "<img src=x onerror=document.title='run'>"
-
-
-class Address(str):
-    """Of a page on a server, where `Page` expects a file."""
-
-    def as_uri(self) -> str:
-        return self
+ROWS = "#steps tbody tr"
+Look: TypeAlias = Callable[[str], None]
 
 
 @pytest.fixture(scope="module")
 def playground() -> Iterator[Playground]:
-    with Playground("--hosts", "3") as playground:
+    with Playground("--readers", "1", "--dialect", "fall2023") as playground:
         yield playground
 
 
-@pytest.fixture
-def page(playground: Playground, tmp_path: Path) -> Iterator[Page]:
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Visitor]:
     if not shutil.which("chromium"):
         pytest.skip("there is no chromium on this machine")
-    with Page(cast(Path, Address(playground.address)), tmp_path) as page:
-        page.load(width=390, scheme="dark")
-        yield page
+    with Visitor(tmp_path_factory.mktemp("browser")) as browser:
+        yield browser
 
 
-def wait_for(page: Page, expression: str) -> Any:
-    """Return its value once that is true."""
-    deadline = time.monotonic() + 120
-    while not (value := page.value(expression)):
-        assert time.monotonic() < deadline, (expression, page.errors, page.value("document.body.innerText"))
-        time.sleep(0.05)
-    return value
+@pytest.fixture
+def page(playground: Playground, browser: Visitor, request: pytest.FixtureRequest) -> Iterator[Visitor]:
+    browser.open(playground.address, *getattr(request, "param", LAPTOP))
+    browser.wait_until_healthy()
+    yield browser
+    errors, browser.errors = browser.errors, []
+    assert errors == []
 
 
-def post(page: Page, text: str) -> None:
-    """Return once it has arrived."""
-    page.value(
-        f"document.getElementById('text').value = {json.dumps(text)}; document.querySelector('form button').click()"
-    )
-    wait_for(page, f"[...document.querySelectorAll('#posts li')].some(e => e.innerText.includes({json.dumps(text)}))")
+@pytest.fixture
+def look(page: Visitor, tmp_path: Path) -> Look:
+    """Save a screenshot under a name, and check that the page fits the width of the screen."""
+
+    def look(name: str) -> None:
+        (tmp_path / f"{name}.png").write_bytes(page.screenshot())
+        assert page.value("document.documentElement.scrollWidth <= innerWidth")
+        assert page.requests == []
+
+    return look
 
 
-def test_posts_arrive_before_and_after_the_kill_of_the_leader(page: Page, tmp_path: Path) -> None:
-    leader = wait_for(page, "document.querySelector('.leader b')?.innerText")
-    post(page, MARKUP)
-    page.value("document.getElementById('kill-leader').click()")
-    post(page, "after the kill")
-    steps = wait_for(page, "film && Object.fromEntries(film.steps.map(step => [step.what, step.ms]))")
-    assert 0 == steps["killed"] <= steps["lost"] < steps["elected"] < steps["durable"]
-    assert steps["elected"] < steps["answered"] < 60_000
-    assert page.value("film.steps[0].host") == leader
-    assert "is elected" in page.value("document.getElementById('steps').innerText")
-    assert page.value("document.querySelectorAll('#posts img').length") == 0
-    assert page.value("document.title") == "Tiny SNS playground"
-    assert page.value("document.documentElement.scrollWidth") <= 390
-    assert (page.errors, page.requests) == ([], [])
+on_both_screens = pytest.mark.parametrize("page", [LAPTOP, PHONE], ids=["laptop", "phone"], indirect=True)
+
+
+def card(host: str) -> str:
+    return f".host[data-host={host}]"
+
+
+def term_of(page: Visitor, host: str) -> int:
+    return int(page.see(f"{card(host)} dl div:first-child dd", r"\d+"))
+
+
+def last_post(page: Visitor) -> int:
+    return int(page.value("view.traffic.posts.at(-1)?.position ?? 0") or 0)
+
+
+def see_arrival(page: Visitor, text: str, after_position: int) -> None:
+    page.wait_for(f"view.traffic.posts.some(post => post.position > {after_position}) && !view.traffic.waiting.length")
+    page.see("#posts li:first-child", f"{text}.*after [\\d.]+ m?s$")
+
+
+def see_replay(page: Visitor, old_leader: str, term: int) -> None:
+    page.see(ROWS, f"{old_leader} leads in term {term}$")
+    page.see(ROWS, "the waiting client has its answer")
+
+
+@on_both_screens
+def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(page: Visitor, look: Look) -> None:
+    leader, position = page.wait_until_healthy(), last_post(page)
+    term = term_of(page, leader)
+    look("start")
+    page.click("#try-kill")
+    see_arrival(page, "sent after the kill", position)
+    see_replay(page, leader, term)
+    page.see(ROWS, f"{leader} is killed")
+    page.see(ROWS, r"h\d is elected for term")
+    page.see("#legend", "leader.*standby.*reader.*killed")
+    assert term_of(page, page.wait_until_healthy()) > term
+
+    page.click(f"{ROWS}:first-child")
+    page.click("#forward")
+    assert page.texts("[aria-current] td:last-child") == [f"{leader} is killed"]
+    page.wait_until_healthy()  # the cards go on showing the present
+    look("replay")
+    page.click("#back")
+    assert page.texts("#spoken") == [f"{leader} leads in term {term}"]
+    if page.value("innerWidth") == LAPTOP[0]:
+        assert (
+            page.value("document.querySelector('[data-what=answered]').getBoundingClientRect().bottom + scrollY") < 768
+        )
+
+
+@on_both_screens
+def test_without_a_quorum_no_host_leads_and_the_post_waits_until_one_returns(page: Visitor, look: Look) -> None:
+    position = last_post(page)
+    page.click("#try-quorum")
+    page.see("#headline", "^2 of 4: no quorum, 1 post waits$")
+    page.see("#posts li:first-child", "sent without a quorumwaits")
+    page.wait_for("document.querySelectorAll('.host[data-role=off] .process:not(.down)').length === 0")
+    assert page.texts(".host[data-role=leader], #status[data-role=leader]") == []
+    off = page.texts(".host[data-role=off] h2")
+    assert len(off) == 2
+    look("no-quorum")
+    page.click("#try-quorum")
+    page.see("#headline", r"^3 of 4: h\d leads$")
+    see_arrival(page, "sent without a quorum", position)
+    assert page.texts(".host[data-role=off] h2") == off[1:]
+    look("quorum")
+    page.click(f"{card(off[1])} [role=switch]")
+    page.wait_until_healthy()
+
+
+@on_both_screens
+def test_a_paused_leader_is_replaced_and_returns_as_a_standby(page: Visitor, look: Look) -> None:
+    leader, position = page.wait_until_healthy(), last_post(page)
+    term, pid = term_of(page, leader), page.see(f"{card(leader)} .master small")
+    page.click("#try-pause")
+    see_arrival(page, "sent during the pause", position)
+    successor = page.see(".host[data-role=leader] h2", f"^(?!{leader}).+")
+    assert page.texts(f"{card(leader)} .role") == ["paused"]
+    assert term_of(page, successor) > term_of(page, leader) == term
+    look("paused")
+    page.click("#try-pause")
+    page.see(f"{card(leader)} .role", "standby")
+    assert term_of(page, leader) > term
+    assert page.see(f"{card(leader)} .master small") == pid
+    see_replay(page, leader, term)
+    page.see(ROWS, f"{leader} is paused")
+    look("resumed")
+
+
+@on_both_screens
+def test_a_post_reaches_the_whole_crowd(page: Visitor, look: Look) -> None:
+    page.click("#try-crowd")
+    page.see("#crowd", r"reached 500 of 500 timelines in [\d.]+ m?s")
+    look("crowd")
+    page.click("#try-crowd")
+    page.wait_for("document.getElementById('crowd').hidden && openTimelines(view.cluster) < 50")
+
+
+def test_the_replay_is_right_after_three_masters_were_killed_and_can_be_saved(
+    page: Visitor, look: Look, tmp_path: Path
+) -> None:
+    leader = page.wait_until_healthy()
+    term, killed = term_of(page, leader), [*page.texts(".host[data-role=standby] h2")[:2], leader]
+    page.value(f"inOrder(...{json.dumps([['kill', {'host': host, 'kind': 'master'}] for host in killed])})")
+    see_replay(page, leader, term)
+    page.wait_until_healthy()
+    page.click(f"{ROWS}:last-child")
+    look("three-kills")
+    steps = page.value("replay.failover.steps")
+    assert all(any(step["roles"][host] in ("killed", "starting") for step in steps) for host in killed)
+    assert "no_quorum" in [step["what"] for step in steps]
+    [elected] = [step for step in steps if step["what"] == "elected"]
+    assert [host for host, role in elected["roles"].items() if role == "leader"] == elected["hosts"]
 
     saved = tmp_path / "failover.html"
-    page.value("fetch('failover.html').then(answer => answer.text()).then(text => { window.saved_page = text })")
-    saved.write_text(wait_for(page, "window.saved_page"))
-    page.ask("Page.navigate", url=saved.as_uri())
-    assert "is elected" in wait_for(page, "document.getElementById('steps')?.innerText")
-    assert page.errors == []
+    page.value("fetch('failover.html').then(answer => answer.text()).then(text => { window.savedPage = text })")
+    saved.write_text(page.wait_for("window.savedPage"))
+    page.open(saved.as_uri(), *LAPTOP)
+    page.see("#intro", "A failover of")
+    page.click(f"{ROWS}[data-what=elected]")
+    page.see("#spoken", "is elected")
+    assert page.texts(".host, form") == []
+    look("saved")
 
 
-def test_a_watcher_shows_the_leader_and_can_change_nothing(playground: Playground, tmp_path: Path) -> None:
-    if not shutil.which("chromium"):
-        pytest.skip("there is no chromium on this machine")
-    pid = (playground.folder / "leader.pid").read_text()
-    with watch(playground) as address, Page(cast(Path, Address(address)), tmp_path) as page:
-        page.load(width=390, scheme="light")
-        leader = wait_for(page, "document.querySelector('.leader b')?.innerText")
-        assert page.value("document.querySelectorAll('article').length") == 3
-        assert page.value("document.querySelectorAll('button, form, input').length") == 0
-        assert (page.errors, page.requests) == ([], [])
+@pytest.mark.parametrize("page", [PHONE], indirect=True)
+def test_a_post_stays_text_and_inside_its_row(page: Visitor, look: Look) -> None:
+    for text in (MARKUP, f"a{chr(0x301) * 120} {'long ' * 60}"):
+        position = last_post(page)
+        page.value(f"document.getElementById('text').value = {json.dumps(text)}")
+        page.click("form button")
+        see_arrival(page, "", position)
+        assert page.texts("#posts li:first-child bdi") == ["ann", text]
+    look("posts")
+    assert page.value("[document.querySelectorAll('#posts img').length, document.title]") == [0, "Tiny SNS playground"]
+    assert page.value("new Set([...document.querySelectorAll('#posts li')].map(row => row.offsetHeight)).size") == 1
+    assert page.value("getComputedStyle(document.querySelector('#posts bdi:not(.author)')).overflow") == "hidden"
+
+
+def test_a_watcher_shows_the_roles_and_can_change_nothing(playground: Playground, page: Visitor, look: Look) -> None:
+    with watch(playground) as address:
+        page.open(address, *LAPTOP)
+        leader = page.wait_until_healthy()
+        page.see("#headline", r"^4 of 4: h\d leads$")
+        page.see(f"{card('h5')} .role", "reader")
+        look("watch")
+        assert page.texts("button:not(#controls *), form") == []
+        assert page.errors == []
         order = json.dumps({"host": leader, "kind": "master"})
         page.value(
             f"fetch('kill', {{method: 'POST', body: {json.dumps(order)}}}).then(a => {{ window.answer = a.status }})"
         )
-        assert wait_for(page, "window.answer") == 404
-    assert (playground.folder / "leader.pid").read_text() == pid
+        assert page.wait_for("window.answer") == 404
+    page.see("#headline", "This page has ended")
+    assert page.texts(".host") == []
+    page.open("about:blank", *LAPTOP)
+    page.errors.clear()  # the refused order, and the lost connection
 
 
-def test_another_site_can_neither_kill_nor_read(playground: Playground) -> None:
+async def test_course_clients_get_the_dialect_at_both_printed_addresses(playground: Playground) -> None:
+    cat, dan = User(SNS, playground.router, "cat"), User(SNS, playground.master, "dan")
+    try:
+        assert [await cat.login(), await dan.login(), await dan.follow("cat")] == ["SUCCESS"] * 3
+        await cat.post("hello", seen_by=dan)
+    finally:
+        await cat.close()
+        await dan.close()
+
+
+def test_another_site_can_neither_inject_faults_nor_read(playground: Playground) -> None:
     host, _, token = playground.address.removeprefix("http://").rstrip("/").partition("/")
     own = {"Host": host, "Origin": f"http://{host}"}
-    pid = (playground.folder / "leader.pid").read_text()
 
     def status(method: str, path: str, headers: dict[str, str]) -> int:
         connection = http.client.HTTPConnection(host)
-        connection.request(method, path, json.dumps({"host": "h9", "kind": "master"}), headers)
+        order = {"host": "h9", "kind": "master", "on": False, "paused": True}
+        connection.request(method, path, json.dumps(order), headers)
         return connection.getresponse().status
 
-    assert status("POST", f"/{token}/kill", own) == 409  # allowed, but there is no such host
+    for action in ("kill", "switch", "pause"):
+        assert status("POST", f"/{token}/{action}", own) == 409  # allowed, but there is no such host
+    assert status("POST", f"/{token}/post", own) == 400
     for wrong in ({"Origin": "http://other.example"}, {"Origin": "null"}, {"Host": "other.example:80"}):
         assert status("POST", f"/{token}/kill", own | wrong) == 403
         assert status("GET", f"/{token}/live", own | wrong) == 403
     assert status("POST", f"/{token}/kill", {"Host": host}) == 403
     assert status("GET", "/live", own) == 403
     assert status("GET", "/", {"Host": host}) == 403
-    assert (playground.folder / "leader.pid").read_text() == pid

@@ -1,19 +1,47 @@
-"""`sns play` leaves nothing behind, and `sns` finds it. tests/test_package.py runs the commands that it prints."""
+"""`sns play` chooses its ports and hosts, and leaves nothing behind. tests/test_package.py runs what it prints."""
 
+import socket
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from tests.play.running import Playground
-from tinysns.play import registration
+from tinysns.cli.play import play
+from tinysns.local.local_cluster import LocalCluster
+from tinysns.local.ports import free_ports
+from tinysns.play import playground, registration
 from tinysns.runtime import discovery
+from tinysns.runtime.process import CannotStart
 
 
 def test_nothing_is_left_if_it_is_killed() -> None:
-    with Playground("--hosts", "3") as playground:
-        assert playground.left()
-        playground.process.kill()
-        playground.wait_until_nothing_is_left()
+    with Playground("--hosts", "1") as running:
+        assert "1 host is running" in running.output
+        assert running.left()
+        running.process.kill()
+        running.wait_until_nothing_is_left()
+
+
+def test_the_usual_ports_are_taken_only_if_no_server_and_no_other_playground_has_them() -> None:
+    router, master = free_ports(2)
+    with socket.create_server(("127.0.0.1", master)), playground._claim((router, master)) as beside_a_server:
+        assert beside_a_server is None
+    with playground._claim((router, master)) as first, playground._claim((router, master)) as second:
+        assert (first, second) == ((router, master), None)
+
+
+def test_a_kept_cluster_keeps_its_voters_and_readers(tmp_path: Path) -> None:
+    LocalCluster(tmp_path, 3, readers=2).end()
+    (tmp_path / "h1/data/cluster.json").touch()
+    assert playground._size(playground.Setup(None, None, "hw2", tmp_path), tmp_path) == (3, 2)
+    with pytest.raises(CannotStart, match="--hosts 3 --readers 2"):
+        playground._size(playground.Setup(5, 0, "hw2", tmp_path), tmp_path)
+
+
+def test_a_number_of_hosts_that_a_deploy_refuses_is_refused() -> None:
+    result = CliRunner().invoke(play, ["--hosts", "2"])
+    assert (result.exit_code, "1, 3, 4, 5 or 7" in result.output) == (2, True)
 
 
 def test_the_first_of_two_playgrounds_is_the_one_that_sns_finds(

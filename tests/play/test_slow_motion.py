@@ -1,52 +1,109 @@
-"""A failover is reconstructed from the logs of all masters."""
+"""The page's roles and replays are right: a leader needs a quorum, and a failover is reconstructed from all logs."""
 
-from tinysns.domain.events import Elected, Event, FirstCommit
-from tinysns.play.slow_motion import ReplayStep, What, failover, logged_failover
+from collections.abc import Sequence
+
+from tinysns.domain.events import Elected, FirstCommit
+from tinysns.play.slow_motion import Failover, Logs, Moment, What, failover, last_outage, logged_failover
+from tinysns.play.state import MASTER, Host, Report, Role, overview
 from tinysns.play.users import Measured
 
-EVENTS: dict[str, list[Event]] = {
-    "h1": [Elected(leader="h2", term=3, at=100.9)],  # its next master
+BEFORE = Elected(leader="h1", term=2, at=50.0)
+LOGS: Logs = {
+    "h1": [Elected(leader="h1", term=2, here=True, at=50.0), Elected(leader="h2", term=3, at=100.9)],
     "h2": [
+        BEFORE,
         Elected(leader="h2", term=3, here=True, at=100.010, lost="h1", lost_term=2, lost_ms=9.0, asked_ms=6.0),
         FirstCommit(term=3, at=100.014),
     ],
-    "h3": [Elected(leader="h2", term=3, at=100.011, lost="h1", lost_term=2, lost_ms=11.0)],
+    "h3": [BEFORE, Elected(leader="h2", term=3, at=100.015, lost="h1", lost_term=2, lost_ms=10.0)],
 }
-WRITES = [Measured(1, 99.999, 4.0), Measured(2, 100.0, 16.0)]
+KILL = [Moment(100.0, What.KILLED, "h1"), Moment(100.1, What.STARTED, "h1")]
+WRITES = [Measured(1, 99.9, 4.0), Measured(2, 100.0, 16.0)]
+_SIGNS = {"leader": "L", "standby": ".", "searching": "?", "candidate": "!", "starting": "^", "silent": "-"}
 
 
-def test_all_instants_are_in_order_and_begin_with_the_kill() -> None:
-    found = failover("h1", 100.0, 100.95, EVENTS, WRITES)
-    assert found is not None
-    assert found.hosts == ["h1", "h2", "h3"]
-    assert found.steps == [
-        ReplayStep(0.0, What.KILLED, "h1"),
-        ReplayStep(0.0, What.LOST, "h3"),
-        ReplayStep(1.0, What.LOST, "h2"),
-        ReplayStep(4.0, What.ASKED, "h2"),
-        ReplayStep(10.0, What.ELECTED, "h2"),
-        ReplayStep(11.0, What.FOLLOWED, "h3"),
-        ReplayStep(14.0, What.DURABLE),
-        ReplayStep(16.0, What.ANSWERED),
-        ReplayStep(950.0, What.BACK, "h1"),
+def replay(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured]) -> list[str]:
+    outage = last_outage(logs, changes, writes, after_term=0)
+    return rows(failover(outage, logs, changes) if outage else None)
+
+
+def rows(found: Failover | None) -> list[str]:
+    """Each step as its time, a sign for the role of each host (x: down), what happened, and to which hosts."""
+    return [
+        " ".join([f"{step.ms:g}", "".join(_SIGNS.get(r, "x") for r in step.roles.values()), step.what, *step.hosts])
+        for step in (found.steps if found else ())
+    ]
+
+
+def test_a_kill_is_told_in_order_with_one_step_for_all_who_lose_the_leader() -> None:
+    assert replay(LOGS, KILL, WRITES) == [
+        "0 L.. led h1",
+        "0 x.. killed h1",
+        "1 x?? lost h2 h3",
+        "4 x!? asked h2",
+        "10 xL? elected h2",
+        "14 xL? durable",
+        "15 xL. followed h3",
+        "16 xL. answered",
+        "100 ^L. started h1",
+        "900 .L. back h1",
     ]
 
 
 def test_a_kill_that_was_seen_late_was_before_the_first_loss() -> None:
-    found = failover("h1", 100.005, 0.0, EVENTS, WRITES)
-    assert found is not None
-    assert round(found.at, 4) == 100.0
+    assert replay(LOGS, [Moment(100.005, What.KILLED, "h1")], WRITES)[1:3] == ["0 x.. killed h1", "0 x?? lost h2 h3"]
 
 
-def test_there_is_none_without_an_answer_or_if_a_standby_was_killed() -> None:
-    assert failover("h1", 100.0, 0.0, EVENTS, WRITES[:1]) is None
-    assert failover("h3", 100.0, 0.0, EVENTS, WRITES) is None
+def test_there_is_none_without_an_answer_or_after_a_harmless_fault() -> None:
+    assert replay(LOGS, KILL, WRITES[:1]) == []
+    assert replay(LOGS, [Moment(99.8, What.KILLED, "h3")], WRITES) == []
 
 
-def test_without_a_client_it_begins_with_the_first_loss_and_ends_with_the_first_write() -> None:
-    restarted = Elected(leader="h2", term=3, at=200.0)
-    found = logged_failover(EVENTS | {"h3": [*EVENTS["h3"], restarted]})
-    assert found is not None
-    assert found.steps[0] == ReplayStep(0.0, What.FAILED, "h1")
-    assert found.steps[-1] == ReplayStep(14.0, What.DURABLE)
-    assert logged_failover({"h1": [restarted], "h2": []}) is None
+def test_it_ends_at_the_next_fault() -> None:
+    assert replay(LOGS, [*KILL, Moment(100.5, What.PAUSED, "h3")], WRITES)[-1] == "100 ^L. started h1"
+
+
+def test_hosts_that_were_down_stay_down_and_a_leader_without_a_quorum_does_not_lead() -> None:
+    logs = {
+        "h1": [BEFORE, Elected(leader="h1", term=3, here=True, at=105.0, lost="h1", lost_term=2, lost_ms=4500.0)],
+        "h2": [BEFORE, Elected(leader="h1", term=3, at=105.001)],
+        "h3": [BEFORE],
+    }
+    off = [Moment(80.0, What.SWITCHED_OFF, "h3"), Moment(100.0, What.SWITCHED_OFF, "h2")]
+    writes = [WRITES[0], Measured(2, 100.0, 5010.0)]
+    assert replay(logs, [*off, Moment(104.0, What.STARTED, "h2")], writes) == [
+        "0 L.x led h1",
+        "0 Lxx switched_off h2",
+        "0 ?xx no_quorum",
+        "4000 ?^x started h2",
+        "5000 L^x elected h1",
+        "5001 L.x back h2",
+        "5010 L.x answered",
+    ]
+
+
+def test_a_paused_leader_may_acknowledge_one_more_write() -> None:
+    assert replay(LOGS, [Moment(99.89, What.PAUSED, "h1")], WRITES)[1] == "0 x.. paused h1"
+
+
+def test_the_logs_alone_begin_with_the_first_loss_and_show_no_role_for_a_host_without_one() -> None:
+    found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
+    assert (found[:2], found[-1]) == (["0 L..- led h1", "0 -..- failed h1"], "14 -L.- followed h3")
+    assert logged_failover({"h1": [BEFORE], "h2": []}) is None
+
+
+def host(name: str, term: int, *, leads: bool = False, **state: bool) -> Host:
+    return Host(name, {MASTER: 7}, report=Report(7, leads, True, term, 0, 0), **state)
+
+
+def test_a_master_that_reports_to_lead_is_no_leader_without_a_quorum_of_voters() -> None:
+    hosts = [host("h1", 2, leads=True), host("h2", 2, on=False), host("h3", 2), host("h4", 2, votes=False)]
+    assert [*overview(hosts, 3).roles.values()] == [Role.LEADER, Role.OFF, Role.STANDBY, Role.READER]
+    hosts[2].paused = True
+    found = overview(hosts, 3)
+    assert (found.leader, found.running, found.roles["h1"]) == ("", 1, Role.SEARCHING)
+
+
+def test_a_replaced_leader_is_none_even_before_it_knows() -> None:
+    found = overview([host("h1", 2, leads=True), host("h2", 3, leads=True), host("h3", 3)], 3)
+    assert [*found.roles.values()] == [Role.SEARCHING, Role.LEADER, Role.STANDBY]

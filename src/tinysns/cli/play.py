@@ -7,13 +7,37 @@ from pathlib import Path
 import click
 
 from tinysns.cli import client_config, running
+from tinysns.course.texts import DIALECTS, SPRING2019
 
 EXIT_CANNOT_START = 2
-_LIBRARIES = ("cryptography", "starlette", "uvicorn")  # requirements/play.in
+_LIBRARIES = ("cryptography", "starlette", "uvicorn")
+
+
+def _check_hosts(context: click.Context, parameter: click.Parameter, hosts: int | None) -> int | None:
+    if hosts in (2, 6):
+        raise click.BadParameter(f"{hosts} hosts survive no more failures than {hosts - 1}; use 1, 3, 4, 5 or 7")
+    return hosts
 
 
 @click.command()
-@click.option("--hosts", type=click.IntRange(3, 5), help="Start this many hosts. [default: 4, or those in DIR]")
+@click.option(
+    "--hosts",
+    type=click.IntRange(1, 7),
+    callback=_check_hosts,
+    help="Start this many hosts that vote: 1, 3, 4, 5 or 7. [default: 4, or those in DIR]",
+)
+@click.option(
+    "--readers",
+    type=click.IntRange(0, 5),
+    help="Add this many hosts that serve timelines, but do not vote. [default: 0, or those in DIR]",
+)
+@click.option(
+    "--dialect",
+    type=click.Choice([*DIALECTS]),
+    default=SPRING2019.name,
+    show_default=True,
+    help="Answer course clients with the texts of this year; see docs/course.md.",
+)
 @click.option(
     "--keep",
     type=click.Path(path_type=Path),
@@ -22,24 +46,30 @@ _LIBRARIES = ("cryptography", "starlette", "uvicorn")  # requirements/play.in
 )
 @click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @click.option("--no-page", is_flag=True, help="Serve no page.")
-def play(hosts: int | None, keep: Path | None, port: int | None, no_page: bool) -> None:
+def play(
+    hosts: int | None, readers: int | None, dialect: str, keep: Path | None, port: int | None, no_page: bool
+) -> None:
     """Start a cluster on this machine, without root.
 
-    Open the printed address to watch and kill its processes. Ctrl-C stops the cluster.
+    Open the printed address to watch its hosts and make them fail. Programs connect to port 3010, or to another
+    printed port if that one is in use. Ctrl-C stops the cluster.
     """
-    check_libraries("deployed hosts have no playground")
     try:
         import raftnode  # noqa: F401  # here, because its error is clearer than that of a server without it
 
+        check_libraries("deployed hosts have no playground")
         from tinysns.client import SnsError
         from tinysns.play import playground
         from tinysns.runtime.process import CannotStart
+    except ModuleNotFoundError:  # the main command explains an installation without the servers
+        raise
     except ImportError as e:
         remedy = "install Tiny SNS again, on a file system that is not mounted with noexec"
         running.fail(f"cannot load a library: {e}; {remedy}", EXIT_CANNOT_START)
     try:
         other = os.environ.get("SNS_ROUTERS") or os.environ.get("SNS_CONFIG") or client_config.CONFIG.exists()
-        playground.run(hosts, keep, None if no_page else port or 0, _program(), found_by_sns=not other)
+        setup = playground.Setup(hosts, readers, dialect, keep)
+        playground.run(setup, None if no_page else port or 0, _program(), found_by_sns=not other)
     except (CannotStart, TimeoutError, SnsError) as e:
         running.fail(str(e), EXIT_CANNOT_START)
     except BrokenPipeError:  # the reader of the output has left

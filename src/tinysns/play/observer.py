@@ -1,111 +1,189 @@
-"""Track the running processes and the leader. Restart slaves and the router, as systemd does on deployed hosts."""
+"""Track the processes of the playground, and inject faults. Restart slaves and the router, as systemd does."""
 
 import asyncio
-import math
 import os
+import signal
 import time
+from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
+from contextlib import suppress
 from functools import partial
 
-from tinysns.domain.events import Event
-from tinysns.local.local_cluster import LocalCluster, until
-from tinysns.runtime import recent_log
-from tinysns.runtime.tasks import Tasks, readable
+import grpc
 
-MASTER, SLAVE, ROUTER = "master", "slave", "router"
+from tinysns.client import calls
+from tinysns.domain.events import Event
+from tinysns.local.local_cluster import LocalCluster
+from tinysns.play.slow_motion import Moment, What
+from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report
+from tinysns.rpc.channels import open_channel
+from tinysns.runtime import recent_log
+from tinysns.runtime.pidfd import open_process
+from tinysns.runtime.tasks import Tasks, readable
+from tinysns.wire.v1 import master_pb2
+
 _LOOK_SECONDS = 0.05
 _RESTART_SECONDS = 0.2  # for a process that ends at once, again and again
+_ANSWER_SECONDS = 3.0  # a master on a busy machine answers late
+_KEPT_CHANGES = 200
 
 
-@dataclass(slots=True)
-class ShownProcess:
-    """`pid` is 0 while it does not run. `since`: Unix time of its last start or end."""
-
-    kind: str
-    pid: int = 0
-    since: float = 0.0
-
-
-@dataclass(slots=True)
-class Host:
-    name: str
-    processes: dict[str, ShownProcess]
-    serving_since: float = 0.0  # Unix time; 0: its master does not serve clients
+class Impossible(Exception):
+    """A fault cannot be injected. str() is a sentence for the visitor."""
 
 
 class Observer:
-    """`on_change` is called after each change, and `on_end` with host, kind and pid of a process that has ended."""
+    """`on_change` is called after each change, and `on_fault` with each fault and the kind of its process."""
 
     def __init__(
         self,
         cluster: LocalCluster,
         tasks: Tasks,
         on_change: Callable[[], None],
-        on_end: Callable[[str, str, int], None],
+        on_fault: Callable[[Moment, str], None],
     ) -> None:
-        self._cluster, self._tasks, self._on_change, self._on_end = cluster, tasks, on_change, on_end
-        self.hosts = {
-            name: Host(name, {kind: ShownProcess(kind) for kind in (MASTER, SLAVE)}) for name in cluster.names
-        }
-        self.leader, self.term = "", 0
-        self._logs: dict[str, list[recent_log.Entry]] = {}
-        self._versions: dict[str, list[tuple[int, int]]] = {}
+        self._cluster, self._tasks, self._on_change, self._on_fault = cluster, tasks, on_change, on_fault
+        self.hosts = {name: Host(name, {MASTER: 0, SLAVE: 0}, name in cluster.voters) for name in cluster.names}
+        self.logs: dict[str, list[Event]] = {name: [] for name in cluster.names}
+        self.changes = deque[Moment](maxlen=_KEPT_CHANGES)
+        """The faults and returns of masters."""
+        self._leader, self._term = "", 0
+        self._killed: set[int] = set()  # by this class, which has reported the fault
+        self._query = {name: asyncio.Event() for name in cluster.names}
         for name, host in self.hosts.items():
             tasks.start(f"master of {name}", self._watch(host, MASTER, partial(cluster.master_pid, name)))
             tasks.start(f"slave of {name}", self._watch(host, SLAVE, partial(cluster.pid, name), name))
+            tasks.start(f"status of {name}", self._query_master(host))
         first = self.hosts[cluster.names[0]]
-        first.processes[ROUTER] = ShownProcess(ROUTER)
+        first.pids[ROUTER] = 0
         tasks.start("router", self._watch(first, ROUTER, partial(cluster.pid, ROUTER), ROUTER))
         tasks.start("recent logs", self._read_logs())
 
     @property
     def leader_pid(self) -> int:
-        """The pid of the leader, or 0 while there is none."""
-        return self.hosts[self.leader].processes[MASTER].pid if self.leader else 0
+        """The pid of the master that was elected last, or 0 while it does not run."""
+        return self.hosts[self._leader].pids[MASTER] if self._leader else 0
 
-    def events(self, host: str, since: float) -> list[Event]:
-        """Return the events that the processes of this host have logged since this Unix time."""
-        found = (entry.event for entry in self._logs.get(host, ()) if entry.at >= since)
-        return [event for event in found if event is not None]
+    def refresh(self) -> None:
+        """Query all masters for their reports. A master that has not answered the last query gets no second one."""
+        for wanted in self._query.values():
+            wanted.set()
 
-    async def _watch(self, host: Host, kind: str, pid: Callable[[], int], revived: str = "") -> None:
+    def kill(self, name: str, kind: str) -> None:
+        """Send SIGKILL to a process. Raise Impossible."""
+        host = self._host(name)
+        if not host.pids.get(kind):
+            raise Impossible(f"no {kind} runs on {name}")
+        self._note_fault(host, What.KILLED, kind)
+        self._kill(host, kind)
+
+    def switch(self, name: str, on: bool) -> None:
+        """Kill all processes of a host and keep it off, or start it again. Raise Impossible."""
+        host = self._host(name)
+        if host.on == on:
+            return
+        host.on = on
+        if on:
+            self._cluster.revive_host(name)
+        else:
+            self._note_fault(host, What.SWITCHED_OFF)
+            for kind in reversed(host.pids):  # the master last, or its slave would start another one
+                self._kill(host, kind)
+        self._on_change()
+
+    def pause(self, name: str, paused: bool) -> None:
+        """Stop or continue a master, and its slave, which would kill a silent master. Raise Impossible."""
+        host = self._host(name)
+        if host.paused == paused:
+            return
+        if not paused:
+            self.changes.append(Moment(time.time(), What.RESUMED, name))
+        elif host.on and host.pids[MASTER]:
+            self._note_fault(host, What.PAUSED)
+        else:
+            raise Impossible(f"no master runs on {name}")
+        self._set_paused(host, paused)
+        self._on_change()
+
+    def resume_all(self) -> None:
+        """Continue all paused processes, so that they can end in order."""
+        for host in self.hosts.values():
+            if host.paused:
+                self._set_paused(host, False)
+
+    def _host(self, name: str) -> Host:
+        if name not in self.hosts:
+            raise Impossible(f"there is no host {name}")
+        return self.hosts[name]
+
+    def _kill(self, host: Host, kind: str) -> None:
+        if pid := host.pids[kind]:
+            self._killed.add(pid)
+            _send(pid, signal.SIGKILL)
+
+    def _set_paused(self, host: Host, paused: bool) -> None:
+        host.paused = paused
+        for kind in (MASTER, SLAVE):
+            _send(host.pids[kind], signal.SIGSTOP if paused else signal.SIGCONT)
+
+    def _note_fault(self, host: Host, what: What, kind: str = MASTER) -> None:
+        fault = Moment(time.time(), what, host.name)
+        if kind == MASTER:
+            self.changes.append(fault)
+        self._on_fault(fault, kind)
+
+    async def _watch(self, host: Host, kind: str, find_pid: Callable[[], int], revived: str = "") -> None:
         """Watch a process and its successors. `revived`: its name for `LocalCluster.revive`, if it needs that."""
-        process, last = host.processes[kind], 0
+        last = 0
         while True:
-            if (pidfd := _open_next(pid, last)) is None:
+            if (found := _open_next(find_pid, last)) is None:
                 await asyncio.sleep(_LOOK_SECONDS)
                 continue
-            last = process.pid = pid()
-            process.since = time.time()
+            host.pids[kind], pidfd = found
+            if not host.on:  # it was being started when the host was switched off
+                self._kill(host, kind)
+            elif last and kind == MASTER:
+                self.changes.append(Moment(time.time(), What.STARTED, host.name))
+            last = host.pids[kind]
             self._on_change()
-            serving = (
-                self._tasks.start(f"start of {host.name}", self._wait_until_serving(host)) if kind == MASTER else None
-            )
             try:
                 await readable(pidfd)
             finally:
                 os.close(pidfd)
-            process.pid, process.since = 0, time.time()
-            if serving is not None:
-                serving.cancel()
-                host.serving_since = 0.0
-            self._on_end(host.name, kind, last)
-            self._on_change()
+            self._ended(host, kind)
             if revived:
                 await asyncio.sleep(_RESTART_SECONDS)
-                self._cluster.revive(revived)
+                if host.on:
+                    self._cluster.revive(revived)
 
-    async def _wait_until_serving(self, host: Host) -> None:
-        async def serving() -> bool:
-            status = await self._cluster.master_status(host.name)
-            return status is not None and status.serving
-
-        await until(serving, "its slave restarts a master that is never ready", math.inf)
-        host.serving_since = time.time()
+    def _ended(self, host: Host, kind: str) -> None:
+        pid, host.pids[kind] = host.pids[kind], 0
+        if pid not in self._killed:  # from a terminal, or by its slave
+            self._note_fault(host, What.KILLED, kind)
+        self._killed.discard(pid)
+        if kind == MASTER:
+            host.silent = False
+            if host.paused:
+                self._set_paused(host, False)
         self._on_change()
 
+    async def _query_master(self, host: Host) -> None:
+        async with open_channel(self._cluster.masters[host.name]) as channel:
+            while await self._query[host.name].wait():
+                self._query[host.name].clear()
+                if not (pid := host.pids[MASTER]) or host.paused:
+                    continue
+                try:
+                    status = await calls.master_status(channel)(master_pb2.StatusRequest(), timeout=_ANSWER_SECONDS)
+                except grpc.aio.AioRpcError as e:
+                    hangs = e.code() is grpc.StatusCode.DEADLINE_EXCEEDED  # else it is starting, or has ended
+                    host.silent = hangs and pid == host.pids[MASTER] and not host.paused
+                else:
+                    host.silent, host.report = False, _report(status)
+                self._on_change()
+
     async def _read_logs(self) -> None:
+        versions: dict[str, list[tuple[int, int]]] = {}
         while True:
             for name in self.hosts:
                 run = self._cluster.folder / name / "run"
@@ -113,22 +191,34 @@ class Observer:
                 version = [
                     (found.st_size, found.st_mtime_ns) for file in files if file.exists() for found in [file.stat()]
                 ]
-                if self._versions.get(name) != version:
-                    self._versions[name] = version
+                if versions.get(name) != version:
+                    versions[name] = version
                     self._take(name, recent_log.read(run))
             await asyncio.sleep(_LOOK_SECONDS)
 
     def _take(self, name: str, entries: list[recent_log.Entry]) -> None:
-        self._logs[name] = entries
+        self.logs[name] = [event for entry in entries if (event := entry.event) is not None]
         term, leader = max(((entry.term, entry.leader) for entry in entries if entry.leader), default=(0, ""))
-        if term > self.term:
-            self.term, self.leader = term, leader
+        if term > self._term:
+            self._term, self._leader = term, leader
+            self.refresh()
         self._on_change()
 
 
-def _open_next(pid: Callable[[], int], last: int) -> int | None:
-    """Return a pidfd of the successor, or None if none has started."""
+def _report(status: master_pb2.MasterStatus) -> Report:
+    leads = status.role == master_pb2.LEADER
+    return Report(status.pid, leads, status.serving, status.term, status.last_index, status.open_streams)
+
+
+def _send(pid: int, number: signal.Signals) -> None:
+    if pid:  # 0 would mean the process group of the playground
+        with suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+def _open_next(find_pid: Callable[[], int], last: int) -> tuple[int, int] | None:
+    """Return the pid and a pidfd of the successor, or None if none has started."""
     try:
-        return os.pidfd_open(found) if (found := pid()) != last else None
+        return (pid, open_process(pid)) if (pid := find_pid()) != last else None
     except (OSError, ValueError):  # it has not written its pid yet, or has ended
         return None

@@ -1,31 +1,46 @@
 """Start the cluster of `sns play`, print the commands to try, and clean up at the end."""
 
 import asyncio
+import math
 import os
 import shlex
 import shutil
 import signal
 import socket
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import uvloop
 
-from tinysns.local.local_cluster import LocalCluster
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.play import registration
 from tinysns.play.live import LEADER_PID, Live
 from tinysns.play.users import READER, WRITER
 from tinysns.runtime.process import CannotStart
+from tinysns.runtime.settings import MasterSettings, load
 from tinysns.runtime.tasks import Tasks
 
 HOSTS = 4
 _ENDINGS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-_NEEDED_DISK_MB, _NEEDED_MEMORY_MB = 100, 400  # four hosts have 9 MB on disk at first, and 240 MB in memory
+_USUAL_PORTS = (3010, 3011)  # of a deployed router and master
+_NEEDED_DISK_MB, _MEMORY_MB_OF_A_HOST = 100, 100  # a host has 2 MB on disk at first, and 60 MB in memory
 
 
-def run(hosts: int | None, keep: Path | None, port: int | None, program: str, found_by_sns: bool) -> None:
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """The options of `sns play` for the cluster. None: as in the folder `keep`, else the default."""
+
+    hosts: int | None
+    readers: int | None
+    dialect: str
+    keep: Path | None
+
+
+def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> None:
     """Return after Ctrl-C, SIGTERM or the end of the terminal. Raises CannotStart, TimeoutError, SnsError, OSError.
 
     `port`: of the page; 0: any, None: there is no page. `program`: how the user runs `sns`.
@@ -35,8 +50,8 @@ def run(hosts: int | None, keep: Path | None, port: int | None, program: str, fo
     for number in endings:
         signal.signal(number, signal.default_int_handler)
     listener = None if port is None else listen(port)
-    with _cluster(hosts, keep) as cluster:
-        print(f"Starting {len(cluster.names)} hosts ...", flush=True)
+    with _claim(_USUAL_PORTS) as ports, _cluster(setup, ports) as cluster:
+        print(f"Starting {_hosts(cluster)} ...", flush=True)
         settings = cluster.folder / "h1/client.toml"
         link = registration.register(settings)
         if link is not None:
@@ -44,7 +59,7 @@ def run(hosts: int | None, keep: Path | None, port: int | None, program: str, fo
         cluster.start()
         sns = program if link and found_by_sns else f"{_only(settings)} {program}"
         with suppress(asyncio.CancelledError):
-            uvloop.run(_serve(cluster, listener, sns, endings))
+            uvloop.run(_serve(cluster, listener, endings, partial(_print_what_to_do, cluster, setup.dialect, sns)))
         print("\nStopping ...", flush=True)
 
 
@@ -63,12 +78,30 @@ def listen(port: int) -> socket.socket:
 
 
 @contextmanager
-def _cluster(hosts: int | None, keep: Path | None) -> Iterator[LocalCluster]:
+def _claim(ports: tuple[int, int]) -> Iterator[tuple[int, int] | None]:
+    """Provide these ports if both are free, else None. No other playground takes them, even while h1 is off."""
+    with ExitStack() as stack:
+        claimed: tuple[int, int] | None = ports
+        try:
+            stack.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0tinysns-playground-{ports[0]}")
+            for port in ports:
+                socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            stack.close()
+            claimed = None
+        yield claimed
+
+
+@contextmanager
+def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalCluster]:
     """Provide the cluster. Its folder is deleted at the end, unless the user has named one."""
+    keep = setup.keep
     folder = keep or Path(tempfile.mkdtemp(prefix="tinysns-play-"))
     try:
-        _check_room(folder)
-        cluster = LocalCluster(folder, hosts or len([*folder.glob("h*/data/cluster.json")]) or HOSTS)
+        hosts, readers = _size(setup, folder)
+        _check_room(folder, hosts + readers)
+        settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
+        cluster = LocalCluster(folder, hosts, readers=readers, first_ports=ports, settings=settings)
     except BaseException:
         if keep is None:
             shutil.rmtree(folder, ignore_errors=True)
@@ -79,7 +112,20 @@ def _cluster(hosts: int | None, keep: Path | None) -> Iterator[LocalCluster]:
         yield cluster
 
 
-def _check_room(folder: Path) -> None:
+def _size(setup: Setup, folder: Path) -> tuple[int, int]:
+    """Return the numbers of voters and readers. Raise CannotStart if the folder holds a cluster with others."""
+    if not (folder / "h1/data/cluster.json").exists():
+        return setup.hosts or HOSTS, setup.readers or 0
+    votes = [member.votes for member in load(folder / "h1/master.toml", MasterSettings).members]
+    hosts, readers = votes.count(True), votes.count(False)
+    if setup.hosts not in (None, hosts) or setup.readers not in (None, readers):
+        raise CannotStart(
+            f"{folder} holds a cluster with --hosts {hosts} --readers {readers}; use these, or another folder"
+        )
+    return hosts, readers
+
+
+def _check_room(folder: Path, hosts: int) -> None:
     """Raise CannotStart if disk space or memory is low. The servers would start and never be ready."""
     disk = next(path for path in (folder.absolute(), *folder.absolute().parents) if path.exists())
     free_mb = shutil.disk_usage(disk).free >> 20
@@ -88,17 +134,18 @@ def _check_room(folder: Path) -> None:
             f"only {free_mb} MB are free in {folder}, and {_NEEDED_DISK_MB} are needed; name another folder with --keep"
         )
     memory = dict(line.split(":") for line in Path("/proc/meminfo").read_text().splitlines())
-    free_mb = int(memory["MemAvailable"].split()[0]) >> 10
-    if free_mb < _NEEDED_MEMORY_MB:
-        raise CannotStart(
-            f"only {free_mb} MB of memory are free, and {_NEEDED_MEMORY_MB} are needed; end other programs"
-        )
+    free_mb, needed_mb = int(memory["MemAvailable"].split()[0]) >> 10, hosts * _MEMORY_MB_OF_A_HOST
+    if free_mb < needed_mb:
+        raise CannotStart(f"only {free_mb} MB of memory are free, and {needed_mb} are needed; end other programs")
 
 
 async def _serve(
-    cluster: LocalCluster, listener: socket.socket | None, sns: str, endings: list[signal.Signals]
+    cluster: LocalCluster,
+    listener: socket.socket | None,
+    endings: list[signal.Signals],
+    on_ready: Callable[[str], None],
 ) -> None:
-    """Run the playground until one of the signals in `endings` arrives."""
+    """Run the playground until one of the signals in `endings` arrives. `on_ready` gets the address of the page."""
     this, loop = asyncio.current_task(), asyncio.get_running_loop()
     assert this is not None
     for number in endings:
@@ -111,9 +158,9 @@ async def _serve(
 
     tasks = Tasks(on_crash)
     await cluster.ready()
-    async with cluster.client() as client:
+    async with cluster.client(replace(HOWEVER_SLOW, deadline_seconds=math.inf)) as client:
+        live = Live(cluster, client, tasks)
         try:
-            live = Live(cluster, client, tasks)
             await live.begin()
             address = ""
             if listener is not None:
@@ -122,19 +169,42 @@ async def _serve(
                 page = PlaygroundPage(live, listener)
                 address = page.address
                 tasks.start("page", page.serve())
-            _print_what_to_type(cluster, sns, address)
+            on_ready(address)
             await asyncio.Event().wait()
         finally:
             await tasks.stop()
+            live.observer.resume_all()
             if failures:
                 raise failures[0]
 
 
-def _print_what_to_type(cluster: LocalCluster, sns: str, page: str) -> None:
+def _hosts(cluster: LocalCluster) -> str:
+    """Return "1 host", or "5 hosts (3 voters, 2 readers)"."""
+
+    def count(names: list[str], word: str) -> str:
+        return f"{len(names)} {word}{'' if len(names) == 1 else 's'}"
+
+    parts = f" ({count(cluster.voters, 'voter')}, {count(cluster.readers, 'reader')})" if cluster.readers else ""
+    return count(cluster.names, "host") + parts
+
+
+def _print_what_to_do(cluster: LocalCluster, dialect: str, sns: str, page: str) -> None:
     kill = f"kill -9 $(cat {shlex.quote(str(cluster.folder / LEADER_PID))})"
-    watch = f"Watch and kill them on this page:\n\n  {page}\n\nOr type" if page else "Type"
+    running, them = ("is running", "it") if len(cluster.names) == 1 else ("are running", "them")
+    watch = f" Watch {them}, and make {them} fail, on this page:\n\n  {page}" if page else ""
+    moved = ""
+    if not cluster.router.endswith(f":{_USUAL_PORTS[0]}"):
+        moved = f"Port {_USUAL_PORTS[0]} or {_USUAL_PORTS[1]} is in use, so the playground has other ports. "
     text = f"""
-{len(cluster.names)} hosts are running. {watch} these in other terminals:
+{_hosts(cluster)} {running}.{watch}
+
+{moved}Connect your own programs:
+
+  Python and other languages   {cluster.router}   the router
+  course clients               {cluster.router}   dialect {dialect}
+  grpcurl -plaintext           {cluster.masters["h1"]}   the master of h1
+
+Or type these in other terminals:
 
   {sns} timeline {READER} --follow
       shows what {WRITER} posts

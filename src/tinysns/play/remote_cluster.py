@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.client.errors import Unreachable
-from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status, diary_of
+from tinysns.client.status import ClusterStatus, MasterState, SlaveState, cluster_status, diary_of
 from tinysns.domain.events import Event
 from tinysns.play.live import PageState
-from tinysns.play.observer import MASTER, ROUTER, SLAVE, Host, ShownProcess
 from tinysns.play.slow_motion import Failover, logged_failover
+from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report, overview
 
 _LOOK_SECONDS = 1.0
 
@@ -26,7 +26,7 @@ class RemoteCluster:
         self._routers, self._ca, self._on_host = routers, ca, on_host
         self._router_hosts: dict[str, str] = {}  # by address, because a router that is down does not return its host
         self._hosts: list[Host] = []
-        self._leader, self._term, self._term_of_logs = "", 0, 0
+        self._voters, self._term, self._term_of_logs = 0, 0, 0
         self._problems: Sequence[str] = ()
         self.failover: Failover | None = None
         self.changed = asyncio.Event()
@@ -35,7 +35,7 @@ class RemoteCluster:
         """The number of open pages."""
 
     def view(self, after_write: int) -> PageState:
-        return PageState(time.time(), self._leader, self._hosts, failover=self.failover, problems=self._problems)
+        return PageState(time.time(), overview(self._hosts, self._voters), self.failover, self._problems)
 
     async def watch(self) -> None:
         """Query the cluster until this is cancelled, but only while a page is open."""
@@ -46,7 +46,7 @@ class RemoteCluster:
                     await self.look()
                 except (Unreachable, OSError) as e:  # a playground deletes its CA certificate at the end
                     problem = f"cannot read {self._ca}: {e.strerror}" if isinstance(e, OSError) else str(e)
-                    self._leader, self._hosts, self._problems = "", [], [problem]
+                    self._hosts, self._problems = [], [problem]
                 changed, self.changed = self.changed, asyncio.Event()
                 changed.set()
 
@@ -54,32 +54,35 @@ class RemoteCluster:
         """Query all processes once. Raise Unreachable if no router answers."""
         status = await cluster_status(self._routers, self._ca)
         leader = status.leader
-        self._leader = leader.name if leader else ""
+        self._voters = len(status.voters) or len(status.masters)
         self._hosts, self._problems = self._hosts_of(status), status.problems()
         # Twice for each term, because some masters log it a moment later.
         if self._on_host and leader and leader.term != self._term_of_logs:
-            await self._read_logs(status.slaves)
+            await self._read_logs(status.slaves, status.readers)
             self._term_of_logs, self._term = self._term, leader.term
 
     def _hosts_of(self, status: ClusterStatus) -> list[Host]:
         hosts = {
-            master.name: Host(master.name, {MASTER: _process(MASTER, master), SLAVE: _process(SLAVE, slave)})
+            master.name: Host(
+                master.name,
+                {MASTER: master.pid, SLAVE: slave.pid},
+                votes=master.name not in status.readers,
+                silent=bool(master.unreachable),
+                report=None if master.unreachable else _report(master),
+            )
             for master, slave in zip(status.masters, status.slaves, strict=True)
         }
-        for master in status.masters:
-            if master.serving:
-                hosts[master.name].serving_since = master.started_unix_ns / 1e9  # or a moment later
         for router in status.routers:
             if router.name:
                 self._router_hosts[router.address] = router.name
             name = self._router_hosts.get(router.address, router.address)
-            hosts.setdefault(name, Host(name, {})).processes[ROUTER] = _process(ROUTER, router)
+            hosts.setdefault(name, Host(name)).pids[ROUTER] = router.pid
         return [*hosts.values()]
 
-    async def _read_logs(self, slaves: Sequence[SlaveState]) -> None:
+    async def _read_logs(self, slaves: Sequence[SlaveState], readers: Sequence[str]) -> None:
         logs = await asyncio.gather(*(_events(slave) for slave in slaves))
         events = {slave.name: log for slave, log in zip(slaves, logs, strict=True)}
-        self.failover = logged_failover(events) or self.failover
+        self.failover = logged_failover(events, readers) or self.failover
 
 
 async def _events(slave: SlaveState) -> list[Event]:
@@ -92,5 +95,5 @@ async def _events(slave: SlaveState) -> list[Event]:
         return []
 
 
-def _process(kind: str, state: MasterState | SlaveState | RouterState) -> ShownProcess:
-    return ShownProcess(kind, state.pid, state.started_unix_ns / 1e9)
+def _report(master: MasterState) -> Report:
+    return Report(master.pid, master.leads, master.serving, master.term, master.last_index, master.open_streams)

@@ -6,20 +6,18 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeVar
 
 from tinysns.client import Client, TimelinePost
-from tinysns.client.errors import Refusal, SnsError
-from tinysns.domain.writes import Unfollow
+from tinysns.client.errors import Definite, Refusal, SnsError, refusal
+from tinysns.domain.writes import Answer, Post, Unfollow
 from tinysns.runtime.tasks import Tasks
-
-T = TypeVar("T")
 
 WRITER, READER = "ann", "bob"
 _WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # has no effect, but passes through the log
 _SHOWN_POSTS = 12
 _SHOWN_CHARACTERS = 500
 _MEASURED_WRITES = 1_000
+_MAX_WAITING = 12  # posts, and as many probes. Together they fit into the window of a session
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,83 +28,121 @@ class Measured:
     at: float
     ms: float
 
+    @property
+    def answered_at(self) -> float:
+        return self.at + self.ms / 1000
 
-@dataclass(slots=True)
-class Arrived:
-    """A post that the reader has received. `ms`: since it was sent; None if another program has sent it."""
 
-    position: int
+@dataclass(slots=True, eq=False)
+class ShownPost:
+    """Times are Unix times, and 0 if unknown. `position` is 0 until the post is stored."""
+
     author: str
     text: str
-    received: float  # on the clock of the event loop
-    ms: float | None = None
+    sent_at: float = 0.0
+    received_at: float = 0.0
+    position: int = 0
 
 
 class Users:
-    """`on_change` is called when a post has arrived or a write was acknowledged."""
+    """`on_change` is called when a post has arrived or a write was acknowledged. Writes wait without a deadline."""
 
     def __init__(self, client: Client, tasks: Tasks, on_change: Callable[[], None]) -> None:
         self._client, self._tasks, self._on_change = client, tasks, on_change
         self._session = client.session()
         self._clock = asyncio.get_running_loop().time
-        self._sent: dict[int, float] = {}  # posts that have not arrived, by position
-        self._unanswered: dict[int, float] = {}
-        self._count = 0
+        self._stored = deque[ShownPost](maxlen=_MAX_WAITING)  # to find their `sent_at` when they arrive
+        self._unanswered: list[float] = []
         self.writes = deque[Measured](maxlen=_MEASURED_WRITES)
-        self.posts = deque[Arrived](maxlen=_SHOWN_POSTS)
+        self.waiting: list[ShownPost] = []
+        """The posts that are not acknowledged."""
+        self.posts = deque[ShownPost](maxlen=_SHOWN_POSTS)
+        """The posts that the reader has received."""
+        self.problems: dict[str, str] = {}
+        """Why a user cannot post or read, for example because a program has registered the name."""
 
     @property
     def waiting_since(self) -> float:
         """Unix time when the oldest unanswered write was sent; 0 if there is none."""
-        return min(self._unanswered.values(), default=0.0)
+        return min(self._unanswered, default=0.0)
+
+    @property
+    def position(self) -> int:
+        """The position of the last post that the reader has received."""
+        return self.posts[-1].position if self.posts else 0
 
     async def enter(self) -> None:
         """Log both in, and let the reader follow the writer."""
-        for user in (WRITER, READER):
-            await self._session.login(user)
-        with suppress(Refusal):  # follows already, in a folder that was kept
+        with suppress(Refusal):  # in a folder that was kept, all this has been done
+            for user in (WRITER, READER):
+                await self._session.login(user)
             await self._session.follow(READER, WRITER)
-        for post in await self._client.history(READER, newest=_SHOWN_POSTS):
-            self._show(post)
-        self._tasks.start("reader", self._read(self.posts[-1].position if self.posts else 0))
+        self._tasks.start("reader", self._read())
 
-    async def post(self, text: str) -> None:
-        """Post, and wait for the acknowledgement. Raise SnsError."""
-        began = self._clock()
-        position = await self._measure(self._session.post(WRITER, [text]))
-        self._sent[position] = began
-        self._match()
+    def post(self, text: str) -> None:
+        """Send a post without waiting for the answer. Raise Definite."""
+        if len(self.waiting) >= _MAX_WAITING:
+            raise Definite(f"{_MAX_WAITING} posts wait already; bring back a quorum first")
+        write = Post(WRITER, (text,))
+        answer = self._session.submit(write)
+        self.waiting.append(ShownPost(WRITER, _shortened(text), time.time()))
+        self._tasks.start("post", self._await_post(write, self.waiting[-1], answer))
+        self._on_change()
 
-    async def write(self) -> None:
-        """Measure a write that has no effect. Ignore it if it misses its deadline."""
-        with suppress(SnsError):
-            await self._session.room()
-            await self._measure(self._session.submit(_WITHOUT_EFFECT))
+    async def probe(self) -> None:
+        """Measure a write that has no effect."""
+        if len(self._unanswered) < _MAX_WAITING:
+            with suppress(SnsError):  # such as a full disk, which a post reports
+                await self._measure(self._session.submit(_WITHOUT_EFFECT))
 
-    async def _measure(self, write: Awaitable[T]) -> T:
-        self._count += 1
-        number, at, began = self._count, time.time(), self._clock()
-        self._unanswered[number] = at
+    async def _await_post(self, write: Post, post: ShownPost, pending: Awaitable[Answer]) -> None:
+        try:
+            answer = await self._measure(pending)
+            if error := refusal(write, answer.outcome):
+                raise error
+        except SnsError as e:
+            self.problems[WRITER] = f"{WRITER} cannot post: {e}"
+        else:
+            self.problems.pop(WRITER, None)
+            post.position = answer.position
+            self._stored.append(post)
+            self._match()
+        self.waiting.remove(post)
+        self._on_change()
+
+    async def _measure(self, write: Awaitable[Answer]) -> Answer:
+        at, began = time.time(), self._clock()
+        self._unanswered.append(at)
         try:
             answer = await write
         finally:
-            del self._unanswered[number]
+            self._unanswered.remove(at)
+        number = self.writes[-1].number + 1 if self.writes else 1
         self.writes.append(Measured(number, at, round((self._clock() - began) * 1000, 2)))
         self._on_change()
         return answer
 
-    async def _read(self, after_position: int) -> None:
-        async for post in self._client.timeline(READER, after_position):
-            self._show(post)
-            self._match()
+    async def _read(self) -> None:
+        try:
+            self._show(await self._client.history(READER, newest=_SHOWN_POSTS))
+            async for batch in self._client.timeline_batches(READER, self.position, heartbeat_ms=0):
+                self._show(batch)
+        except SnsError as e:
+            self.problems[READER] = f"{READER} cannot read: {e}"
             self._on_change()
 
-    def _show(self, post: TimelinePost) -> None:
-        text = post.text if len(post.text) <= _SHOWN_CHARACTERS else f"{post.text[:_SHOWN_CHARACTERS]} ..."
-        self.posts.append(Arrived(post.position, post.author, text, self._clock()))
+    def _show(self, posts: list[TimelinePost]) -> None:
+        for post in posts[-_SHOWN_POSTS:]:
+            self.posts.append(ShownPost(post.author, _shortened(post.text), 0.0, time.time(), post.position))
+        self._match()
+        self._on_change()
 
     def _match(self) -> None:
         """A post can arrive before it is acknowledged, and the other way round."""
+        sent_at = {post.position: post.sent_at for post in self._stored}
         for post in self.posts:
-            if (began := self._sent.pop(post.position, None)) is not None:
-                post.ms = round((post.received - began) * 1000, 1)
+            post.sent_at = sent_at.get(post.position, post.sent_at)
+
+
+def _shortened(text: str) -> str:
+    return text if len(text) <= _SHOWN_CHARACTERS else f"{text[:_SHOWN_CHARACTERS]} ..."

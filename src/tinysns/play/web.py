@@ -10,9 +10,10 @@ import hashlib
 import re
 import secrets
 import socket
-from collections.abc import AsyncIterator, Generator, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Sequence
 from contextlib import contextmanager
 from importlib import resources
+from typing import TypeVar
 
 import msgspec
 import uvicorn
@@ -25,21 +26,39 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from tinysns.client import SnsError
 from tinysns.play.live import Live
+from tinysns.play.observer import Impossible
 from tinysns.play.remote_cluster import RemoteCluster
 
+T = TypeVar("T")
+
+_SCRIPTS = ("elements.js", "hosts.js", "experiments.js", "traffic.js", "replay.js", "page.js")
 _LOCAL = ("127.0.0.1", "localhost")  # with any port: it can be another one at the near end of an SSH tunnel
 _NOTHING_SAVED = '<script type="application/json" id="saved">null</script>'
 _MAX_BODY_BYTES = 1024 * 1024
 _REST_SECONDS = 0.03  # between two views
 
 
-class _KillRequest(msgspec.Struct):
+class _Kill(msgspec.Struct):
     host: str
     kind: str
 
 
-class _PostRequest(msgspec.Struct):
+class _Switch(msgspec.Struct):
+    host: str
+    on: bool
+
+
+class _Pause(msgspec.Struct):
+    host: str
+    paused: bool
+
+
+class _Post(msgspec.Struct):
     text: str
+
+
+class _Crowd(msgspec.Struct):
+    present: bool
 
 
 class WebPage:
@@ -49,7 +68,7 @@ class WebPage:
         self._shown, self._listener = shown, listener
         token = secrets.token_urlsafe(16)
         self.address = f"http://127.0.0.1:{listener.getsockname()[1]}/{token}/"
-        self._html = resources.files(__package__).joinpath("page.html").read_text(encoding="utf-8")
+        self._html = _html()
         self._headers = {"Content-Security-Policy": _policy(self._html), "Cache-Control": "no-store"}
         routes = [
             Route("/", self._page),
@@ -88,7 +107,8 @@ class WebPage:
             while True:
                 changed = self._shown.changed
                 view = self._shown.view(last)
-                last = view.writes[-1].number if view.writes else last
+                if view.traffic and view.traffic.writes:
+                    last = view.traffic.writes[-1].number
                 yield b"data: " + msgspec.json.encode(view) + b"\n\n"
                 await changed.wait()
                 await asyncio.sleep(_REST_SECONDS)
@@ -97,27 +117,30 @@ class WebPage:
 
 
 class PlaygroundPage(WebPage):
-    """Lets visitors kill processes, and post."""
+    """Lets visitors inject faults, and post."""
 
     def __init__(self, live: Live, listener: socket.socket) -> None:
-        self._live = live
-        actions = [Route("/kill", self._kill, methods=["POST"]), Route("/post", self._post, methods=["POST"])]
+        actions = [
+            _action("/kill", _Kill, lambda order: live.observer.kill(order.host, order.kind)),
+            _action("/switch", _Switch, lambda order: live.observer.switch(order.host, order.on)),
+            _action("/pause", _Pause, lambda order: live.observer.pause(order.host, order.paused)),
+            _action("/post", _Post, lambda order: live.users.post(order.text)),
+            _action("/crowd", _Crowd, lambda order: live.set_crowd(order.present)),
+        ]
         super().__init__(live, listener, actions)
 
-    async def _kill(self, request: Request) -> Response:
-        wanted = msgspec.json.decode(await request.body(), type=_KillRequest)
-        try:
-            self._live.kill(wanted.host, wanted.kind)
-        except (KeyError, ProcessLookupError):
-            return PlainTextResponse(f"no {wanted.kind} runs on {wanted.host}", 409)
-        return Response(status_code=204)
 
-    async def _post(self, request: Request) -> Response:
+def _action(path: str, kind: type[T], act: Callable[[T], None]) -> Route:
+    """No action waits for the cluster: a browser has only six connections, and needs one to end an outage."""
+
+    async def handle(request: Request) -> Response:
         try:
-            await self._live.post(msgspec.json.decode(await request.body(), type=_PostRequest).text)
-        except SnsError as e:
+            act(msgspec.json.decode(await request.body(), type=kind))
+        except (Impossible, SnsError) as e:
             return PlainTextResponse(str(e), 409)
         return Response(status_code=204)
+
+    return Route(path, handle, methods=["POST"])
 
 
 class _OriginCheck:
@@ -159,6 +182,16 @@ async def _malformed(request: Request, error: Exception) -> Response:
 
 async def _unexpected(request: Request, error: Exception) -> Response:
     return PlainTextResponse(f"unexpected error, please report it: {error!r}", 500)
+
+
+def _html() -> str:
+    """Return the page with its style and scripts inside, so that a saved replay is one file."""
+
+    def read(*names: str) -> str:
+        return "\n".join(resources.files(__package__).joinpath(name).read_text(encoding="utf-8") for name in names)
+
+    html = read("page.html").replace("<style></style>", f"<style>\n{read('page.css')}</style>")
+    return html.replace("<script></script>", f"<script>\n{read(*_SCRIPTS)}</script>")
 
 
 def _policy(html: str) -> str:

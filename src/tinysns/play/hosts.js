@@ -1,0 +1,73 @@
+// The present: the status line, and a card for each host.
+
+const cards = new Map();
+
+function showStatus({cluster, traffic}) {
+  const {running, voters, quorum, leader} = cluster;
+  const posts = traffic?.waiting.length;
+  const waiting = posts ? `, ${count(posts, "post")} ${posts === 1 ? "waits" : "wait"}` : "";
+  const spare = running - quorum;
+  let role = "leader", state = `${leader} leads`;
+  if (spare < 0) [role, state] = ["off", `no quorum${waiting}`];
+  else if (!leader) [role, state] = ["searching", `electing a leader${waiting}`];
+  const outlook = spare < 0 ? `${-spare} more must return` : spare ? `${spare} may fail` : "no more may fail";
+  const members = cluster.hosts.every(host => host.votes) ? "host" : "voting host";
+  $("status").dataset.role = role;
+  setText($("headline"), cluster.hosts.length ? `${running} of ${voters}: ${state}` : "No answer");
+  setText($("detail"), cluster.hosts.length ? `A write needs ${quorum} of ${count(voters, members)}, so ${outlook}.` : "");
+}
+
+function showHosts({cluster, traffic}) {
+  for (const [name, card] of cards) {
+    if (cluster.hosts.some(host => host.name === name)) continue;
+    card.remove();
+    cards.delete(name);
+  }
+  for (const host of cluster.hosts) {
+    if (!cards.has(host.name)) cards.set(host.name, addCard(host.name, traffic));
+    showCard(cards.get(host.name), host, cluster.roles[host.name], traffic);
+  }
+  $("about-readers").hidden = cluster.hosts.every(host => host.votes);
+}
+
+function addCard(name, canChange) {
+  const card = $("card").content.firstElementChild.cloneNode(true);
+  card.dataset.host = card.querySelector("h2").textContent = name;
+  if (canChange) card.querySelector(".switch").ariaLabel = `Power of ${name}`;
+  else card.querySelector(".switch").remove();
+  return $("hosts").appendChild(card);
+}
+
+// `role` is undefined for a host that has only a router.
+function showCard(card, host, role, canChange) {
+  card.dataset.role = role ?? "";
+  setText(card.querySelector(".role"), ROLES[role]?.[0] ?? "");
+  const {term, position, timelines} = host.report ?? {};
+  const figures = [term, position, ["off", "killed", "paused", "starting"].includes(role) ? undefined : timelines];
+  card.querySelector("dl").hidden = !role;
+  card.querySelectorAll("dd").forEach((cell, n) => setText(cell, figures[n] === undefined ? "–" : number(figures[n])));
+  for (const [kind, pid] of Object.entries(host.pids)) {
+    const row = card.querySelector(`.${kind}`) ?? card.appendChild(processRow(host.name, kind, canChange));
+    row.classList.toggle("down", !pid);
+    setText(row.querySelector("small"), !pid ? "" : host.paused && kind !== "router" ? "paused" : `pid ${pid}`);
+    if (canChange) setAction(row.querySelector(".kill"), pid && (() => send("kill", {host: host.name, kind})));
+  }
+  if (!canChange) return;
+  const power = card.querySelector(".switch"), pause = card.querySelector(".pause");
+  power.setAttribute("aria-checked", host.on);
+  power.title = host.on ? "Switch off" : "Switch on";
+  setAction(power, () => send("switch", {host: host.name, on: !host.on}));
+  setText(pause, host.paused ? "resume" : "pause");
+  pause.ariaLabel = `${pause.textContent} the master of ${host.name}`;
+  setAction(pause, host.pids.master && (() => send("pause", {host: host.name, paused: !host.paused})));
+}
+
+function processRow(host, kind, canChange) {
+  const row = make("div", "", {className: `process ${kind}`});
+  row.append(make("span", kind), make("small"));
+  if (canChange && kind === "master") {
+    row.append(make("button", "", {className: "pause", title: "The slave pauses with it, or it would kill the silent master"}));
+  }
+  if (canChange) row.append(make("button", "kill", {className: "kill", ariaLabel: `kill the ${kind} of ${host}`}));
+  return row;
+}
