@@ -95,11 +95,17 @@ class Local(BenchCluster):
     """A cluster on this machine. It keeps its data and addresses when it is stopped. `master`: the file to run."""
 
     def __init__(
-        self, checkout: Checkout, folder: Path, hosts: int = 4, master: str = freezable_master.__file__
+        self,
+        checkout: Checkout,
+        folder: Path,
+        hosts: int = 4,
+        master: str = freezable_master.__file__,
+        readers: int = 0,
     ) -> None:
         self.local = LocalCluster(
             folder,
             hosts,
+            readers=readers,
             settings={"slave": {"silence_seconds": _SILENCE_SECONDS}},
             run_master=(master,),
             python=checkout.python,

@@ -24,11 +24,11 @@ _REBUILD_SECONDS = 900.0
 class CrowdCluster(Local):
     """`backup`: the data of a new cluster; None: no data. A cluster that was restored in `folder` keeps its data."""
 
-    def __init__(self, checkout: Checkout, folder: Path, hosts: int, backup: Path | None) -> None:
+    def __init__(self, checkout: Checkout, folder: Path, hosts: int, backup: Path | None, readers: int = 0) -> None:
         restored = folder / "restored"
         if not restored.exists():
             shutil.rmtree(folder, ignore_errors=True)
-        super().__init__(checkout, folder, hosts, roomy_master.__file__)
+        super().__init__(checkout, folder, hosts, roomy_master.__file__, readers)
         self._python = checkout.python
         self.clear_logs()
         if backup and not restored.exists():

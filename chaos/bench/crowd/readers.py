@@ -112,13 +112,16 @@ class LibraryCrowd(Crowd):
     """Each reader is a `Client` with TLS and the default timeouts."""
 
     _AT_ONCE = 4  # connecting blocks the event loop, which other readers would take for silence of their master
+    _LIMITS = Limits(connect_seconds=60.0)
 
     def __init__(self, routers: Sequence[str], ca: Path) -> None:
         super().__init__()
         self._routers, self._ca = routers, ca
+        self._clients: list[Client] = []
 
     async def _read(self, reader: int, cursor: int) -> None:
-        async with Client(self._routers, ca=self._ca, limits=Limits(connect_seconds=60.0)) as client:
+        async with Client(self._routers, ca=self._ca, limits=self._LIMITS) as client:
+            self._clients.append(client)
             async for post in client.timeline(fan(reader), cursor):
                 self._receive(reader, post.text)
 

@@ -1,0 +1,1 @@
+"""`make bench-scale`: measures how reads grow with readers, and what readers cost the leader."""

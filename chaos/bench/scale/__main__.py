@@ -1,0 +1,72 @@
+"""Runs the measurements, prints their tables, and writes build/bench/scale.json and scale.svg."""
+
+import json
+import re
+import resource
+import shutil
+import time
+from collections import defaultdict
+from dataclasses import asdict, replace
+from pathlib import Path
+
+import click
+
+from chaos.bench import checkout, scratch
+from chaos.bench.crowd import graph
+from chaos.bench.crowd.table import Sizes
+from chaos.bench.scale import measures
+from chaos.bench.scale.measures import QUICK, Plan
+from chaos.bench.scale.quotas import find_quotas
+from chaos.bench.scale.results import Results, Served, draw, markdown
+from chaos.command import output_option, run_cli
+
+_PAGE = checkout.ROOT / "docs/scaling.md"
+_MEASURED = re.compile(r"(?s)(?<=<!-- measured -->\n).*(?=<!-- end -->)")
+
+
+@click.command(context_settings={"help_option_names": ["-h", "--help"]})
+@click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
+@click.option(
+    "--cores",
+    type=click.FloatRange(0.05, 1),
+    default=Plan().cores,
+    show_default=True,
+    help="Limit each master to so many cores.",
+)
+@click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
+@click.option("--publish", is_flag=True, help="Also write the tables and the chart into docs/scaling.md.")
+@output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
+def bench(quick: bool, cores: float, no_cgroups: bool, publish: bool, output: Path) -> None:
+    """Measure what 1, 2 and 4 readers serve, and what 8 readers cost the leader, on 127.0.0.1.
+
+    Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
+    with the CPU controller that you own. Otherwise, the rates are computed from CPU times.
+
+    Exit status: 4 the run could not start or finish. A missed target is no failure.
+    """
+    plan, folder, began = replace(QUICK if quick else Plan(), cores=cores), output.resolve() / "scale", time.monotonic()
+    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
+    quotas = None if no_cgroups else find_quotas()
+    sizes = Sizes(readers=plan.clients, many_readers=0, course_readers=0)
+    backup = graph.cached(checkout.ours(), output.resolve() / "graphs", plan.users, sizes)
+    scratch.start_empty(folder)
+    served, post_cpu_ms = defaultdict[str, dict[int, Served]](dict), {}
+    for load, readers, found in measures.reads(plan, folder / "reads", backup, quotas):
+        served[load][readers] = found
+        click.echo(f"{time.monotonic() - began:4.0f} s  readers: {readers}, {load}/s: {found.per_second:,.0f}")
+    for readers in (0, plan.many_readers):
+        ms = post_cpu_ms[readers] = measures.post_cpu_ms(plan, folder / f"posts-{readers}", readers)
+        click.echo(f"{time.monotonic() - began:4.0f} s  readers: {readers}, leader's ms for a post: {ms['leader']:.2f}")
+    shutil.rmtree(folder)
+    results = Results(plan.cores, quotas is not None, plan.clients, dict(served), post_cpu_ms)
+    (output / "scale.json").write_text(json.dumps(asdict(results), indent=1))
+    draw(results, output / "scale.svg")
+    click.echo(f"\n{markdown(results)}\n\nwritten: {output / 'scale.json'}, {output / 'scale.svg'}")
+    if publish:
+        shutil.copyfile(output / "scale.svg", _PAGE.with_suffix(".svg"))
+        _PAGE.write_text(_MEASURED.sub(f"\n{markdown(results)}\n\n", _PAGE.read_text()))
+
+
+if __name__ == "__main__":
+    run_cli("bench-scale", bench)
