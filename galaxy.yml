@@ -14,6 +14,7 @@ build_ignore:
   - "*.toml"
   - "*.lock"
   - Makefile
+  - setup.py
   - backups
   - build
   - chaos

@@ -1,17 +1,4 @@
-"""Gives each inventory its own folder for its certificate authority (CA). It runs on the control machine.
-
-    ca_folder: {state: found, folder: ..., root: ..., inventory_files: [...], sources: [...], trusted: [...]}
-
-`folder` is the setting pki_folder, and `root` is pki/ in the checkout. `trusted` has one line of each CA certificate
-that the hosts trust. The result has the chosen folder in `path`. The states are:
-
-    found       change nothing
-    claimed     record that this inventory uses the folder
-    exclusive   also give other inventories that use the folder a copy, because this one will replace the CA
-    absent      remove the record, and the folder unless others may use it; the result has `kept`
-
-The file `inventories` in a folder lists its users. A CA without that file has unknown users, and is never deleted.
-"""
+"""The action `ca_folder`. ../modules/ca_folder.py describes it."""
 
 import itertools
 import os

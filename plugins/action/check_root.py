@@ -1,14 +1,11 @@
-"""Checks that modules can run as root on a host, and names the remedy if they cannot. It changes nothing.
-
-    check_root: {}
-
-Use it with `become`, before the first task that needs root.
-"""
+"""The action `check_root`. ../modules/check_root.py describes it."""
 
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
+
+REMEDY = "check sudo there, and add -K if it needs a password. If you log in as root, set `ansible_user: root`."
 
 
 class ActionModule(ActionBase):
@@ -21,7 +18,7 @@ class ActionModule(ActionBase):
         if pipelining and not self._problem(with_terminal=True):
             message = "sudo needs a terminal (requiretty): set `ansible_pipelining: false` in the inventory."
         else:
-            message = f"cannot become root ({problem}): check sudo there, and add -K if it needs a password."
+            message = f"cannot become root ({problem}): {REMEDY}"
         return result | {"failed": True, "msg": message}
 
     def _problem(self, *, with_terminal: bool) -> str:

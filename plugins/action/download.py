@@ -1,10 +1,4 @@
-"""Copies a file from a host to this machine, where only its owner can read it.
-
-    download: {src: ..., dest: ...}
-
-The file appears under its name only when it is on disk and its checksum is right. `ansible.builtin.fetch` fails on
-hosts that print text at login, and with `become` it holds the whole file in memory.
-"""
+"""The action `download`. ../modules/download.py describes it."""
 
 import base64
 import hashlib

@@ -1,14 +1,4 @@
-"""Locks a host until this ansible-playbook ends.
-
-    hold_lock: {path: ..., who: ...}
-
-A process on the host holds the lock, in its own SSH connection. The connection ends with the playbook, even if the
-playbook is killed, and ends the process. You may have to remove the lock only if this machine loses its power or its
-network.
-
-If it cannot take the lock, the task succeeds and returns the reason in `refused`. If it failed, the play would
-continue on the other hosts.
-"""
+"""The action `hold_lock`. ../modules/hold_lock.py describes it."""
 
 import contextlib
 import os
@@ -23,6 +13,8 @@ from typing import Any
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
+from .check_root import REMEDY
+
 _TAKE_SECONDS = 60
 _POLL_SECONDS = 0.1
 _BUSY = 75  # the exit status of the holder if another process has the lock
@@ -30,8 +22,6 @@ _MARK = "<tinysns-lock>"  # separates our output from that of login scripts
 
 
 class ActionModule(ActionBase):
-    """`path` is the lock file, in a folder of root. `who` names this playbook in the message to others."""
-
     _VALID_ARGS = frozenset(("path", "who"))
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -42,7 +32,7 @@ class ActionModule(ActionBase):
         except AnsibleConnectionFailure:
             raise
         except AnsibleError as error:
-            refused = f"{host}: cannot become root ({error}): check sudo there, and add -K if it needs a password."
+            refused = f"{host}: cannot become root ({error}): {REMEDY}"
         return result | ({"refused": refused} if refused else {})
 
     def _take(self, host: str, path: str) -> str:

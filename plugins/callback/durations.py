@@ -1,8 +1,4 @@
-"""Shows at the end of a playbook which tasks took longest, for `make deploy-profile`.
-
-It also divides the total by NOTHING_MS, the duration of a task that does nothing on the same hosts. This number depends
-less on the speed of the machine.
-"""
+"""The callback `durations`."""
 
 import os
 import time
@@ -10,6 +6,15 @@ from collections import defaultdict
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
+
+DOCUMENTATION = """
+name: durations
+type: aggregate
+short_description: Show at the end of a playbook which tasks took longest
+description:
+  - C(make deploy-profile) uses it. Ansible's own C(profile_tasks) is in a collection that would have to be downloaded.
+  - It also divides the total by E(NOTHING_MS), the duration of a task that does nothing on the same hosts.
+"""
 
 _SHOWN = 20
 

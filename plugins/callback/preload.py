@@ -1,8 +1,4 @@
-"""Makes playbooks faster. Ansible finds this plugin by itself, and playbooks work the same without it.
-
-Ansible forks a worker for each task and host. Each worker would load the same plugins again. Its garbage collector
-would also write to all objects of the parent, so that the kernel must copy their memory.
-"""
+"""The callback `preload`."""
 
 import gc
 from typing import Any
@@ -10,7 +6,16 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 from ansible.plugins.loader import filter_loader, lookup_loader, test_loader
 
-_LOOKUPS = ("env", "ansible.builtin.file", "ansible.builtin.template")
+DOCUMENTATION = """
+name: preload
+type: aggregate
+short_description: Make playbooks faster; they work the same without it
+description:
+  - Ansible forks a worker for each task and host, and each worker would load the same plugins again.
+  - Its garbage collector would also write to all objects of the parent, so that the kernel must copy their memory.
+"""
+
+_LOOKUPS = ("env", "ansible.builtin.file", "ansible.builtin.template", "tinysns.cluster.differing")
 _FILTERS = ("bool", "default", "first", "from_json", "join", "length", "map", "selectattr", "unique")  # the most used
 
 
@@ -18,6 +23,7 @@ class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
     CALLBACK_NAME = "tinysns.cluster.preload"
+    CALLBACK_NEEDS_ENABLED = True
 
     def v2_playbook_on_start(self, playbook: Any) -> None:
         for name in _LOOKUPS:

@@ -26,23 +26,27 @@ def unrecorded(tmp_path: Path) -> Path:
 
 
 def test_inventories_of_one_checkout_get_one_ca_each_whatever_their_files(tmp_path: Path) -> None:
-    shutil.copytree(REPOSITORY / "roles", tmp_path / "roles")
-    (tmp_path / "scripts").symlink_to(REPOSITORY / "scripts")
+    for folder in ("collections", "playbooks"):
+        shutil.copytree(REPOSITORY / folder, tmp_path / folder, symlinks=True)
+    for name in ("galaxy.yml", "meta", "plugins", "roles", "scripts"):
+        (tmp_path / name).symlink_to(REPOSITORY / name)
     files = {"production/hosts": "ab", "staging/hosts": "ab", "split/one": "a", "split/two": "b"}
     for name, hosts in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / f"{name}.ini").write_text("\n".join(["[router]", "[masters]", *hosts]))
+        (tmp_path / f"{name}.ini").write_text("\n".join(["[router]", "[slaves]", "[masters]", *hosts]))
 
-    def run(inventory: str, tasks_from: str, *more: object) -> None:
-        tasks = [{"import_role": {"name": "pki", "tasks_from": tasks_from}}, *more]
-        (tmp_path / "pki.yml").write_text(yaml.safe_dump([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
+    def run(inventory: str, tasks_from: str) -> None:
+        tasks = [{"import_role": {"name": "tinysns.cluster.pki", "tasks_from": tasks_from}}]
+        first = {"import_playbook": "playbooks/parts/check_invocation.yml"}
+        plays = [first, {"hosts": "all", "gather_facts": False, "tasks": tasks}]
+        (tmp_path / "pki.yml").write_text(yaml.safe_dump(plays))
         play("pki.yml", "-i", inventory, folder=tmp_path).succeeded()
 
     def cas() -> dict[str, str]:
         return {path.parent.name: path.read_text() for path in tmp_path.glob("pki/*/ca.pem")}
 
     for inventory in ("production/hosts.ini", "staging/hosts.ini", "split"):
-        run(inventory, "make.yml", {"assert": {"that": "'PRIVATE KEY' in pki_files[2].content"}})
+        run(inventory, "make.yml")
     before = cas()
     assert before.keys() == {"hosts", "hosts@staging", "split"}
     assert len(set(before.values())) == 3

@@ -3,7 +3,9 @@
 The processes are real, and record their files as the service does. Only the answers of systemd are given.
 """
 
+import hashlib
 import importlib.util
+import json
 import os
 import subprocess
 import sys
@@ -56,8 +58,8 @@ class Host:
         else:
             (self.folder / "sns/master.lock").write_text(f"{process.pid}\n")
 
-    def ask(self, action: str = "compare") -> list[str]:
-        self._program.main(action, "tinysns-slave")
+    def ask(self, action: str = "compare", planned: dict[str, str] | None = None) -> list[str]:
+        self._program.main(action, "tinysns-slave", json.dumps(planned or {}))
         return self._output().splitlines()
 
 
@@ -102,3 +104,12 @@ def test_only_a_starting_master_may_lack_its_record(host: Host) -> None:
     for name in ("slave", "master"):
         host.start(name, SILENT)
     assert host.ask() == [f"outdated: the slave has not recorded its files in {host.folder}/sns"]
+
+
+def test_a_dry_run_compares_with_the_files_that_a_deploy_would_install(host: Host) -> None:
+    host.start("slave")
+    loaded = hashlib.sha256(host.settings.read_bytes()).hexdigest()
+    assert host.ask(planned={"release": "/opt/two"}) == ["outdated: the slave runs /opt/one, not /opt/two"]
+    assert host.ask(planned={str(host.settings): "new"}) == [f"outdated: the slave has loaded another {host.settings}"]
+    host.settings.write_text("an edit that the deploy would undo")
+    assert host.ask(planned={str(host.settings): loaded}) == []

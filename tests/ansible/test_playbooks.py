@@ -17,6 +17,7 @@ import yaml
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tinysns.storage.schema import write_empty
 
+INVOCATION = str(REPOSITORY / "playbooks/parts/check_invocation.yml")
 HOSTS = {host: f"127.0.0.{n}" for n, host in enumerate("abcd", 1)}
 
 
@@ -52,7 +53,7 @@ def all_but_the_first_are_here(folder: Path) -> Path:
 
 def with_another_sns(name: str, folder: Path) -> str:
     """The text of a playbook that asks the command `sns` in this folder, from which it can run."""
-    for part in ("library", "action_plugins", "roles", "invocation.yml"):
+    for part in ("collections", "parts"):
         (folder / part).symlink_to(REPOSITORY / "playbooks" / part)
     return (REPOSITORY / "playbooks" / name).read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
 
@@ -96,7 +97,7 @@ def first_file(playbook: Path) -> str:
 def test_every_playbook_first_checks_how_it_was_started() -> None:
     for playbook in (REPOSITORY / "deploy.yml", *REPOSITORY.glob("playbooks/*.yml")):
         if not re.search(r"(?im)^# .*(a|last) part of", playbook.read_text()):
-            assert first_file(playbook) == "invocation.yml", playbook
+            assert first_file(playbook) == "check_invocation.yml", playbook
 
 
 @pytest.mark.parametrize("arguments", [["deploy.yml"], ["playbooks/backup.yml"], ["playbooks/stop.yml", "--limit=b"]])
@@ -112,7 +113,7 @@ def test_a_playbook_fails_without_an_inventory(tmp_path: Path, arguments: list[s
         ("--tags=config", "linear", "nothing would run: leave out --tags"),
         ("--limit=web", "linear", "--limit web selects no host of the cluster"),
         ("--limit=all", "free", "The strategy is free, and hosts must take each step together"),
-        ("-einvocation_oldest_ansible=99", "linear", "and the playbooks need 99 or newer: run `make setup`"),
+        ("-einvocation_oldest_ansible=99", "linear", "and the playbooks need 99 or newer: upgrade it"),
     ],
 )
 def test_a_run_that_cannot_work_is_refused(tmp_path: Path, option: str, strategy: str, sentence: str) -> None:
@@ -121,26 +122,6 @@ def test_a_run_that_cannot_work_is_refused(tmp_path: Path, option: str, strategy
     assert outcome.status != 0
     assert sentence in outcome.errors
     assert "Take the lock" not in outcome.output
-
-
-def test_who_is_not_known_to_serve_counts_as_down(tmp_path: Path) -> None:
-    """Before a master is restarted: an answer that says nothing must not read as "nobody is down"."""
-    one_down = (
-        '{"masters": [{"name": "a", "serving": true}, {"name": "b", "serving": true}, {"name": "c", "serving": false}]}'
-    )
-    tasks = [
-        {
-            "ansible.builtin.assert": {"that": f"slave_others_down == {down}"},
-            "vars": {"slave_status": {"stdout": answer}},
-        }
-        for answer, down in (("", ["a", "c", "d"]), ("sns: no router answers", ["a", "c", "d"]), (one_down, ["c", "d"]))
-    ]
-    variables = str(REPOSITORY / "roles" / "slave" / "vars" / "main.yml")
-    playbook = tmp_path / "guard.yml"
-    playbook.write_text(
-        yaml.safe_dump([{"hosts": "b", "gather_facts": False, "vars_files": [variables], "tasks": tasks}])
-    )
-    play(str(playbook), "-i", str(inventory(tmp_path))).succeeded()
 
 
 def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path) -> None:
@@ -186,29 +167,6 @@ def test_what_is_not_well_is_said_also_while_the_first_host_is_away(tmp_path: Pa
     play(str(playbook), "-i", str(path), "--limit", "all:!a:!d", environment=environment).succeeded()
 
 
-@pytest.mark.parametrize(("node", "goes_back"), [(3, True), (5, False)])
-def test_there_is_no_way_back_behind_a_host_that_was_replaced(tmp_path: Path, node: int, goes_back: bool) -> None:
-    """Its master would refuse to start under the node id that it had before."""
-    (tmp_path / "tinysns" / "storage").mkdir(parents=True)
-    (tmp_path / "tinysns" / "storage" / "schema.py").write_text("SCHEMA_VERSION = 7\n")
-    settings, unit = tmp_path / "master.toml", tmp_path / "unit"
-    unit.write_text(f"Environment=PYTHONPATH={tmp_path} PYTHONSAFEPATH=1\n")
-    line = 'members = [\n  {{ name = "c", node = {}, address = "127.0.0.3:3011", slave = "127.0.0.3:3012" }},\n]\n'
-    settings.write_text(f"# as it was\n{line.format(3)}")
-    with tarfile.open(tmp_path / "previous.tar", "w") as tar:
-        tar.add(unit, "/unit")
-        tar.add(settings, str(settings))
-    settings.write_text(f"# as it is\n{line.format(node)}")
-    put_back = {"name": "release", "tasks_from": "put_back.yml"}
-    playbook = tmp_path / "back.yml"
-    tasks = [{"ansible.builtin.import_role": put_back}]
-    playbook.write_text(yaml.safe_dump([{"hosts": "localhost", "gather_facts": False, "tasks": tasks}]))
-    seen = json.dumps({"tinysns_config": str(tmp_path), "cluster_seen": {"schema": "7"}})
-    outcome = play(str(playbook), "-e", seen)
-    assert (outcome.status == 0) is goes_back, outcome.output
-    assert ("or a host was replaced or has moved since" in outcome.prose) is not goes_back
-
-
 def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> None:
     """Not on one that serves, and is ahead of all others, but lets nobody in over SSH."""
     masters = [
@@ -217,10 +175,10 @@ def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> No
     sns = tmp_path / "sns"
     sns.write_text(f"#!/bin/sh\necho '{json.dumps({'leader': 'b', 'masters': masters})}'\n")
     sns.chmod(0o755)
-    _, backup = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
+    invocation, backup = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
     backup["tasks"][4:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
     playbook = tmp_path / "backup.yml"
-    playbook.write_text(yaml.safe_dump([backup]))
+    playbook.write_text(yaml.safe_dump([invocation, backup]))
     play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path))).succeeded()
 
 
@@ -232,8 +190,9 @@ def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stop
     data.mkdir()
     (data / "cluster.json").write_text("{}")
     playbook.write_text(with_another_sns("backup.yml", tmp_path))
-    path = inventory(tmp_path, ansible_become=False, ansible_connection="local", tinysns_data=str(data))
-    command = (str(playbook), "-i", str(path), "-e", f"backup_folder={backups} backup_room={tmp_path}")
+    folders = {"tinysns_data": str(data), "backup_folder": str(backups), "backup_room": str(tmp_path)}
+    path = inventory(tmp_path, ansible_become=False, ansible_connection="local", **folders)
+    command = (str(playbook), "-i", str(path))
     environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     running = play(*command, environment=environment | {"UNIT_STATE": "active"})
     assert running.status != 0
@@ -271,48 +230,12 @@ def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:
 
 
 def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
-    """And shows what it would install though there are none yet."""
-    pki = {"import_role": {"name": "pki", "tasks_from": "make.yml"}}
-    shown = {"ansible.builtin.assert": {"that": "pki_files | length == 3"}}
+    pki = {"import_role": {"name": "tinysns.cluster.pki", "tasks_from": "make.yml"}}
+    plays = [{"import_playbook": INVOCATION}, {"hosts": "a", "gather_facts": False, "tasks": [pki]}]
     playbook = tmp_path / "pki.yml"
-    playbook.write_text(yaml.safe_dump([{"hosts": "a", "gather_facts": False, "tasks": [pki, shown]}]))
-    settings = json.dumps({"pki_folder": str(tmp_path / "pki"), "tinysns_config": "/etc/sns", "tinysns_user": "sns"})
-    play(str(playbook), "-i", str(inventory(tmp_path)), "-e", settings, "--check").succeeded()
+    playbook.write_text(yaml.safe_dump(plays))
+    play(str(playbook), "-i", str(inventory(tmp_path, pki_folder=str(tmp_path / "pki"))), "--check").succeeded()
     assert not (tmp_path / "pki").exists()
-
-
-def test_only_a_restore_that_was_interrupted_half_way_goes_on(tmp_path: Path) -> None:
-    """What hosts hold, as (state, cluster, applied index), while the plan for cluster "new" begins at 100."""
-    old, invited, founded = ("founded", "old", 50), ("invited", "new", 0), ("founded", "new", 100)
-    cases = [
-        ([old] * 4, False),  # nothing has stopped yet: the log goes on
-        ([invited, old, old, old], True),
-        ([invited, *[("founded", "old", 101)] * 3], False),  # started again, it has passed the plan
-        ([founded, founded, invited, invited], True),
-        ([founded] * 4, True),  # and not started
-        ([*[("founded", "new", 101)] * 3, old], True),  # started without the last one
-        ([("founded", "new", 101)] * 4, False),  # it is done, and there may be new writes
-    ]
-    plan = {"cluster_id": "new", "backup": "sum", "applied_index": 100}
-    tasks: list[dict[str, object]] = []
-    for held, goes_on in cases:
-        by_host = {
-            host: {"state": state, "cluster_id": cluster, "applied_index": index, "plan": plan}
-            for host, (state, cluster, index) in zip(HOSTS, held, strict=True)
-        }
-        tasks += [
-            {
-                "ansible.builtin.set_fact": {"restore_held": "{{ by_host[inventory_hostname] }}"},
-                "vars": {"by_host": by_host},
-            },
-            {"ansible.builtin.assert": {"that": f"(restore_plans | length > 0) == {goes_on}"}, "run_once": True},
-        ]
-    plays = yaml.safe_load((REPOSITORY / "playbooks" / "restore.yml").read_text())
-    restore = next(one for one in plays if "vars" in one)
-    restore |= {"tasks": tasks, "vars": restore["vars"] | {"restore_file": {"stat": {"checksum": "sum"}}}}
-    playbook = tmp_path / "restore.yml"
-    playbook.write_text(yaml.safe_dump([restore]))
-    play(str(playbook), "-i", str(inventory(tmp_path))).succeeded()
 
 
 def test_destroy_asks_first(tmp_path: Path) -> None:

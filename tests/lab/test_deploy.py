@@ -5,6 +5,7 @@ Everything that the usual lab's service holds is lost by the first of these test
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,8 +16,10 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.ansible import collection
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.lab.conftest import Deployed
+from tests.lab.release_file import release_file
 from tests.lab.service import FEW, HOSTS, LAB, Inside, Service, run, ssh_to
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -71,8 +74,25 @@ def test_a_firewall_between_the_hosts_is_found_before_anything_is_changed(walled
 
 
 @pytest.fixture(scope="module")
-def deployed() -> None:
-    deploy().succeeded()
+def deployed(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """From an empty folder, with the installed collection and a release file, and without cargo and ansible.cfg."""
+    folder, tools = tmp_path_factory.mktemp("project"), tmp_path_factory.mktemp("tools")
+    collection.install(collection.build(tools), folder / "collections")
+    for name in ("ssh", "sftp", "scp", "id", "uname", "sh", "sleep", "mkdir", "chmod", "rm"):
+        (tools / name).symlink_to(shutil.which(name) or name)
+    inventory = usual_inventory()
+    inventory["all"]["vars"] |= {"release_file": release_file(folder / "release.zip").name, "ansible_pipelining": True}
+    (folder / "hosts.yml").write_text(yaml.safe_dump(inventory))
+    (folder / "site.yml").write_text("- name: Deploy Tiny SNS\n  import_playbook: tinysns.cluster.deploy\n")
+    environment = collection.ENVIRONMENT | {"PATH": str(tools), "ANSIBLE_TIMEOUT": "60"}
+    play("site.yml", "-i", "hosts.yml", folder=folder, environment=environment).succeeded()
+
+
+def test_the_collection_deploys_a_service_that_a_checkout_leaves_unchanged(deployed: None) -> None:
+    on_host("h2", "sns login ann && sns post ann hello")
+    assert deploy().succeeded().changed == {}
+    facts = json.loads(on_host("h1", "/etc/ansible/facts.d/tinysns.fact"))
+    assert facts["units"] == ["tinysns-router", "tinysns-slave"]
 
 
 def test_a_firewall_is_also_found_in_an_existing_cluster(deployed: None, walled: str) -> None:
@@ -198,10 +218,11 @@ def unit_as_deployed(deployed: None) -> str:
     return was
 
 
-def test_a_dry_run_reports_the_edit_and_changes_nothing(unit_as_deployed: str) -> None:
+def test_a_dry_run_reports_the_edit_and_the_restart_and_changes_nothing(unit_as_deployed: str) -> None:
     before = main_pids("tinysns-slave")
     outcome = deploy("--check", "--diff").succeeded()
-    assert outcome.changed == {"h3": 1}  # the file; of restarts it does not speak
+    assert outcome.changed == {"h3": 1, "h2": 1}  # the file, and the restart
+    assert "restarts slave on h2 PLAY RECAP" in outcome.prose
     assert "-WatchdogSec=50" in outcome.output
     assert on_host("h3", f"cat {UNIT}") != unit_as_deployed
     assert main_pids("tinysns-slave") == before
@@ -255,3 +276,16 @@ def test_a_deploy_fails_if_a_process_runs_another_release(deployed: None) -> Non
     on_host("h1", f"sudo rm -r {folder} /opt/pinned && {restart}")
     assert outcome.status != 0
     assert f"h1: the router runs /opt/pinned, not {RELEASES}/" in outcome.errors
+
+
+def test_the_router_moves_to_another_host_and_back_under_load(deployed: None, tmp_path: Path) -> None:
+    path, inventory = tmp_path / "router.yml", usual_inventory()
+    inventory["all"]["children"]["router"]["hosts"] = {"h2": {}}
+    path.write_text(yaml.safe_dump(inventory))
+    with Inside() as inside, Service(inside).load(posts_per_second=FEW):
+        for router, arguments in {"h2": ("-i", str(path)), "h1": ()}.items():
+            deploy(*arguments).succeeded()
+            assert [host for host in HOSTS if on_host(host, "systemctl list-unit-files -q 'tinysns-r*'; true")] == [
+                router
+            ]
+            assert json.loads(on_host("h3", "sns status --json"))["routers"][0]["name"] == router

@@ -4,7 +4,6 @@ The tests log in to h1 as a user of their own, and leave the service alone.
 """
 
 import os
-import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -67,14 +66,12 @@ def test_a_lock_that_cannot_be_written_names_the_folder() -> None:
 def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path, setting: str) -> None:
     content = os.urandom(9 << 20)  # more than one chunk of a download
     (tmp_path / "sent").write_bytes(content)
-    with tarfile.open(tmp_path / "sent.tar", "w") as archive:
-        archive.add(tmp_path / "sent", "sent")
     (tmp_path / "sitecustomize.py").write_text("import os\ndel os.pidfd_open\n")
     tasks = [
-        {"check_root": {}},
+        {"tinysns.cluster.check_root": {}},
         {"raw": f"! flock --nonblock {LOCK} true"},
-        {"unpack": {"archive": str(tmp_path / "sent.tar"), "into": HOME}},
-        {"download": {"src": f"{HOME}/sent", "dest": str(tmp_path / "received")}},
+        {"copy": {"src": str(tmp_path / "sent"), "dest": HOME, "mode": "0644"}},
+        {"tinysns.cluster.download": {"src": f"{HOME}/sent", "dest": str(tmp_path / "received")}},
         {"raw": "{{ master_found }}", "vars": {"tinysns_user": "guest", "release_path": "/", "tinysns_python": "true"}},
     ]
     plays = [
@@ -82,8 +79,17 @@ def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path
         {"hosts": "h1", "become": True, "vars_files": str(REPOSITORY / "roles/master/vars/main.yml"), "tasks": tasks},
     ]
     (tmp_path / "play.yml").write_text(yaml.safe_dump(plays))
-    (tmp_path / "action_plugins").symlink_to(REPOSITORY / "roles/release/action_plugins")
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     play(str(tmp_path / "play.yml"), *AS_GUEST, *WITH_PASSWORD, "-e", setting, environment=environment).succeeded()
     assert (tmp_path / "received").read_bytes() == content
     as_root(f"flock --wait 120 {LOCK} true")  # the lock ends with the playbook
+
+
+def test_root_needs_no_sudo(tmp_path: Path) -> None:
+    as_root("cp -rT /home/lab/.ssh /root/.ssh; chown -R root: /root/.ssh")
+    no_sudo = f"ansible_become_exe=/nonexistent/sudo collect_logs_folder={tmp_path}"
+    try:
+        play("playbooks/collect_logs.yml", "--limit", "h1", "--user", "root", "-e", no_sudo).succeeded()
+    finally:
+        as_root("rm /root/.ssh/authorized_keys")
+    assert (tmp_path / "h1.log").exists()

@@ -1,11 +1,6 @@
 """What operators do to a service that is in use: upgrade it, go back, replace its certificates, and restore it when all
 data is lost."""
 
-import io
-import json
-import shutil
-import sys
-import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,12 +8,12 @@ import pytest
 
 from tests.ansible.playbook import play
 from tests.lab.conftest import Deployed
-from tests.lab.service import DATA, FEW, HOSTS, REPOSITORY, SLAVE, Failed, Inside, Service, run
+from tests.lab.release_file import release_file
+from tests.lab.service import DATA, FEW, HOSTS, SLAVE, Failed, Inside, Service, run
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 UNIT = f"/etc/systemd/system/{SLAVE}.service"
-BYTE_CODE = shutil.ignore_patterns("__pycache__")  # in which others may be writing
 PATIENT = ("-e", "upgrade_budget_ms=60000")  # how long it takes is for benches
 
 
@@ -33,33 +28,11 @@ def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
     deployed_on_the_lab.policy = policy
 
 
-def python_of(service: Service, host: str) -> str:
-    """As scripts/build_release is told it."""
-    return service.on(host, "python3 -c 'import sys; print(\"--python=%d.%d\" % sys.version_info[:2])'").strip()
-
-
-def renamed(python: str, folder: Path) -> str:
-    """What scripts/build_release would say of another release for this Python, which is put into the folder."""
-    built = json.loads(run(sys.executable, "scripts/build_release", python))
-    name = f"{built['id']}b"
-    archive = folder / f"{name}.tar"
-    with tarfile.open(built["archive"]) as old, tarfile.open(archive, "w", format=tarfile.GNU_FORMAT) as new:
-        for member in old:
-            content = old.extractfile(member) if member.isfile() else io.BytesIO()
-            member.name = member.name.replace(built["id"], name)
-            new.addfile(member, content)
-    return json.dumps(built | {"id": name, "archive": str(archive), "built": False})
-
-
 @pytest.fixture(scope="module")
-def upgrade(service: Service, tmp_path_factory: pytest.TempPathFactory) -> str:
-    """The playbook of a checkout that has other releases: those of the hosts under other names."""
-    checkout = tmp_path_factory.mktemp("checkout")
-    for folder in ("playbooks", "roles", "scripts", "src"):
-        shutil.copytree(REPOSITORY / folder, checkout / folder, symlinks=True, ignore=BYTE_CODE)
-    told = {python: renamed(python, checkout) for python in {python_of(service, host) for host in HOSTS}}
-    (checkout / "scripts/build_release").write_text(f"import sys\nprint({told!r}[sys.argv[1]])\n")
-    return str(checkout / "playbooks/upgrade.yml")
+def upgrade(service: Service, tmp_path_factory: pytest.TempPathFactory) -> tuple[str, ...]:
+    """The playbook with a release file that has the releases of the hosts under other names."""
+    path = tmp_path_factory.mktemp("release") / "renamed.zip"
+    return "playbooks/upgrade.yml", "-e", f"release_file={release_file(path, suffix='b')}"
 
 
 def releases(service: Service) -> list[str]:
@@ -68,11 +41,11 @@ def releases(service: Service) -> list[str]:
     return [service.on(host, command).strip() for host in HOSTS]
 
 
-def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service, upgrade: str) -> None:
+def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service, upgrade: tuple[str, ...]) -> None:
     service.healthy()
     leader, before = service.leader(), releases(service)
     pid = service.look().slave(leader).pid
-    outcome = play(upgrade, "-e", "upgrade_budget_ms=0")
+    outcome = play(*upgrade, "-e", "upgrade_budget_ms=0")
     assert outcome.status != 0
     assert "The upgrade was rolled back, and the service runs as before" in outcome.prose
     assert "a client waited for" in outcome.prose
@@ -81,10 +54,10 @@ def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service
     service.healthy()
 
 
-def test_an_upgrade_under_load_and_the_way_back(service: Service, upgrade: str) -> None:
+def test_an_upgrade_under_load_and_the_way_back(service: Service, upgrade: tuple[str, ...]) -> None:
     before = releases(service)
     with service.load(posts_per_second=FEW) as load:
-        outcome = play(upgrade, *PATIENT).succeeded()
+        outcome = play(*upgrade, *PATIENT).succeeded()
         assert "waited for" in outcome.prose
         assert [new.replace("b/site", "/site") for new in releases(service)] == before
         assert releases(service) != before

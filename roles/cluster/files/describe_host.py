@@ -2,8 +2,8 @@
 
     describe_host.py SETTINGS [ADDRESS:PORT ...]
 
-SETTINGS is JSON. The addresses are those that this host must reach. The installed service can have other settings, and
-can be of any release. Without root, the facts lack what only root can read.
+SETTINGS is JSON. The addresses are those that this host must reach. The environment has the answers of folders.sh.
+The installed service can have other settings, and can be of any release. Only root gets all facts.
 """
 
 import ast
@@ -56,8 +56,8 @@ def system(settings: Facts) -> Facts:
         ],
         "free_mb": shutil.disk_usage(disk).free >> 20 if disk else None,
         "closed": sorted(str(path) for path in entered if os.path.exists(path) and not path.stat().st_mode & 0o001),
-        "foreign": {f"tinysns_{kind}": os.environ[f"foreign_{kind}"] for kind in ("config", "data", "runtime")},
-        "has_data": os.environ["has_data"] == "yes",
+        "foreign": {f"tinysns_{kind}": os.environ[f"FOREIGN_{kind.upper()}"] for kind in ("config", "data", "runtime")},
+        "has_data": os.environ["HAS_DATA"] == "yes",
     }
 
 

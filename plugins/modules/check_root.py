@@ -1,0 +1,6 @@
+DOCUMENTATION = """
+module: check_root
+short_description: Check that modules can run as root, and name the remedy if they cannot
+description: Use it with C(become), before the first task that needs root. It changes nothing, and needs no Python.
+options: {}
+"""

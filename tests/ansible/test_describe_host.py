@@ -1,0 +1,70 @@
+"""The local facts describe a service of any release, also a damaged one. The lab tests check those of the system."""
+
+import importlib.util
+import tarfile
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests import certificates
+from tests.ansible.playbook import REPOSITORY
+
+MEMBERS = 'members = [\n  {{ name = "c", node = {}, address = "127.0.0.3:3011", slave = "127.0.0.3:3012" }},\n]\n'
+
+
+class Host:
+    """Has the files that releases 0.1.0 to 0.2.0 install."""
+
+    def __init__(self, folder: Path) -> None:
+        spec = importlib.util.spec_from_file_location("facts", REPOSITORY / "roles/cluster/files/describe_host.py")
+        self.program = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(self.program)
+        self.folder = self.program.UNITS = folder
+        self.install(schema=7, node=3)
+
+    def install(self, schema: int, node: int) -> None:
+        site = self.folder / f"site{schema}"
+        (site / "tinysns/storage").mkdir(parents=True, exist_ok=True)
+        (site / "tinysns/storage/schema.py").write_text(f"import sqlite3\nSCHEMA_VERSION = {schema}\n")
+        unit = f"Environment=PYTHONPATH={site} A=1\nExecStart=python3 -m tinysns.slave {self.folder}/slave.toml\n"
+        (self.folder / "tinysns-slave.service").write_text(unit)
+        (self.folder / "master.toml").write_text(f'data = "{self.folder}"\n{MEMBERS.format(node)}')
+
+    def facts(self, data: str = "") -> dict[str, Any]:
+        settings = dict.fromkeys(("config", "release_root"), str(self.folder)) | {"data": data or str(self.folder)}
+        return self.program.service(settings | {"files": []}) | self.program.data(Path(settings["data"]))
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    return Host(tmp_path)
+
+
+def test_the_facts_describe_an_installed_service(host: Host) -> None:
+    (host.folder / "cluster.json").write_text('{"cluster_id": "c1", "node": 3}')
+    certificates.make(host.folder / "tls", "c.master")
+    facts = host.facts()
+    expected = {"founded": "founded", "cluster": "c1", "node": 3, "schema": 7, "tls": False, "stranded": ""}
+    assert {key: facts[key] for key in expected} == expected
+    assert (facts["members"]["c"]["node"], facts["members"]["c"]["votes"]) == (3, True)
+    assert facts["authorities"] == [(host.folder / "tls/ca.pem").read_text().splitlines()[-3]]
+    assert host.facts(data=str(host.folder / "elsewhere"))["stranded"] == str(host.folder)
+
+
+def test_damaged_files_leave_gaps_in_the_facts(host: Host) -> None:
+    for name in ("cluster.json", "master.toml", "previous.tar", "site7/tinysns/storage/schema.py"):
+        (host.folder / name).write_bytes(b"\xff(\0")
+    facts = host.facts()
+    expected = {"founded": "founded", "cluster": "", "members": {}, "schema": None, "can_go_back": False}
+    assert {key: facts[key] for key in expected} == expected
+    assert facts["units"] == ["tinysns-slave"]
+
+
+@pytest.mark.parametrize(("schema", "node", "can_go_back"), [(7, 3, True), (7, 5, False), (8, 3, False)])
+def test_a_rollback_needs_the_same_schema_and_members(host: Host, schema: int, node: int, can_go_back: bool) -> None:
+    with tarfile.open(host.folder / "previous.tar", "w") as tar:
+        for name in ("master.toml", "tinysns-slave.service"):
+            tar.add(host.folder / name)
+    host.install(schema, node)
+    assert host.facts()["can_go_back"] is can_go_back

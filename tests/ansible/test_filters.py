@@ -1,0 +1,86 @@
+"""The filters and the lookup of the collection, without a playbook."""
+
+import json
+import runpy
+import tomllib
+
+import pytest
+
+from tests.ansible.playbook import REPOSITORY
+
+health, layout, interrupted_restores = (
+    runpy.run_path(str(REPOSITORY / f"plugins/filter/{name}.py"))[name]
+    for name in ("health", "layout", "interrupted_restores")
+)
+differs = runpy.run_path(str(REPOSITORY / "plugins/lookup/differing.py"))["differs"]
+
+
+def answer(rc: int, applied: dict[str, int | None], **more: object) -> dict[str, object]:
+    """The result of `sns status --json`. A master without an index does not serve."""
+    masters = [{"name": name, "serving": n is not None, "applied_index": n or 0} for name, n in applied.items()]
+    return {"rc": rc, "stdout": json.dumps({"leader": "a", "masters": masters, **more})}
+
+
+@pytest.mark.parametrize("result", [{"skipped": True}, {"rc": 3, "stdout": ""}, {"rc": 0, "stdout": "sns: no router"}])
+def test_without_an_answer_all_voters_count_as_down(result: dict[str, object]) -> None:
+    found = health(result, "abc")
+    assert (found["down"], found["healthy"], found["leaderless"]) == (["a", "b", "c"], False, False)
+
+
+def test_a_reader_that_is_down_leaves_the_cluster_healthy_and_a_voter_does_not() -> None:
+    result = answer(3, {"a": 9, "b": 4, "r": None}, voters_healthy=True)
+    assert health(result, "ab")["healthy"]
+    assert not health(result, "abr")["healthy"]
+    assert list(health(result, "ab")["lag"].items()) == [("b", 5), ("a", 0)]
+
+
+@pytest.mark.parametrize("rc", [0, 3])
+def test_the_exit_status_of_release_0_2_0_decides(rc: int) -> None:
+    assert health(answer(rc, {"a": 1}), "a")["healthy"] is (rc == 0)
+
+
+def test_only_voters_have_backup_routers_and_defaults_are_not_written() -> None:
+    hosts = {name: {"service_ip": f"10.0.0.{n}"} for n, name in enumerate("abr", 1)}
+    hosts["b"]["service_public_ip"] = "203.0.113.2"
+    members = {name: {"node": n, "votes": name != "r"} for n, name in enumerate("abr", 1)}
+    members["gone"] = {"node": 4, "votes": True, "ip": "10.0.0.9"}
+    found = layout(members, hosts, "b", {"address": 3011})
+    assert found["routers"] == ["10.0.0.2", "10.0.0.1", "10.0.0.9"]
+    assert found["public_routers"] == ["203.0.113.2", "10.0.0.1", "10.0.0.9"]
+    assert tomllib.loads(f"members = [{', '.join(found['members'])}]")["members"] == [
+        {"name": "a", "node": 1, "address": "10.0.0.1:3011"},
+        {"name": "b", "node": 2, "address": "10.0.0.2:3011", "public": "203.0.113.2"},
+        {"name": "r", "node": 3, "address": "10.0.0.3:3011", "votes": False},
+        {"name": "gone", "node": 4, "address": "10.0.0.9:3011"},
+    ]
+
+
+OLD, INVITED, NEW = ("founded", "old", 50), ("invited", "new", 0), ("founded", "new", 100)
+
+
+@pytest.mark.parametrize(
+    ("held", "continues"),
+    [
+        ([OLD] * 4, False),  # nothing has stopped yet, so the log grows
+        ([INVITED, OLD, OLD, OLD], True),
+        ([INVITED, *[("founded", "old", 101)] * 3], False),  # started again, the log has passed the plan
+        ([NEW, NEW, INVITED, INVITED], True),
+        ([NEW] * 4, True),  # and not started
+        ([*[("founded", "new", 101)] * 3, OLD], True),  # started without the last host
+        ([("founded", "new", 101)] * 4, False),  # it is complete, and there may be new writes
+    ],
+)
+def test_only_a_restore_that_was_interrupted_halfway_continues(
+    held: list[tuple[str, str, int]], continues: bool
+) -> None:
+    plan = {"cluster_id": "new", "backup": "sum", "applied_index": 100}
+    hosts = [{"state": state, "cluster_id": cluster, "applied_index": n, "plan": plan} for state, cluster, n in held]
+    assert bool(interrupted_restores(hosts, "sum")["plans"]) is continues
+    assert interrupted_restores(hosts, "another backup") == {"clusters": [], "plans": []}
+
+
+def test_content_owner_and_mode_each_make_a_file_differ() -> None:
+    wanted = {"sha256": "1", "owner": "root", "mode": "0644"}
+    assert not differs(wanted, wanted)
+    assert all(differs(wanted, found) for found in (None, *(wanted | {key: "other"} for key in wanted)))
+    assert not differs({"sha256": "", "owner": "root"}, wanted)  # a folder of the system only has to exist
