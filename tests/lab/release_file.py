@@ -8,7 +8,6 @@ import zipfile
 from pathlib import Path
 
 from releases.release_file import MANIFEST, version
-
 from tests.lab.service import HOSTS, run, ssh_to
 
 _DESCRIBE = """python3 -c 'import platform, sys; print("%d.%d" % sys.version_info[:2], platform.machine())'"""
