@@ -15,8 +15,10 @@
 static const volatile int64_t *shift_seconds;
 static int (*real)(clockid_t, struct timespec *);
 
+#pragma weak dlsym  // before glibc 2.34, only programs that load libdl have it
+
 __attribute__((constructor)) static void begin(void) {
-  real = dlsym(RTLD_NEXT, "clock_gettime");
+  if (dlsym) real = dlsym(RTLD_NEXT, "clock_gettime");
   const char *path = getenv("LAB_CLOCK");
   int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
   if (file < 0) return;

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import select
 import subprocess
 import time
 from collections.abc import Callable
-from os import close, pidfd_open
 from pathlib import Path
 
 POLL_SECONDS = 0.02
@@ -46,14 +44,14 @@ def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
 
 def wait_ended(pid: int, seconds: float) -> bool:
     """Wait until a process ends, for at most `seconds`. Return whether it has ended. It need not be a child."""
-    try:
-        descriptor = pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    try:
-        return bool(select.select([descriptor], [], [], seconds)[0])
-    finally:
-        close(descriptor)
+
+    def has_ended() -> bool:  # not os.pidfd_open, which conda's Python lacks
+        try:
+            return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].startswith("Z")
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+
+    return wait_until(has_ended, seconds)
 
 
 def command_line(process: Path) -> list[bytes]:

@@ -57,7 +57,8 @@ def provision(lab: Lab, host: Host) -> None:
 
 def _install_clock(lab: Lab, host: Host) -> None:
     """Install a clock for the service that chaos runs can change (clock.c). The rest of the host does not use it."""
-    run("gcc", "-O2", "-shared", "-fPIC", "-o", _folder(lab, host, "usr/local/lib") / "lab-clock.so", CLOCK)
+    library = _folder(lab, host, "usr/local/lib") / "lab-clock.so"
+    run("gcc", "-O2", "-shared", "-fPIC", "-nostdlib", "-o", library, CLOCK)  # the host's glibc may be older than ours
     (_folder(lab, host, "var/lib") / "lab-clock").write_bytes(bytes(8))
     units = _folder(lab, host, "etc/systemd/system") / "tinysns-.service.d"  # for all units with this prefix
     units.mkdir(exist_ok=True)
