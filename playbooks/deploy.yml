@@ -1,15 +1,27 @@
 # Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
+# It adds new hosts of the inventory. Confirm other changes with -e remove_hosts=h4,h5 or -e move_hosts=h4.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
+  vars:
+    members_may_change: true
 
 - name: Build
   ansible.builtin.import_playbook: parts/build_releases.yml
 
+- name: Move and remove members
+  ansible.builtin.import_playbook: parts/change_members.yml
+
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
 
+- name: Add replaced voters, and clean the hosts of former members
+  ansible.builtin.import_playbook: parts/exchange_members.yml
+
 - name: Restart outdated processes
   ansible.builtin.import_playbook: parts/restart_outdated.yml
+
+- name: Add new members
+  ansible.builtin.import_playbook: parts/add_members.yml
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml

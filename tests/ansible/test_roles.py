@@ -1,22 +1,14 @@
 """Every role says what it takes: each setting with its meaning, its limits and a value that tests set."""
 
-import re
 from pathlib import Path
 
 import pytest
 import yaml
-from preflight.settings import limits
 
-from tests.ansible.playbook import REPOSITORY
+from plugins.plugin_utils.preflight.settings import limits
 from tests.ansible.specs import ROLES, options
 
-PREFIXES_OF_CLUSTER = ("tinysns_", "release_", "router_", "master_", "slave_", "service_ip")
-
-
-def test_preflight_sees_the_settings_of_every_role() -> None:
-    seen = re.search(r"\(([a-z|]+)\)_'", (REPOSITORY / "roles" / "cluster" / "templates" / "facts.j2").read_text())
-    assert seen is not None
-    assert {role.name for role in ROLES} - {"cluster"} <= set(seen[1].split("|"))
+PREFIXES_OF_CLUSTER = ("tinysns_", "release_", "router_", "master_", "slave_", "service_")
 
 
 @pytest.mark.parametrize("role", ROLES, ids=lambda path: path.name)

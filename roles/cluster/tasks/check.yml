@@ -1,22 +1,13 @@
-# Runs scripts/preflight on the control machine, which prints one sentence for each problem.
+# Runs the checks in plugins/plugin_utils/preflight, with all that is known so far: settings, facts and the CA folder.
 - name: Run the preflight checks
-  ansible.builtin.command:
-    cmd: "{{ ansible_playbook_python | quote }} -m preflight {{ cluster_purpose | default('deploy') }}"
-    chdir: "{{ role_path | realpath }}/../../scripts"
-    stdin: "{{ lookup('ansible.builtin.template', 'facts.j2') }}"
-  changed_when: false
-  check_mode: false
-  register: cluster_check
+  ansible.builtin.set_fact:
+    cluster_problems: >-
+      {{ hostvars | tinysns.cluster.problems(groups, cluster_purpose | default('deploy'), pki_ca.path | default('')) }}
   run_once: true
-  delegate_to: localhost
-  become: false
-  vars:
-    ansible_become: false
-    ansible_connection: local
 
 - name: Require that all checks pass
   ansible.builtin.assert:
-    that: cluster_check.stdout == ""
-    fail_msg: "{{ cluster_check.stdout }}"
+    that: cluster_problems == []
+    fail_msg: "{{ cluster_problems | join('\n') }}"
     quiet: true
   run_once: true

@@ -33,13 +33,6 @@
     cluster_probes_ports: true
   when: cluster_root is not unreachable
 
-- name: Look at the hosts
-  ansible.builtin.raw: "{{ lookup('ansible.builtin.template', 'look.sh.j2') }}"
-  register: cluster_probe
-  changed_when: false
-  check_mode: false
-  when: cluster_root is not unreachable
-
 - name: Group the hosts by reachability
   ansible.builtin.group_by:
     key: "{{ 'left_out' if cluster_root is unreachable else 'taking_part' }}"
@@ -49,4 +42,6 @@
   ansible.builtin.import_tasks: check.yml
 
 - name: Plan the members
-  ansible.builtin.import_tasks: plan.yml
+  ansible.builtin.import_role:
+    name: tinysns.cluster.members
+    rolespec_validate: false

@@ -2,12 +2,6 @@
 - name: Inspect the hosts
   ansible.builtin.import_tasks: inspect.yml
 
-- name: Inspect the folders
-  ansible.builtin.raw: "{{ lookup('ansible.builtin.template', 'folders.sh.j2') }}"
-  register: cluster_probe
-  changed_when: false
-  check_mode: false
-
 - name: Check that the folders belong to the service
   ansible.builtin.import_tasks: check.yml
   vars:

@@ -1,4 +1,4 @@
-# Part of playbooks/replace.yml: creates the data of a new member on an empty host.
+# The new member has no vote, and receives no data, until a later play adds it to the cluster.
 - name: Create an empty log for the new member
-  ansible.builtin.raw: "{{ master_found }} --join {{ master_cluster_id }} {{ tinysns_config }}/master.toml"
+  ansible.builtin.raw: "{{ master_found }} --join {{ members_plan.cluster }} {{ tinysns_config }}/master.toml"
   changed_when: true

@@ -1,4 +1,4 @@
-"""Finds mistakes in an inventory and its settings, before any host is asked.
+"""Finds mistakes in the settings, before any host is asked.
 
 All settings, with their types, choices and limits, are defined in roles/*/meta/argument_specs.yml. The limits of a
 number are in its description there, as "(5 to 3600)".
@@ -9,13 +9,13 @@ import functools
 import ipaddress
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-ROLES = Path(__file__).resolve().parents[2] / "roles"
+ROLES = Path(__file__).resolve().parents[3] / "roles"
 _YAML_LOADER = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader  # the first is ten times as fast
 
 Spec = Mapping[str, Any]
@@ -34,10 +34,12 @@ PORTS = (
 PORTS_OF_METRICS = 3  # of the router, the master and the slave, in this order
 _OWN_FOLDERS = ("tinysns_config", "tinysns_data")  # destroy.yml removes them with their contents
 FOLDERS = (*_OWN_FOLDERS, "release_root")
-OBSOLETE = ("base_min_python", "base_min_data_mb")  # roles/cluster/tasks/inventory.yml warns about them
-MAX_HOST_NAME = 64 - len(".operator")  # X.509 limits the common name of a certificate to 64 characters
+OBSOLETE = ("base_min_python", "base_min_data_mb")
+NEAR_MISS = 0.82  # difflib's ratio: slave_restart_delay is near a setting, and master_ip is not
 KILL_SPARE_SECONDS = 5  # in each kill window, all masters should be up for at least this long
 
+_OPTIONAL_ADDRESSES = ("tinysns_metrics_ip", "service_public_ip")
+_ON_THIS_MACHINE = ("release_file",)  # any path: no unit and no shell of a host reads it
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
 _PATH = re.compile(r"(/[\w.@+-]+)+")  # needs no quotes in shells, units and TOML
 _NAME = re.compile(r"[A-Za-z_][\w.-]{0,31}")
@@ -46,9 +48,9 @@ _HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys"
 _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/media", "/boot")
 
 
-def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> list[str]:
-    """Return a sentence for each mistake. Addresses are checked only if the groups are right."""
-    found = list(_groups(groups)) or [*_addresses(hosts), *_certificate_names(hosts)]
+def problems(hosts: Mapping[str, Values]) -> list[str]:
+    """Return a sentence for each mistake. `hosts`: the settings that were set for each host."""
+    found = []
     specs = specifications()
     by_sentence: dict[str, list[str]] = {}
     for host, values in hosts.items():
@@ -57,6 +59,17 @@ def problems(groups: Mapping[str, list[str]], hosts: Mapping[str, Values]) -> li
     for sentence, where in by_sentence.items():
         found.append(sentence if len(where) == len(hosts) else f"{', '.join(where)}: {sentence}")
     return found + list(_alike(hosts, specs))
+
+
+def warnings(variables: Collection[str]) -> list[str]:
+    """Return a sentence for each variable that looks like a setting, and is none. Others may belong to other roles."""
+    specs, found = specifications(), []
+    if any(name in variables for name in OBSOLETE):
+        found.append(f"{' and '.join(OBSOLETE)} are ignored: remove them from your inventory.")
+    for name in sorted(set(variables) - specs.keys()):
+        if near := difflib.get_close_matches(name, specs, 1, NEAR_MISS):
+            found.append(f"{name} is not a setting; did you mean {near[0]}?")
+    return found
 
 
 def destroy_problems(hosts: Mapping[str, Values]) -> list[str]:
@@ -90,46 +103,11 @@ def limits(spec: Spec) -> tuple[float, float] | None:
     return (float(found[1]), float(found[2])) if found else None
 
 
-# -- the inventory -----------------------------------------------------------------------------------------------------
+def is_false(value: object) -> bool:
+    return str(value).lower() in _NO
 
 
-def _groups(groups: Mapping[str, list[str]]) -> Iterator[str]:
-    router, masters, slaves = (groups.get(name, []) for name in ("router", "masters", "slaves"))
-    if len(router) != 1:
-        yield f"The inventory needs one host in the group `router`; it has {_listed(router)}."
-    if len(masters) not in (3, 4):
-        yield f"The inventory needs three or four hosts in the group `masters`; it has {_listed(masters)}."
-    if odd := sorted(set(masters) ^ set(slaves)):
-        yield (
-            "The groups `slaves` and `masters` must hold the same hosts, since every master has a slave;"
-            f" these are in one only: {_listed(odd)}."
-        )
-    if strange := [host for host in {*router, *masters} if not _PATH.fullmatch(f"/{host}")]:
-        yield f"Host names may contain only letters, digits, dots and dashes; rename: {_listed(sorted(strange))}."
-
-
-def _addresses(hosts: Mapping[str, Values]) -> Iterator[str]:
-    addresses = {host: str(values.get("service_ip", "")) for host, values in hosts.items()}
-    if wrong := [host for host, address in addresses.items() if not _is_ipv4(address) or address == "0.0.0.0"]:
-        yield (
-            "service_ip (or ansible_host, which it defaults to) must be a literal IPv4 address, and is not for"
-            f" {_listed(wrong)}."
-        )
-    elif len(set(addresses.values())) < len(addresses):
-        yield f"Two hosts of the inventory have the same service_ip; they are {_listed(list(addresses.values()))}."
-
-
-def _certificate_names(hosts: Mapping[str, Values]) -> Iterator[str]:
-    for host, values in hosts.items():
-        uses_tls = str(values.get("tinysns_mutual_tls")).lower() not in _NO
-        if uses_tls and (len(host) > MAX_HOST_NAME or not host.isascii()):
-            yield (
-                f"{host}: certificates allow host names of at most {MAX_HOST_NAME} ASCII characters; use a short name"
-                " in the inventory, and put this one into ansible_host."
-            )
-
-
-def _is_ipv4(text: str) -> bool:
+def is_ipv4(text: str) -> bool:
     try:
         ipaddress.IPv4Address(text)
     except ValueError:
@@ -137,7 +115,7 @@ def _is_ipv4(text: str) -> bool:
     return True
 
 
-def _listed(words: list[str]) -> str:
+def listed(words: list[str]) -> str:
     return ", ".join(words) or "none"
 
 
@@ -146,27 +124,17 @@ def _listed(words: list[str]) -> str:
 
 def _host(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
     effective = {name: spec["default"] for name, spec in specs.items() if "default" in spec} | dict(values)
-    wrong = False
-    for name, value in values.items():
-        if name in OBSOLETE:
-            continue
-        sentence = _unknown(name, specs) if name not in specs else _value(name, value, specs[name])
-        if sentence:
-            wrong = True
-            yield sentence
-    if not wrong:
-        yield from _together(effective)
-
-
-def _unknown(name: str, specs: Mapping[str, Spec]) -> str:
-    near = difflib.get_close_matches(name, specs, 1, 0.6)
-    meant = f"did you mean {near[0]}?" if near else "docs/settings.md lists them."
-    return f"{name} is not a setting; {meant}"
+    wrong = [sentence for name, value in values.items() if (sentence := _value(name, value, specs[name]))]
+    yield from wrong or _together(effective)
 
 
 def _value(name: str, value: object, spec: Spec) -> str:
     """Return "", or what is wrong with the value. Values from -e NAME=VALUE are always text."""
     kind = spec.get("type", "str")
+    if value in (None, "") and (spec.get("default") in ("", []) or name in _OPTIONAL_ADDRESSES):
+        return ""
+    if value is None:
+        return f"{name} has no value; give it one, or delete its line to use the default."
     if kind in ("int", "float"):
         lowest, highest = limits(spec) or (float("-inf"), float("inf"))
         noun = "a whole number" if kind == "int" else "a number"
@@ -181,15 +149,17 @@ def _value(name: str, value: object, spec: Spec) -> str:
     elif "choices" in spec:
         if value not in spec["choices"]:
             return f"{name} is '{value}'; it must be {' or '.join(spec['choices'])}."
+    elif name in _ON_THIS_MACHINE:
+        return ""
     elif kind == "path":
         if not _PATH.fullmatch(str(value)) or ".." in str(value):
             return f"{name} is '{value}'; it must be an absolute path of letters, digits and . _ - + @ only."
     elif name == "router_zookeeper":
-        if value and not all(re.fullmatch(r"[\w.-]+(:\d{1,5})?", server) for server in str(value).split(",")):
+        if not all(re.fullmatch(r"[\w.-]+(:\d{1,5})?", server) for server in str(value).split(",")):
             return f"{name} is '{value}'; write it as host:port, with commas between servers."
-    elif name == "tinysns_metrics_ip":
-        if value != "" and not _is_ipv4(str(value)):
-            return f"{name} is '{value}'; it must be a literal IPv4 address, or empty for no metrics."
+    elif name in _OPTIONAL_ADDRESSES:
+        if not is_ipv4(str(value)):
+            return f"{name} is '{value}'; it must be a literal IPv4 address, or empty."
     elif name != "service_ip" and not _NAME.fullmatch(str(value)):
         return f"{name} is '{value}'; it must be a name of at most 32 letters, digits and . _ - only."
     return ""
@@ -208,16 +178,16 @@ def _together(values: Values) -> Iterator[str]:
 
     ports = [int(number(name)) for name in PORTS]
     if len(set(ports)) < len(ports):
-        yield f"{', '.join(PORTS)} must be different ports; they are {_listed(list(map(str, ports)))}."
+        yield f"{', '.join(PORTS)} must be different ports; they are {listed(list(map(str, ports)))}."
     metrics = int(number("tinysns_metrics_port"))
     if taken := set(ports) & set(range(metrics, metrics + PORTS_OF_METRICS)):
         yield (
             f"tinysns_metrics_port is {metrics}; metrics use it and the next two, and"
-            f" {_listed(sorted(map(str, taken)))} is another port of the service."
+            f" {listed(sorted(map(str, taken)))} is another port of the service."
         )
-    if all(str(values[name]).lower() in _NO for name in ("tinysns_plaintext", "tinysns_mutual_tls")):
+    if all(is_false(values[name]) for name in ("tinysns_plaintext", "tinysns_mutual_tls")):
         yield "tinysns_plaintext and tinysns_mutual_tls are both false: no client could connect; set one to true."
-    if values["router_zookeeper"] and str(values["tinysns_plaintext"]).lower() in _NO:
+    if values["router_zookeeper"] and is_false(values["tinysns_plaintext"]):
         yield "router_zookeeper is for course clients, which need tinysns_plaintext: true; change one of the two."
     delay, window = number("slave_restart_delay_seconds"), number("slave_kill_window_seconds")
     if delay > window - KILL_SPARE_SECONDS:
@@ -264,6 +234,8 @@ def _alike(hosts: Mapping[str, Values], specs: Mapping[str, Spec]) -> Iterator[s
     """Find settings that differ between hosts, but must not: each host uses its own ones to reach the others."""
     for name in (*PORTS, "tinysns_mutual_tls"):
         found = {host: str(values.get(name, specs[name]["default"])).lower() for host, values in hosts.items()}
+        if specs[name]["type"] == "bool":
+            found = {host: str(not is_false(value)).lower() for host, value in found.items()}
         if len(set(found.values())) > 1:
             each = ", ".join(f"{host} {value}" for host, value in found.items())
             yield f"{name} must be the same on all hosts; it is {each}."

@@ -3,19 +3,22 @@
 from collections.abc import Mapping
 from pathlib import Path
 
-from preflight.folders import Look
+from .folders import Facts
 
 
-def problems(groups: Mapping[str, list[str]], looks: Mapping[str, Look], folder: Path) -> list[str]:
+def problems(groups: Mapping[str, list[str]], facts: Mapping[str, Facts], folder: Path) -> list[str]:
     """Return a sentence if this deploy must not install the CA in `folder`, or create one there.
 
-    `looks`: only the hosts that take part. They may get another CA only together, while their masters are stopped.
+    `facts`: only of the hosts that take part. They may get another CA only together, while their masters are stopped.
     """
     ours = _ca_certificates(folder)
-    trusted = {host: look["authorities"].split() for host, look in looks.items() if look["authorities"]}
+    trusted = {host: found["authorities"] for host, found in facts.items() if found["authorities"]}
     others = [host for host, lines in trusted.items() if not any(line in ours for line in lines)]
-    running = [host for host in others if looks[host]["runs"] == "active"]
-    limited = {*groups["router"], *groups["masters"]} - {*looks, *groups.get("left_out", ())}
+    running = [host for host in others if facts[host]["runs"]]
+    limited = {*groups["router"], *groups["masters"], *groups.get("readers", ())} - {
+        *facts,
+        *groups.get("left_out", ()),
+    }
     copy = "Copy the CA folder from the machine that deployed the cluster, or set pki_folder."
     problem = f"{', '.join(others)}: the CA that is trusted there is not in {folder}, or ca.key is missing."
     if limited and not ours:

@@ -1,0 +1,14 @@
+# Adds new members. A part of deploy.yml, after the restarts: a master connects only to the hosts that it has loaded.
+- name: Add new members
+  hosts: taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Take the steps after the restarts
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: steps.yml
+      vars:
+        members_steps: "{{ members_plan.after | selectattr('host', 'in', ansible_play_hosts) }}"  # a reader may fail
+        members_host: "{{ members_plan.witness }}"

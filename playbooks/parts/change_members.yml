@@ -1,0 +1,20 @@
+# Promotes, demotes and removes members, while the settings of all hosts still list them. A part of deploy.yml.
+- name: Move and remove members
+  hosts: taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Take the steps before the installation
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: steps.yml
+      vars:
+        members_steps: "{{ members_plan.before }}"
+        members_host: "{{ members_plan.witness }}"
+
+    - name: Empty the replaced hosts
+      ansible.builtin.include_role:
+        name: tinysns.cluster.members
+        tasks_from: empty.yml
+      when: inventory_hostname in members_plan.emptied

@@ -1,0 +1,27 @@
+# Adds replaced voters, and removes the service from former members. A part of deploy.yml, before the restarts.
+- name: Add replaced voters
+  hosts: taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Take the steps before the restarts
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: steps.yml
+      vars:
+        members_steps: "{{ members_plan.between }}"
+        members_host: "{{ item.host }}"  # if its address is new, only its own backup router knows it
+
+- name: Remove the service from former members
+  hosts: "{{ hostvars[groups['taking_part'] | first].members_plan.leaving | intersect(groups['all']) or '!all' }}"
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  vars:
+    ansible_python_interpreter: "{{ hostvars[inventory_hostname].ansible_python_interpreter | default(tinysns_python) }}"
+  tasks:
+    - name: Clean the hosts
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: leave.yml

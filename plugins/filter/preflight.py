@@ -1,0 +1,39 @@
+"""The filters `problems` and `warnings`, which pass Ansible's variables to plugin_utils/preflight."""
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from ..plugin_utils import preflight
+from ..plugin_utils.members.variables import names
+
+HostVars = Mapping[str, Mapping[str, Any]]
+
+
+def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str = "deploy", ca: str = "") -> list[str]:
+    hosts = _hosts(groups)
+    given = {host: _settings(host, hostvars[host]) for host in hosts}
+    facts = {host: hostvars[host]["cluster_seen"] for host in hosts if "cluster_seen" in hostvars[host]}
+    if purpose == "destroy":
+        return preflight.destroy_problems(given, facts)
+    replaced = {name for host in hosts for name in names(hostvars[host].get("replace_host"))}
+    return preflight.deploy_problems(groups, given, facts, replaced, Path(ca) if ca else None)
+
+
+def warnings(hostvars: HostVars, groups: Mapping[str, list[str]]) -> list[str]:
+    return preflight.settings.warnings({name for host in _hosts(groups) for name in hostvars[host]})
+
+
+def _hosts(groups: Mapping[str, list[str]]) -> list[str]:
+    return list(dict.fromkeys(host for group in ("router", "masters", "readers") for host in groups.get(group, ())))
+
+
+def _settings(host: str, variables: Mapping[str, Any]) -> dict[str, object]:
+    """Return the settings that were set. Other variables are not evaluated: they may need facts that we lack."""
+    given = {name: variables[name] for name in preflight.settings.specifications() if name in variables}
+    return {"service_ip": variables.get("ansible_host", host)} | given
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"problems": problems, "warnings": warnings}

@@ -1,0 +1,129 @@
+"""The inputs and the result of a plan."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Literal
+
+VOTER_COUNTS = (1, 3, 4, 5, 7)
+MAX_VOTERS = max(VOTER_COUNTS)
+MAX_HOSTS = 12
+MIN_VOTERS_FOR_A_FAILURE = 3  # with fewer, a restart or a failure of one voter costs the quorum
+
+
+class Refused(Exception):
+    """The deploy must change nothing. str() says why, and what to do."""
+
+
+@dataclass(frozen=True)
+class Member:
+    """An entry in the list of members that the settings files contain."""
+
+    node: int
+    votes: bool
+
+
+@dataclass(frozen=True)
+class Wish:
+    """The groups of the inventory, and the hosts that the operator has named with -e."""
+
+    masters: tuple[str, ...]
+    readers: tuple[str, ...] = ()
+    remove: frozenset[str] = frozenset()
+    move: frozenset[str] = frozenset()
+    replace: frozenset[str] = frozenset()
+    discard: bool = False  # delete the data of the hosts in `replace`
+
+    @property
+    def hosts(self) -> tuple[str, ...]:
+        return self.masters + self.readers
+
+
+@dataclass(frozen=True)
+class Host:
+    """The data and the settings on a host that takes part in the deploy."""
+
+    state: Literal["", "invited", "founded"] = ""  # see src/tinysns/master/founding.py; empty: no data
+    cluster: str = ""
+    node: int = 0
+    members: Mapping[str, Member] = field(default_factory=dict)  # empty until the slave's unit is installed
+
+
+@dataclass(frozen=True)
+class Consensus:
+    """The members that the leader reports, by node id."""
+
+    cluster: str
+    leader: int
+    voters: frozenset[int]
+    learners: frozenset[int]  # readers, and voters that are still being added
+    serving: frozenset[int]
+    next_node: int  # the lowest id that the cluster accepts for a new member
+    is_old_release: bool = False  # release 0.2.0 has no readers, and does not shrink to one voter
+
+    @property
+    def nodes(self) -> frozenset[int]:
+        return self.voters | self.learners
+
+
+@dataclass(frozen=True)
+class Step:
+    """One run of `sns members --OPTION NODE`."""
+
+    option: Literal["admit", "reader", "dismiss"]
+    host: str
+    node: int
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The members after the deploy, and the steps that lead there."""
+
+    members: Mapping[str, Member]
+    voters: tuple[str, ...]  # the hosts that vote while the masters restart
+    founding: bool = False  # the deploy creates the cluster
+    cluster: str = ""  # its id, if the plan has asked the leader
+    witness: str = ""  # a voter that serves throughout, and runs the steps
+    before: tuple[Step, ...] = ()
+    between: tuple[Step, ...] = ()
+    after: tuple[Step, ...] = ()
+    emptied: tuple[str, ...] = ()  # replaced hosts, which lose their old data after `before`
+    joining: tuple[str, ...] = ()  # hosts that get the data of a new member
+    leaving: tuple[str, ...] = ()  # hosts from which the service is removed after `before`
+
+    def sentences(self) -> list[str]:
+        """Describe the plan for the operator."""
+        found = [self._describe(step) for step in self.before]
+        found += [f"delete the old data of {host}" for host in self.emptied]
+        found += [self._describe(step) for step in self.between]
+        if found or self.after:
+            pause = "" if len(self.voters) >= MIN_VOTERS_FOR_A_FAILURE else "; writes wait while a voter restarts"
+            found.append(f"restart the masters one at a time, with the new list of members{pause}")
+        found += [self._describe(step) for step in self.after]
+        if sum(member.votes for member in self.members.values()) == 1:
+            found.append("Warning: a cluster with one host in `masters` survives no failure of that host or its disk.")
+        return found
+
+    def _describe(self, step: Step) -> str:
+        who = f"{step.host} (node {step.node})"
+        if step.option == "dismiss":
+            return f"remove {who} from the cluster" + (", and delete its data" if step.host in self.leaving else "")
+        role = "voter" if step.option == "admit" else "reader"
+        return f"make {who} a {role}" if step in self.before else f"add {who} as a {role}"
+
+
+def listed(hosts: Iterable[str]) -> str:
+    """Join names for a sentence."""
+    return ", ".join(hosts)
+
+
+def replace_command(hosts: Iterable[str]) -> str:
+    return f"ansible-playbook playbooks/replace.yml -e replace_host={','.join(hosts)}"
+
+
+def lost_data(hosts: list[str]) -> Refused:
+    """Return the refusal for members whose data folders are empty."""
+    return Refused(
+        f"{listed(hosts)}: the data folder is empty, but other masters have data. A master that has lost its votes"
+        f" cannot rejoin. Mount its disk again, or run {replace_command(hosts)};"
+        f" --limit 'all:!{':!'.join(hosts)}' deploys to the others."
+    )

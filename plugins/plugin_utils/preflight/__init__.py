@@ -1,0 +1,31 @@
+"""Checks a deploy or a destroy before it changes anything. Each problem is a sentence that says what to change."""
+
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from . import certificates, folders, hosts, inventory, settings
+from .folders import Facts
+from .settings import Values
+
+
+def deploy_problems(
+    groups: Mapping[str, list[str]],
+    given: Mapping[str, Values],
+    facts: Mapping[str, Facts],
+    replaced: Collection[str] = (),
+    ca: Path | None = None,
+) -> list[str]:
+    """Return the problems of the first stage that has any: the inventory, the hosts, the CA.
+
+    `given`: the settings that the operator has set for each host. `facts`: only of the hosts that take part, and empty
+    before they are inspected. `replaced`: hosts whose data is known to be lost. `ca`: the CA folder, once it is known.
+    """
+    found = inventory.problems(groups, given) + settings.problems(given)
+    found = found or hosts.problems(groups, settings.effective(given), facts, replaced)
+    return found or (certificates.problems(groups, facts, ca) if ca else [])
+
+
+def destroy_problems(given: Mapping[str, Values], facts: Mapping[str, Facts]) -> list[str]:
+    """Return the reasons not to delete the folders that the settings name."""
+    effective = settings.effective(given)
+    return settings.destroy_problems(effective) or folders.destroy_problems(effective, facts)

@@ -1,0 +1,25 @@
+# Removes the slave and the data of a former member from its host. A router there keeps running.
+- name: Stop and disable the slave
+  ansible.builtin.systemd_service:
+    name: tinysns-slave
+    state: stopped
+    enabled: false
+  when: "'tinysns-slave' in cluster_seen.units"
+
+- name: Remove its unit  # before the data: to preflight, a unit without data means a disk that is not mounted
+  ansible.builtin.file:
+    path: /etc/systemd/system/tinysns-slave.service
+    state: absent
+
+- name: Delete the data
+  ansible.builtin.shell:
+    cmd: |
+      {{ cluster_folder_functions }}
+      remove_folder data {{ tinysns_data }}
+  register: members_deleted
+  changed_when: members_deleted.stdout != ''
+
+- name: Inspect the host again
+  ansible.builtin.import_role:
+    name: tinysns.cluster.cluster
+    tasks_from: inspect.yml

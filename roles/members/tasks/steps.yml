@@ -1,0 +1,13 @@
+# Runs `members_steps` on `members_host`. The leader checks each step, and accepts one that is done already.
+- name: Change the members, one at a time
+  # A new voter copies all data before it gets its vote.
+  ansible.builtin.command: >-
+    /usr/local/bin/sns members --{{ item.option }} {{ item.node }} --seconds {{ 3600 if item.option == 'admit' else 120 }}
+  changed_when: true
+  loop: "{{ members_steps }}"
+  loop_control:
+    label: "{{ item.option }} {{ item.host }}"
+    break_when: members_step is failed
+  register: members_step
+  run_once: true
+  delegate_to: "{{ members_host }}"
