@@ -5,7 +5,7 @@ Start one `Node` per process. Its threads hold no GIL and run no Python. When `f
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Final, Literal
 
 FOLLOWER: Final[int]
 PRE_CANDIDATE: Final[int]
@@ -73,6 +73,15 @@ class StateWanted:
 
     index: int
 
+class Decided:
+    """The answer to a call of `change`."""
+
+    objection: Literal["", "NOT_LEADER", "BUSY", "LEADS", "MISSING", "UNSAFE"]
+    """Empty: the change is proposed, or in force already. BUSY: ask again soon. LEADS: another member must lead first.
+    MISSING: members are absent or behind. UNSAFE: this group cannot make the change."""
+    text: str
+    """The objection as a sentence. `#2` stands for the name of member 2."""
+
 class Health:
     """The health of the disk has changed."""
 
@@ -127,7 +136,7 @@ class Note:
     text: str
     warning: bool
 
-Event = View | Reads | StateWanted | Health | Contact | RolledBack | Elected | FirstCommit | Note
+Event = View | Reads | StateWanted | Decided | Health | Contact | RolledBack | Elected | FirstCommit | Note
 
 class Status:
     """The progress of this member, for people. Counters begin at the start of the process."""
@@ -144,6 +153,8 @@ class Status:
     local: int
     """Proposals that were received while this member led."""
     forwarded: int
+    next_node: int
+    """The lowest node id above those of all present and former members."""
     fsyncs: int
     turns: int
     wakes: int
@@ -214,8 +225,10 @@ class Node:
         """The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`."""
     def transfer(self) -> None:
         """Hands leadership to the best other member, if this one leads. A View reports the change."""
-    def change(self, changes: Sequence[tuple[str, int]]) -> None:
-        """If this member leads: proposes changes of membership, each ("voter" | "learner" | "remove", node)."""
+    def change(self, what: str, node: int) -> None:
+        """Makes the node a "voter" or "learner", or does "remove" it, if this member leads and the change is safe.
+
+        A `Decided` follows for each call, in order."""
     def members(self) -> tuple[list[int], list[int]]:
         """Returns (voters, learners). A removed voter counts until its removal is durable here."""
     def status(self) -> Status: ...

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, HardState, Message, SnapshotMetadata};
 
+use crate::changes::Objection;
 use crate::rollback::{DiskPosition, Proofs};
 
 /// Identifies a member, from 1. An id is never used for another member.
@@ -87,6 +88,13 @@ pub enum Change {
     Remove(NodeId),
 }
 
+impl Change {
+    pub fn node(self) -> NodeId {
+        let (Change::Voter(node) | Change::Learner(node) | Change::Remove(node)) = self;
+        node
+    }
+}
+
 /// An input of a member.
 #[derive(Clone, Debug)]
 pub enum Event {
@@ -114,8 +122,8 @@ pub enum Event {
     Transfer,
     /// The health of the disk has changed.
     Disk(Disk),
-    /// If this member leads: propose these changes of membership.
-    Change(Vec<Change>),
+    /// Propose this change of membership, if this member leads and it is safe. `Action::Decided` follows.
+    Change(Change),
 }
 
 /// A write to the log. The driver executes writes in order, each completely or not at all. The member keeps votes and
@@ -206,6 +214,8 @@ pub enum Action {
     Commit(Committed),
     /// Answer these reads once the state machine has applied `index`. All entries up to there were handed out before.
     Read { tickets: Vec<Ticket>, index: u64 },
+    /// The answer to an `Event::Change`. None: the change is proposed, or in force already.
+    Decided(Option<Objection>),
     /// The role, the leader or the term has changed.
     View(View),
     /// The logs of the others begin after the end of this one. Copy the state of another member, at `index` or later,
@@ -246,4 +256,6 @@ pub struct Status {
     pub forwarded: u64,
     /// A state is being copied from another member.
     pub fetching: bool,
+    /// The lowest id above those of all present and former members.
+    pub next_node: NodeId,
 }

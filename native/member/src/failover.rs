@@ -64,6 +64,11 @@ impl Failover {
         self.succession.set_order(voters);
     }
 
+    /// The place of a member among the voters, from 0. All others come last.
+    pub fn rank(&self, member: NodeId) -> usize {
+        self.succession.rank(member, 0)
+    }
+
     pub fn disk(&self) -> Disk {
         self.disk
     }
@@ -123,7 +128,14 @@ impl Member {
     /// Whether this member can lead: it is a voter, its disk is healthy, and its log and state are complete.
     pub(crate) fn may_campaign(&self) -> bool {
         let whole = self.fetching.is_none() && self.restoring == 0;
-        self.failover.disk == Disk::Good && whole && self.raft.raft.promotable()
+        self.failover.disk == Disk::Good && whole && self.raft.raft.promotable() && !self.would_lead_too_early()
+    }
+
+    /// A sole voter leads as soon as it campaigns. raft-rs ends the process if its log is not durable by then.
+    pub(crate) fn would_lead_too_early(&self) -> bool {
+        let raft = &self.raft.raft;
+        let durable = raft.raft_log.persisted == raft.raft_log.last_index() && self.log_writes.all_durable();
+        raft.state != StateRole::Leader && raft.prs().is_singleton() && raft.promotable() && !durable
     }
 
     /// The link to `peer` has ended, or others report its loss. Does nothing unless this member follows that peer.
@@ -147,7 +159,8 @@ impl Member {
             self.raft.raft.leader_id = 0;
         }
         let said = LogEnd { lost_leader: peer, lost_term: term, last_term, last_index };
-        for other in self.links.keys().filter(|other| **other != peer) {
+        let votes = self.raft.raft.promotable(); // only the reports of voters count
+        for other in self.links.keys().filter(|other| votes && **other != peer) {
             self.out.push(Action::Send { to: *other, frame: Frame::LogEnd(said) });
         }
         self.decide();

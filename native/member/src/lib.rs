@@ -9,7 +9,8 @@
 //!   member.rs                                 takes events in
 //!     failover.rs, succession.rs              a lost leader: who campaigns, and when
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
-//!     snapshots.rs, memberships.rs            compaction, copies of the state, changes of members
+//!     snapshots.rs                            compaction, copies of the state
+//!     changes.rs, memberships.rs, readers.rs  changes of members, and members without a vote
 //!     rollback.rs, history.rs                 disks that have lost data
 //!   turn.rs                                   exchanges all of it with raft-rs, in the order that safety needs
 //!     store.rs, log_writes.rs                 the log as raft reads it, and what waits until a write is durable
@@ -21,6 +22,7 @@
 //! The consensus algorithm is TiKV's raft-rs. This crate decides who campaigns and when, how proposals survive changes
 //! of leader, when a read is requested again, and what a bad disk means.
 
+mod changes;
 mod event;
 mod failover;
 mod history;
@@ -29,6 +31,7 @@ mod log_writes;
 mod member;
 mod memberships;
 mod proposals;
+mod readers;
 mod reads;
 mod rollback;
 mod snapshots;
@@ -37,6 +40,7 @@ mod succession;
 mod timing;
 mod turn;
 
+pub use changes::Objection;
 pub use event::{
     Action, Change, Committed, Compaction, Disk, Event, Frame, Item, LogEnd, NodeId, Now, Role, Status, Ticket, View,
     Write,

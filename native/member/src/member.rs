@@ -6,18 +6,26 @@ use std::time::Duration;
 use raft::eraftpb::{Message, MessageType};
 use raft::{Config, Error, ProgressState, RawNode, SnapshotStatus, StateRole};
 
+use crate::changes::RecentCommit;
 use crate::event::{Action, Disk, Event, Frame, Item, NodeId, Now, Role, Status, View};
 use crate::failover::Failover;
 use crate::limits::Limits;
 use crate::log_writes::LogWrites;
-use crate::memberships::{proposal, Memberships};
+use crate::memberships::Memberships;
 use crate::proposals::{Pending, Queue};
+use crate::readers::Feeds;
 use crate::reads::Reads;
 use crate::rollback::{DiskPosition, Proofs, Witness};
 use crate::snapshots::Fetching;
 use crate::store::{Archive, Records, Store, Unusable};
 use crate::timing::Timing;
 use crate::turn::LAZY;
+
+/// Appends of up to 1 MiB on their way to a follower. More would fill the link of one that is far behind. A voter that
+/// keeps pace has a few (`Limits::rounds`).
+pub(crate) const MAX_INFLIGHT_APPENDS: usize = 16;
+/// Voters of a higher rank have the election timeout of this one.
+const MAX_RANK: usize = 15;
 
 /// The parameters of `Member::open`.
 pub struct Opening {
@@ -50,6 +58,11 @@ pub(crate) struct Link {
     pub lazy: bool,
     /// The commit index that this member has sent to it as leader.
     pub announced: u64,
+    /// When its last raft message arrived.
+    pub received_at: Option<Duration>,
+    /// As reader: the last index that its clients wait for, and when it got its last heartbeat (readers.rs).
+    pub awaited: u64,
+    pub heartbeat_at: Duration,
 }
 
 impl Link {
@@ -67,6 +80,12 @@ pub struct Member {
     pub(crate) now: Now,
     pub(crate) raft: RawNode<Store>,
     pub(crate) memberships: Memberships,
+    /// The node of the last change that this member has proposed.
+    pub(crate) changing: NodeId,
+    pub(crate) recent_commit: RecentCommit,
+    pub(crate) feeds: Feeds,
+    /// When this member started, or lost or changed its leader.
+    pub(crate) leader_seen_at: Duration,
     /// All configured members, in the order of succession.
     pub(crate) order: Vec<NodeId>,
     pub(crate) links: BTreeMap<NodeId, Link>,
@@ -118,8 +137,7 @@ impl Member {
         let memberships = Memberships::at_point(store.point());
         let (compacted, log_writes) = (store.point().index, LogWrites::new(store.hard()));
         let start = store.disk_position();
-        let rank = order.iter().position(|member| *member == me).unwrap_or(order.len());
-        let config = raft_config(me, rank, raft_applied, &timing);
+        let config = raft_config(me, raft_applied, &timing);
         let unusable = |error: Error| Unusable(format!("raft cannot start from this log: {error}"));
         config.validate().map_err(unusable)?;
         let no_logs = slog::Logger::root(slog::Discard, slog::o!());
@@ -132,8 +150,12 @@ impl Member {
             timing,
             limits,
             now,
+            recent_commit: RecentCommit::new(raft.raft.raft_log.committed),
             raft,
             memberships,
+            changing: 0,
+            feeds: Feeds::default(),
+            leader_seen_at: now.monotonic,
             order,
             links: BTreeMap::new(),
             witness: Witness::new(proofs),
@@ -185,6 +207,7 @@ impl Member {
         let mut deadlines = vec![self.failover.isolate_at()];
         if !self.clock_stopped() {
             deadlines.push(self.failover.campaign_at());
+            deadlines.push(self.feed_at());
             deadlines.push(self.gather_until.filter(|_| self.has_to_propose()));
             deadlines.push(self.reads.deadline().filter(|_| self.can_request_reads()));
         }
@@ -209,6 +232,7 @@ impl Member {
             local: self.local,
             forwarded: self.forwarded,
             fetching: self.fetching.is_some(),
+            next_node: self.memberships.next_node(),
         }
     }
 
@@ -252,13 +276,7 @@ impl Member {
                 }
             }
             Event::Disk(disk) => self.disk_is(disk),
-            Event::Change(changes) => {
-                // raft accepts one at a time, as leader (ARCHITECTURE.md, rule 15); the operator repeats what had no
-                // effect
-                for change in changes {
-                    let _ = self.raft.propose_conf_change(vec![], proposal(change));
-                }
-            }
+            Event::Change(change) => self.change(change),
         }
     }
 
@@ -316,7 +334,8 @@ impl Member {
                 // In another term they are dropped, or a later command could overtake a lost one. A candidate keeps
                 // them: it can lead this term only if it stays a candidate until then.
                 let takes = matches!(self.view.role, Role::Leader | Role::Candidate) && self.raft.raft.term == term;
-                if takes && items.iter().all(|item| item.origin == from) {
+                let is_member = self.raft.raft.prs().get(from).is_some();
+                if takes && is_member && items.iter().all(|item| item.origin == from) {
                     self.queue.extend(items);
                 }
             }
@@ -332,12 +351,14 @@ impl Member {
         }
         let link = self.links.get_mut(&from).expect("frames arrive over links");
         self.witness.note(link.incarnation, &message);
+        link.received_at = Some(self.now.monotonic);
         match message.get_msg_type() {
             MessageType::MsgRequestVote => link.candidate_in = message.term,
             MessageType::MsgAppendResponse => link.lazy = message.priority == LAZY,
             _ => {}
         }
         self.check_history(&message)?;
+        self.note_needs(&message);
         match message.get_msg_type() {
             // A follower would pass these on to the leader, in the name of the sender. The sender repeats a read
             // itself.
@@ -387,13 +408,25 @@ impl Member {
             // Missed ticks are not made up for: a process that did not run cannot know which peers were silent.
             let interval = self.tick_interval();
             self.next_tick = (self.next_tick + interval).max(self.now.monotonic + interval / 2);
-            self.raft.tick();
+            self.tick();
         }
+    }
+
+    fn tick(&mut self) {
+        // raft-rs draws a random timeout, which would make runs impossible to repeat
+        let timeout = election_ticks(self.failover.rank(self.me).min(MAX_RANK), &self.timing);
+        self.raft.raft.set_randomized_election_timeout(timeout);
+        self.raft.tick();
+        self.drop_silent_leader();
+        self.recent_commit.tick(self.raft.raft.raft_log.committed, self.now.monotonic, self.timing.election);
     }
 
     /// Raft's clock stops while this member cannot take part in an election.
     fn clock_stopped(&self) -> bool {
-        self.failover.disk() == Disk::Stalled || self.fetching.is_some() || self.restoring > 0
+        self.failover.disk() == Disk::Stalled
+            || self.fetching.is_some()
+            || self.restoring > 0
+            || self.would_lead_too_early()
     }
 
     /// Without a leader, ticks take longer on a slow disk and after each failed election. An election needs several
@@ -432,24 +465,23 @@ fn state_index(records: &Records, applied: u64, installed: u64) -> Result<u64, U
     Ok(applied)
 }
 
-fn raft_config(me: NodeId, rank: usize, applied: u64, timing: &Timing) -> Config {
-    let election = timing.ticks(timing.election);
-    let own_election = election + rank * timing.ticks(timing.election_per_rank);
+fn election_ticks(rank: usize, timing: &Timing) -> usize {
+    timing.ticks(timing.election) + rank * timing.ticks(timing.election_per_rank)
+}
+
+fn raft_config(me: NodeId, applied: u64, timing: &Timing) -> Config {
     Config {
         id: me,
-        election_tick: election,
-        // one possible value, different for each member: random timeouts would make runs impossible to repeat
-        min_election_tick: own_election,
-        max_election_tick: own_election + 1,
+        election_tick: election_ticks(0, timing),
+        min_election_tick: election_ticks(0, timing),
+        max_election_tick: election_ticks(MAX_RANK, timing) + 1, // `Member::tick` sets the timeout
         heartbeat_tick: timing.ticks(timing.heartbeat),
         applied,
         pre_vote: true,            // a false alarm deposes no leader
         check_quorum: true,        // a leader that is cut off steps down
         max_size_per_msg: 1 << 20, // raft's default, 0, means one entry per message
         batch_append: false,       // it joins messages without a limit: megabytes for a follower that is behind
-        // Messages of up to 1 MiB on their way to a follower. More would fill the link of one that is far behind. One
-        // that keeps pace has a few (`Limits::rounds`).
-        max_inflight_msgs: 16,
+        max_inflight_msgs: MAX_INFLIGHT_APPENDS,
         max_committed_size_per_ready: 4 << 20,
         max_uncommitted_size: 256 << 20, // `Limits` keep the log below this
         ..Config::default()

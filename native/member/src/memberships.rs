@@ -1,5 +1,7 @@
 //! The memberships since the compaction point. Raft knows the latest one; a compaction point needs that of its own
 //! index.
+//!
+//! A membership also has the highest id that was ever used, so that this id survives restarts and reaches new members.
 
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState, Entry, SnapshotMetadata};
@@ -7,6 +9,10 @@ use raft::RawNode;
 
 use crate::event::Change;
 use crate::store::Store;
+
+/// The number of a Protobuf field that extends `ConfState` with the highest id. It is set only while that id belongs to
+/// a removed member. raft-rs and release 0.2.0 ignore it.
+const HIGHEST_ID_FIELD: u32 = 1000;
 
 pub(crate) struct Memberships {
     /// Each with the index from which it holds, oldest first.
@@ -27,6 +33,11 @@ impl Memberships {
 
     pub fn latest(&self) -> &ConfState {
         &self.since.last().expect("one at least").1
+    }
+
+    /// The lowest id above those of all present and former members.
+    pub fn next_node(&self) -> u64 {
+        highest_id(self.latest()) + 1
     }
 
     /// The membership at this index.
@@ -65,10 +76,19 @@ impl Memberships {
         }
         let change = ConfChangeV2::parse_from_bytes(&entry.data).expect("a leader proposed it");
         // raft-rs refuses the removal of the last voter. That changes nothing, on every member alike.
-        if let Ok(members) = node.apply_conf_change(&change) {
+        if let Ok(mut members) = node.apply_conf_change(&change) {
+            let highest = highest_id(self.latest());
+            if highest > highest_id(&members) {
+                members.mut_unknown_fields().add_varint(HIGHEST_ID_FIELD, highest);
+            }
             self.since.push((entry.index, members));
         }
     }
+}
+
+fn highest_id(members: &ConfState) -> u64 {
+    let removed = members.get_unknown_fields().get(HIGHEST_ID_FIELD).into_iter().flat_map(|field| &field.varint);
+    members.voters.iter().chain(&members.learners).chain(removed).copied().max().unwrap_or(0)
 }
 
 /// The change as raft-rs proposes it.

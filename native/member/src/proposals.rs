@@ -164,6 +164,11 @@ impl Queue {
         (entries.collect(), count)
     }
 
+    /// The members that received the first so many items.
+    pub fn origins(&self, items: usize) -> impl Iterator<Item = NodeId> + '_ {
+        self.items.iter().take(items).map(|item| item.origin)
+    }
+
     /// The round of the last `pack` is in the log, up to the index `last`.
     pub fn proposed(&mut self, items: usize, last: u64) {
         self.items.drain(..items);

@@ -183,7 +183,7 @@ impl Store {
     }
 
     /// Index of the first entry in the cache; older ones are on disk.
-    fn cached_from(&self) -> u64 {
+    pub fn cached_from(&self) -> u64 {
         self.cache.front().map_or(self.last + 1, |entry| entry.index)
     }
 }

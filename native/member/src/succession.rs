@@ -82,7 +82,7 @@ impl Succession {
     }
 
     /// The place among the survivors, from 0.
-    fn rank(&self, member: NodeId, lost: NodeId) -> usize {
+    pub fn rank(&self, member: NodeId, lost: NodeId) -> usize {
         let survivors = self.order.iter().filter(|other| **other != lost);
         survivors.clone().position(|other| *other == member).unwrap_or_else(|| survivors.count())
     }

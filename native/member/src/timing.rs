@@ -16,9 +16,9 @@ pub struct Timing {
     pub tick: Duration,
     /// The interval of the leader's heartbeats. Also the longest time until followers know of a commit.
     pub heartbeat: Duration,
-    /// A follower that receives nothing from a leader for so long requests pre-votes. The one of rank n waits for n
-    /// times `election_per_rank` more, so that not all campaign at once. A leader without a quorum for so long steps
-    /// down.
+    /// A follower that receives nothing from a leader for so long requests pre-votes. The voter of rank n waits for
+    /// n times `election_per_rank` more, so that not all campaign at once. A leader without a quorum for so long steps
+    /// down, and a member without a vote drops a silent leader.
     pub election: Duration,
     pub election_per_rank: Duration,
     /// The longest time between two frames on a link.
@@ -41,6 +41,8 @@ pub struct Timing {
     pub gather: Duration,
     /// The longest time between the beginnings of two rounds on a busy machine (`Timing::gather_when_late`).
     pub gather_most: Duration,
+    /// The least time between two appends to a reader, for each reader that the group has (readers.rs).
+    pub feed_per_reader: Duration,
     /// A disk is stalled when a log write has been in its system calls for so long.
     pub disk_stall: Duration,
     /// On a stalled disk: between the message that hands over leadership and the end of all links.
@@ -67,6 +69,7 @@ impl Default for Timing {
             ask_again_most: ms(100),
             gather: ms(2),
             gather_most: ms(20),
+            feed_per_reader: ms(3),
             disk_stall: ms(1000),
             isolate: ms(10),
             transfer_again: ms(60_000),
@@ -93,6 +96,7 @@ impl Timing {
             (self.pulse * 3, "three pulses", self.silence, "silence"),
             (self.gather, "gather", self.gather_most, "gather_most"),
             (self.gather_most, "gather_most", self.heartbeat, "heartbeat"),
+            (self.feed_per_reader, "feed_per_reader", self.heartbeat, "heartbeat"),
             (self.quick_fsync, "quick_fsync", self.succession, "succession"),
             (self.succession, "succession", self.election, "election"),
             (self.ask_again, "ask_again", self.ask_again_most, "ask_again_most"),

@@ -30,9 +30,11 @@ impl Member {
         }
         loop {
             self.notice_view();
+            self.set_windows();
             self.send_pending();
             self.propose();
             self.announce();
+            self.feed_readers();
             self.request_reads();
             if !self.raft.has_ready() {
                 break;
@@ -48,7 +50,10 @@ impl Member {
 
     fn notice_view(&mut self) {
         let raft = &self.raft.raft;
-        let view = View { role: role(raft.state), leader: raft.leader_id, term: raft.term };
+        let mut view = View { role: role(raft.state), leader: raft.leader_id, term: raft.term };
+        if view.leads() && !self.log_writes.is_term_durable(view.term) {
+            (view.role, view.leader) = (Role::Candidate, 0); // a sole voter, whose vote a crash can undo
+        }
         if view == self.view {
             return;
         }
@@ -59,7 +64,10 @@ impl Member {
             self.queue.clear(); // a candidate that wins keeps the commands of its voters
         }
         self.gather_until = None;
-        self.links.values_mut().for_each(|link| link.announced = 0);
+        self.links.values_mut().for_each(|link| (link.announced, link.awaited) = (0, 0));
+        if old.leader != 0 {
+            self.leader_seen_at = self.now.monotonic;
+        }
         self.failover.role_is(view.role);
         if view.leader != 0 && (view.leader, view.term) != (old.leader, old.term) {
             self.reads.request_soon();
@@ -95,10 +103,15 @@ impl Member {
         message.set_entries(entries.into());
         // if raft refuses it, because too much is uncommitted, it stays queued for a later turn
         if self.raft.step(message).is_ok() {
-            let log = &self.raft.raft.raft_log;
+            let (log, learners) = (&self.raft.raft.raft_log, &self.memberships.latest().learners);
+            for (peer, link) in &mut self.links {
+                if !learners.contains(peer) {
+                    link.announced = log.committed; // the appends carry the commit index
+                } else if self.queue.origins(items).any(|origin| origin == *peer) {
+                    link.awaited = log.last_index();
+                }
+            }
             self.queue.proposed(items, log.last_index());
-            // the appends carry the commit index
-            self.links.values_mut().for_each(|link| link.announced = log.committed);
         }
     }
 
@@ -126,15 +139,19 @@ impl Member {
         true
     }
 
-    /// As leader: sends a new commit index at once to the followers where clients wait, unless the last append carried
+    /// As leader: sends a new commit index at once to the voters where clients wait, unless the last append carried
     /// it. The others get it with the next append or heartbeat, which saves them a turn. raft-rs would send it to all.
     fn announce(&mut self) {
         if !self.view.leads() {
             return;
         }
-        let raft = &mut self.raft.raft;
+        let (raft, voters) = (&mut self.raft.raft, &self.memberships.latest().voters);
         for (peer, link) in &mut self.links {
-            if !link.lazy && link.announced < raft.raft_log.committed && raft.prs().get(*peer).is_some() {
+            if !link.lazy
+                && link.announced < raft.raft_log.committed
+                && voters.contains(peer)
+                && raft.prs().get(*peer).is_some()
+            {
                 link.announced = raft.raft_log.committed;
                 raft.send_append(*peer);
             }
@@ -268,6 +285,7 @@ impl Member {
         match message.get_msg_type() {
             MessageType::MsgRequestVote => self.failover.asked_for_votes(&message),
             MessageType::MsgAppend => self.add_fingerprint(&mut message),
+            MessageType::MsgHeartbeat if self.spares_heartbeat(&message) => return,
             // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
             MessageType::MsgHeartbeat => message.index = self.raft.raft.raft_log.persisted,
             MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,

@@ -70,6 +70,7 @@ impl EventLoop {
         let turn = Turn::starting(now);
         let (awake, wake) = (AwakeTime::starting(now), WakePolicy::default());
         let mut running = Running { this: self, turn, awake, wake, woken: false, elected_in: 0 };
+        running.this.links.spare(running.this.member.spared_peers());
         running.this.links.knock(&mut running.turn);
         let mut events = Events::with_capacity(EVENTS);
         while running.turn(&mut events) {}
@@ -182,6 +183,7 @@ impl Running {
             Action::Read { tickets, index } => Made::Output(Output::Reads { tickets, index }),
             Action::View(view) => Made::Output(Output::View(view)),
             Action::FetchState { index } => Made::Output(Output::StateWanted { index }),
+            Action::Decided(objection) => Made::Output(Output::Decided(objection)),
             Action::Compacted => return self.job(Job::Purge),
             Action::Refuse { peer } => return self.this.links.refuse_peer(peer, &mut self.turn),
             Action::Remember { proofs, write_follows } => return self.remember(proofs, write_follows),
@@ -237,6 +239,7 @@ impl Running {
         if published.set(member) {
             links.admit(member.members());
         }
+        links.spare(member.spared_peers());
         inbox.set_room(member.room());
         let mut made = std::mem::take(&mut self.turn.made);
         made.extend(self.turn.journal.take());

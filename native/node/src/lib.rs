@@ -31,7 +31,7 @@ pub use link::tls::Credentials;
 pub use node::{found, Counters, Node};
 pub use outbox::{Batch, DiskState, Health, Loss, Output};
 pub use settings::{timing, Settings, StartError};
-pub use tinysns_member::{Change, Limits, NodeId, Role, Status, Ticket, Timing, View};
+pub use tinysns_member::{Change, Limits, NodeId, Objection, Role, Status, Ticket, Timing, View};
 
 #[cfg(test)]
 mod tests;

@@ -169,9 +169,9 @@ impl Node {
         self.inbox.event(Event::Transfer);
     }
 
-    /// If this member leads: proposes these changes of membership.
-    pub fn change(&self, changes: Vec<Change>) {
-        self.inbox.event(Event::Change(changes));
+    /// Proposes this change of membership, if this member leads and it is safe. `Output::Decided` follows.
+    pub fn change(&self, change: Change) {
+        self.inbox.event(Event::Change(change));
     }
 
     /// See `Member::members`.

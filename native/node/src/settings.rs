@@ -88,7 +88,7 @@ fn duration_named<'a>(timing: &'a mut Timing, name: &str) -> Option<&'a mut Dura
         }};
     }
     named!(tick heartbeat election election_per_rank pulse silence redial connect succession succession_per_rank
-           quick_fsync ask_again ask_again_most gather gather_most disk_stall isolate transfer_again)
+           quick_fsync ask_again ask_again_most gather gather_most feed_per_reader disk_stall isolate transfer_again)
 }
 
 /// The reason why a node did not start. As text, it is a sentence for people.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList, PyType};
-use tinysns_node::{Batch, DiskState, Output};
+use tinysns_node::{Batch, DiskState, Objection, Output};
 
 #[pyclass(frozen, module = "raftnode")]
 pub struct Disk;
@@ -43,6 +43,12 @@ struct Reads {
 #[pyclass(frozen, get_all, module = "raftnode")]
 struct StateWanted {
     index: u64,
+}
+
+#[pyclass(frozen, get_all, module = "raftnode")]
+struct Decided {
+    objection: &'static str,
+    text: String,
 }
 
 #[pyclass(frozen, get_all, module = "raftnode")]
@@ -90,11 +96,12 @@ struct Note {
 }
 
 /// The classes of all events, in the order of raftnode.pyi.
-pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 9] {
+pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 10] {
     [
         py.get_type::<View>(),
         py.get_type::<Reads>(),
         py.get_type::<StateWanted>(),
+        py.get_type::<Decided>(),
         py.get_type::<Health>(),
         py.get_type::<Contact>(),
         py.get_type::<RolledBack>(),
@@ -119,6 +126,10 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         }
         Output::Reads { tickets, index } => Bound::new(py, Reads { tickets, index })?.into_any(),
         Output::StateWanted { index } => Bound::new(py, StateWanted { index })?.into_any(),
+        Output::Decided(objection) => {
+            let text = objection.as_ref().map(Objection::to_string).unwrap_or_default();
+            Bound::new(py, Decided { objection: objection.as_ref().map_or("", kind), text })?.into_any()
+        }
         Output::Health(tinysns_node::Health { disk, stalled }) => {
             Bound::new(py, Health { disk: disk as u8, stalled_seconds: stalled.as_secs_f64() })?.into_any()
         }
@@ -142,6 +153,16 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         Output::FirstCommit { at, term } => Bound::new(py, FirstCommit { at: unix_seconds(at), term })?.into_any(),
         Output::Note { text, warning } => Bound::new(py, Note { text, warning })?.into_any(),
     })
+}
+
+fn kind(objection: &Objection) -> &'static str {
+    match objection {
+        Objection::NotLeader => "NOT_LEADER",
+        Objection::Busy => "BUSY",
+        Objection::Leads => "LEADS",
+        Objection::Missing(_) => "MISSING",
+        Objection::WrongId { .. } | Objection::NoLearner(_) | Objection::LastVoter(_) => "UNSAFE",
+    }
 }
 
 /// Rounded to 0.1 ms.

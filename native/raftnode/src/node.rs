@@ -146,14 +146,13 @@ impl Node {
         self.node.transfer();
     }
 
-    fn change(&self, changes: Vec<(String, u64)>) -> PyResult<()> {
-        let change = |(what, node): (String, u64)| match what.as_str() {
-            "voter" => Ok(Change::Voter(node)),
-            "learner" => Ok(Change::Learner(node)),
-            "remove" => Ok(Change::Remove(node)),
-            _ => Err(PyValueError::new_err("a change is 'voter', 'learner' or 'remove'")),
-        };
-        self.node.change(changes.into_iter().map(change).collect::<PyResult<_>>()?);
+    fn change(&self, what: &str, node: u64) -> PyResult<()> {
+        self.node.change(match what {
+            "voter" => Change::Voter(node),
+            "learner" => Change::Learner(node),
+            "remove" => Change::Remove(node),
+            _ => return Err(PyValueError::new_err("a change is 'voter', 'learner' or 'remove'")),
+        });
         Ok(())
     }
 
@@ -175,6 +174,7 @@ impl Node {
             pending_bytes: status.pending_bytes,
             local: status.local,
             forwarded: status.forwarded,
+            next_node: status.next_node,
             fsyncs: counters.fsyncs,
             turns: counters.turns,
             wakes: counters.wakes,
@@ -203,6 +203,7 @@ pub struct Status {
     pending_bytes: u64,
     local: u64,
     forwarded: u64,
+    next_node: u64,
     fsyncs: u64,
     turns: u64,
     wakes: u64,

@@ -75,12 +75,12 @@ impl World {
         self.agenda.at(self.now + think + Duration::from_micros(50), Happening::Client(number));
     }
 
-    /// Chooses another home if the current one is dead, or has not answered for `Plan::patience`.
+    /// Chooses another home if the current one is dead, is no member, or has not answered for `Plan::patience`.
     fn find_home(&mut self, number: usize) {
-        let running = self.running();
+        let running = self.running_members();
         let (now, patience) = (self.now, self.plan.patience);
         let (home, pid) = self.clients[number].home;
-        let lives = self.alive(home, pid).is_some();
+        let lives = self.alive(home, pid).is_some() && running.contains(&home);
         let client = &mut self.clients[number];
         let answers = !client.waits() || now - client.waits_since < patience;
         if lives && answers || running.is_empty() {
@@ -127,10 +127,15 @@ impl World {
     /// Reads through the client's home, or through any member.
     fn read(&mut self, number: usize) {
         let running = self.running();
-        let (floor, began, bug) = (self.checker.revealed(), self.now, self.bug);
         let client = &mut self.clients[number];
         let home =
             if client.rng.chance(0.5) || running.is_empty() { client.home.0 } else { *client.rng.pick(&running) };
+        self.read_at(home);
+    }
+
+    /// Begins a read through this member, if it runs.
+    pub fn read_at(&mut self, home: NodeId) {
+        let (floor, began, bug) = (self.checker.revealed(), self.now, self.bug);
         let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return };
         if Bug::answers_at_once(bug, process) {
             let position = process.state.position;
@@ -138,7 +143,7 @@ impl World {
         }
         let ticket = process.ticket();
         process.reads.insert(ticket, Read { floor, began });
-        self.trace.line(began, || format!("client {} reads at n{home}: {ticket:x}", number + 1));
+        self.trace.line(began, || format!("a client reads at n{home}: {ticket:x}"));
         self.notify(home, Event::Read { ticket });
     }
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
 use tinysns_member::{Archive, Proofs, Records, Unusable, Write};
 
+use crate::check::Members;
 use crate::entry::bytes_of;
 
 /// The log of one member: its records and entries.
@@ -25,12 +26,13 @@ pub struct Log {
 impl Log {
     /// The log of a new group begins at index 1 of term 1, which stands for the empty state. Without voters: the empty
     /// log of a member that joins later.
-    pub fn created(voters: Vec<u64>) -> Log {
+    pub fn created(members: &Members) -> Log {
+        let Members { voters, learners } = members.clone();
         let mut log = Log::default();
         if !voters.is_empty() {
             (log.hard.term, log.hard.commit) = (1, 1);
             (log.base.index, log.base.term) = (1, 1);
-            log.base.set_conf_state(ConfState { voters, ..ConfState::default() });
+            log.base.set_conf_state(ConfState { voters, learners, ..ConfState::default() });
             log.point = log.base.clone();
         }
         log

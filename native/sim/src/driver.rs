@@ -91,6 +91,7 @@ impl World {
                     self.checker.leads(node, pid, view.term);
                 }
             }
+            Action::Decided(objection) => self.process(node).objection = objection,
             Action::FetchState { index } => {
                 let process = self.process(node);
                 process.fetching = Some(index);
@@ -144,6 +145,9 @@ impl World {
             if message.get_msg_type() == MessageType::MsgAppendResponse {
                 let leads = |view: tinysns_member::View| view.leads() && view.term == message.term;
                 leaders_log = process_of(&to).filter(|leader| leads(leader.view)).map(|leader| &leader.handed_out);
+            }
+            if let Some(sent) = self.messages_to.get_mut(&to) {
+                *sent += 1;
             }
             self.checker.sent(from, pid, message, leaders_log);
         }

@@ -85,6 +85,7 @@ impl World {
                 self.agenda.at(after, Happening::Undo(Undo::SlowApplier(node)));
             }
             Fault::Replace => self.begin_replacement(node),
+            Fault::Change => self.change_at_random(),
         }
     }
 

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tinysns_member::{
-    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Opening, Proofs, Ticket, Unusable, View, Write,
+    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Objection, Opening, Proofs, Ticket, Unusable, View,
+    Write,
 };
 
 use crate::agenda::Pid;
+use crate::check::Members;
 use crate::disk::{Disk, Log};
 use crate::entry::Command;
 use crate::plan::Plan;
@@ -105,6 +107,8 @@ pub struct Process {
     /// The index of the next entry to be committed.
     pub next_commit: u64,
     pub view: View,
+    /// The answer to the last request for a change of membership.
+    pub objection: Option<Objection>,
     pub state: State,
     pub todo: VecDeque<Todo>,
     /// The applier is about to run.
@@ -121,11 +125,11 @@ pub struct Process {
 
 impl Host {
     /// Without voters: the host of a member that joins later.
-    pub fn new(node: NodeId, voters: Vec<NodeId>, plan: &Plan, rng: &mut Rng) -> Host {
+    pub fn new(node: NodeId, members: &Members, plan: &Plan, rng: &mut Rng) -> Host {
         let mut rng = rng.fork();
         Host {
             node,
-            disk: Disk::new(Log::created(voters)),
+            disk: Disk::new(Log::created(members)),
             clock: Clock::new(plan.drift, &mut rng),
             checkpoint: State::default(),
             installed: 0,
@@ -180,6 +184,7 @@ impl Host {
             writes: 0,
             next_commit: state.position + 1,
             view: View::default(),
+            objection: None,
             state,
             todo: VecDeque::new(),
             applying: false,

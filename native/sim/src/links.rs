@@ -59,7 +59,7 @@ impl World {
         self.network.notify_other_end(conn, end, delay, now, &mut self.agenda);
     }
 
-    /// Ends silent links and dials missing ones.
+    /// Ends silent and needless links, and dials missing ones.
     pub(crate) fn watch_links(&mut self) {
         let now = self.now;
         let active = |node: NodeId, pid: Pid| {
@@ -69,12 +69,22 @@ impl World {
         for (conn, end) in self.network.silent(self.plan.timing.silence, now, active) {
             self.end_link(conn, end);
         }
+        let spared = self.processes().filter(|(_, process)| !process.paused);
+        let spared =
+            spared.flat_map(|(node, process)| process.member.spared_peers().into_iter().map(move |peer| (node, peer)));
+        let spared: Vec<(NodeId, NodeId)> = spared.filter(|(dialler, dialled)| dialler > dialled).collect();
+        for (dialler, dialled) in &spared {
+            if let Some((conn, end)) = self.network.link(*dialler, *dialled) {
+                self.end_link(conn, end);
+            }
+        }
         let ready = self.processes().filter(|(_, process)| !process.isolated && !process.paused);
         let ready: Vec<(NodeId, Pid)> = ready.map(|(node, process)| (node, process.pid)).collect();
         for (place, dialled) in ready.iter().enumerate() {
             for dialler in &ready[place + 1..] {
                 let open = self.network.open(dialler.0, dialled.0) && self.network.open(dialled.0, dialler.0);
-                if open && self.network.must_dial(dialler.0, dialled.0) && self.rng.chance(0.6) {
+                let needed = !spared.contains(&(dialler.0, dialled.0));
+                if open && needed && self.network.must_dial(dialler.0, dialled.0) && self.rng.chance(0.6) {
                     self.network.dial(*dialler, *dialled, now, &mut self.agenda);
                 }
             }

@@ -16,7 +16,8 @@ replay  prints all events of a seed; the same on each run of the same build
 
 --keep-going         prints every seed that fails, and goes on
 --bug                plants a bug: ack-before-fsync, vote-forgotten, read-without-quorum, stale-leader-reads,
-                     overtaking, commit-before-quorum, lost-tail, page-cache-trusted, proofs-forgotten
+                     overtaking, commit-before-quorum, lost-tail, page-cache-trusted, proofs-forgotten,
+                     changes-forgotten, ids-forgotten
 --only-consequences  switches off the checks that find such a bug at once
 ";
 
@@ -64,7 +65,7 @@ fn main() -> ExitCode {
 
 fn run_seeds(first: u64, end: u64, keep_going: bool, options: &Options) -> ExitCode {
     let (began, mut printed) = (Instant::now(), Instant::now());
-    let (mut events, mut milliseconds, mut committed, mut leaders, mut failed) = (0, 0, 0, 0, 0);
+    let (mut events, mut milliseconds, mut committed, mut leaders, mut changes, mut failed) = (0, 0, 0, 0, 0, 0);
     let mut led_after = Vec::new();
     for seed in first..end {
         let report = run(seed, options, false);
@@ -72,6 +73,7 @@ fn run_seeds(first: u64, end: u64, keep_going: bool, options: &Options) -> ExitC
         milliseconds += report.milliseconds;
         committed += report.committed;
         leaders += report.leaders;
+        changes += report.changes;
         led_after.push(report.led_after_ms);
         if let Some(violation) = &report.violation {
             if !keep_going {
@@ -89,7 +91,7 @@ fn run_seeds(first: u64, end: u64, keep_going: bool, options: &Options) -> ExitC
     let at = |percent: usize| led_after.get(led_after.len().saturating_sub(1) * percent / 100).unwrap_or(&0);
     let (seconds, hours) = (began.elapsed().as_secs_f64(), milliseconds as f64 / 3.6e6);
     println!("{} seeds, {failed} failed, in {seconds:.0} s: {hours:.1} h of virtual time", end - first);
-    println!("{events} events, {leaders} leaders, {committed} entries");
+    println!("{events} events, {leaders} leaders, {committed} entries, {changes} changes of members");
     println!("from the end of all faults to a leader: p50 {} ms, p99 {}, max {}", at(50), at(99), at(100));
     ExitCode::from(u8::from(failed > 0))
 }

@@ -15,9 +15,14 @@ const WITHIN: Duration = Duration::from_secs(5);
 const PROVED_AFTER: Duration = Duration::from_millis(250);
 
 impl World {
-    /// The group must have settled. It settles again, with a new member instead of the one with the old copy.
+    /// The group must have settled, with three voters or more. It settles again, with a new member instead of the one with the old copy.
     pub fn put_back_an_old_copy(&mut self) {
-        let mut nodes = self.running();
+        for node in self.running() {
+            if !self.checker.members().has(node) {
+                self.destroy(node);
+            }
+        }
+        let mut nodes = self.checker.members().voters.clone();
         self.rng.shuffle(&mut nodes);
         let (victim, away, writer) = (nodes[0], nodes[1], nodes[2]);
         self.trace.line(self.now, || format!("fault: the disk of n{victim} is copied, n{away} is away"));

@@ -54,8 +54,11 @@ pub enum Fault {
     SlowApplier,
     /// A member is replaced by one with a new node id.
     Replace,
+    /// The leader is asked for a random change of the members. No run has both this and `Replace`.
+    Change,
 }
 
+/// The faults from which a run draws its own. `Plan::swarm` adds `Change` separately.
 pub const FAULTS: [Fault; 18] = [
     Fault::Kill,
     Fault::KillWithinTurn,
@@ -80,8 +83,9 @@ pub const FAULTS: [Fault; 18] = [
 /// Everything that determines a run, except the random numbers. Durations are means.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Members of the new group.
+    /// The voters and the learners of the new group.
     pub members: usize,
+    pub readers: usize,
     pub faults: Vec<Fault>,
     pub fault_every: Duration,
     pub fault_lasts: Duration,
@@ -122,10 +126,15 @@ impl Plan {
     /// The run that a seed selects.
     pub fn swarm(rng: &mut Rng) -> Plan {
         let share = *rng.pick(&[0.1, 0.25, 0.5]);
-        let faults = FAULTS.into_iter().filter(|fault| rng.chance(share * weight(*fault))).collect();
+        let mut faults: Vec<Fault> = FAULTS.into_iter().filter(|fault| rng.chance(share * weight(*fault))).collect();
+        if rng.chance(0.35) {
+            faults.retain(|fault| *fault != Fault::Replace);
+            faults.extend(vec![Fault::Change; 1 + faults.len()]); // most requests are rejected
+        }
         let limits = limits(rng);
         Plan {
-            members: *rng.pick(&[3, 3, 3, 4, 4, 4, 4, 5]),
+            members: *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7]),
+            readers: *rng.pick(&[0, 0, 0, 1, 2, 4]),
             faults,
             fault_every: *rng.pick(&[ms(30), ms(100), ms(300), ms(1000)]),
             fault_lasts: *rng.pick(&[ms(30), ms(200), ms(600), ms(1500)]),
@@ -151,7 +160,7 @@ impl Plan {
             keep: *rng.pick(&[0, 5, 100]),
             limits,
             timing: Timing::default(),
-            lazy_members: (1..=9).filter(|_| rng.chance(0.5)).collect(),
+            lazy_members: (1..=20).filter(|_| rng.chance(0.5)).collect(),
         }
     }
 
@@ -159,6 +168,7 @@ impl Plan {
     pub fn without_faults(members: usize) -> Plan {
         Plan {
             members,
+            readers: 0,
             faults: Vec::new(),
             fault_every: ms(1000),
             fault_lasts: ms(100),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 use tinysns_member::{Event, Frame, NodeId};
 
@@ -32,11 +33,15 @@ pub enum Bug {
     PageCacheTrusted,
     /// A member keeps what its peers have confirmed in memory only.
     ProofsForgotten,
+    /// A disk loses its commit index. After a start, the member counts quorums by the members of an earlier time.
+    ChangesForgotten,
+    /// A disk loses the highest id of a removed member.
+    IdsForgotten,
 }
 
 impl Bug {
     /// All bugs, with their names on the command line.
-    pub const ALL: [(&'static str, Bug); 9] = [
+    pub const ALL: [(&'static str, Bug); 11] = [
         ("ack-before-fsync", Bug::AckBeforeFsync),
         ("vote-forgotten", Bug::VoteForgotten),
         ("read-without-quorum", Bug::ReadWithoutQuorum),
@@ -46,6 +51,8 @@ impl Bug {
         ("lost-tail", Bug::LostTail),
         ("page-cache-trusted", Bug::PageCacheTrusted),
         ("proofs-forgotten", Bug::ProofsForgotten),
+        ("changes-forgotten", Bug::ChangesForgotten),
+        ("ids-forgotten", Bug::IdsForgotten),
     ];
 
     pub fn named(name: &str) -> Option<Bug> {
@@ -60,6 +67,9 @@ impl Bug {
         if bug == Some(Bug::PageCacheTrusted) {
             plan.faults.extend([Fault::Kill, Fault::PowerCut]);
         }
+        if matches!(bug, Some(Bug::ChangesForgotten | Bug::IdsForgotten)) {
+            plan.faults = vec![Fault::Change, Fault::Change, Fault::Change, Fault::Kill, Fault::Partition];
+        }
     }
 
     /// Changes the disk before a start.
@@ -70,6 +80,13 @@ impl Bug {
         }
         if bug == Some(Bug::ProofsForgotten) {
             host.disk.log().proofs.clear();
+        }
+        if bug == Some(Bug::ChangesForgotten) {
+            let mut log = host.disk.log();
+            log.hard.commit = log.point.index;
+        }
+        if bug == Some(Bug::IdsForgotten) {
+            *host.disk.log().point.mut_conf_state().mut_unknown_fields() = Default::default();
         }
     }
 

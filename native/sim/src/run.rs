@@ -33,6 +33,8 @@ pub struct Report {
     pub milliseconds: u64,
     /// Committed entries.
     pub committed: u64,
+    /// Committed changes of membership.
+    pub changes: u64,
     /// Terms that had a leader.
     pub leaders: u64,
     /// Virtual time from the end of all faults until all members knew a leader.
@@ -58,7 +60,7 @@ pub fn run(seed: u64, options: &Options, trace: bool) -> Report {
             world.happen();
         }
         world.settle();
-        if world.rng.chance(OLD_COPIES) {
+        if world.rng.chance(OLD_COPIES) && world.checker.members().voters.len() >= 3 {
             world.put_back_an_old_copy();
         }
     }));
@@ -68,6 +70,7 @@ pub fn run(seed: u64, options: &Options, trace: bool) -> Report {
         events: world.happened,
         milliseconds: world.now.as_millis() as u64,
         committed: world.checker.last_committed(),
+        changes: world.checker.changes(),
         leaders: world.checker.terms_led(),
         led_after_ms: world.led_after.as_millis() as u64,
     }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use tinysns_member::NodeId;
+
 use crate::host::Host;
 use crate::plan::Fault;
 use crate::world::World;
@@ -67,7 +69,8 @@ impl World {
     /// None: all configured members know the leader.
     pub fn no_leader_why(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some(format!("no member leads; {}", self.views())) };
-        let configured = |host: &&Host| self.replacement.is_none_or(|it| it.old != host.node && it.new != host.node);
+        let replaced = |node: NodeId| self.replacement.is_some_and(|it| it.old == node || it.new == node);
+        let configured = |host: &&Host| self.checker.members().has(host.node) && !replaced(host.node);
         let unaware = |host: &&Host| self.view(host.node).leader != leader;
         let unaware: Vec<_> = self.hosts.values().filter(configured).filter(unaware).map(|host| host.node).collect();
         (!unaware.is_empty()).then(|| format!("{unaware:?} do not know that n{leader} leads; {}", self.views()))
@@ -91,9 +94,16 @@ impl World {
             let node = host.node;
             let Some(process) = &host.process else { return Some(format!("n{node} is dead")) };
             let status = process.member.status();
+            if !self.checker.members().has(node) {
+                if status.view.leader != 0 {
+                    return Some(format!("n{node} is no member, but keeps its leader and so its clients: {status:?}"));
+                }
+                continue;
+            }
             let settled = process.reads.is_empty()
                 && process.proposed.is_empty()
                 && process.state.position == last
+                && status.last == last
                 && (status.pending, status.pending_bytes, status.handed_out) == (0, 0, last);
             if !settled {
                 let (reads, writes, applied) = (&process.reads, &process.proposed, process.state.position);

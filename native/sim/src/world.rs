@@ -7,7 +7,7 @@ use std::time::Duration;
 use tinysns_member::{Event, NodeId, View};
 
 use crate::agenda::{Agenda, Happening, Pid};
-use crate::check::Checker;
+use crate::check::{Checker, Members};
 use crate::clients::Client;
 use crate::host::{Host, Process};
 use crate::links::LINK_WATCH;
@@ -40,6 +40,8 @@ pub struct World {
     pub bug: Option<Bug>,
     /// For all that has no generator of its own.
     pub rng: Rng,
+    /// Counts the raft messages to the nodes that a test has put here.
+    pub messages_to: BTreeMap<NodeId, u64>,
     /// Events so far.
     pub happened: u64,
     /// How long it took after the end of all faults until all members knew a leader.
@@ -49,10 +51,12 @@ pub struct World {
 impl World {
     /// A new group, whose members are about to start.
     pub fn new(plan: Plan, mut rng: Rng, trace: Trace) -> World {
-        let order: Vec<NodeId> = (1..=plan.members as NodeId).collect();
-        let hosts = order.iter().map(|node| (*node, Host::new(*node, order.clone(), &plan, &mut rng)));
+        let (voters, hosts) = (plan.members as NodeId, (plan.members + plan.readers) as NodeId);
+        let members = Members { voters: (1..=voters).collect(), learners: (voters + 1..=hosts).collect() };
+        let order = members.all();
+        let hosts = order.iter().map(|node| (*node, Host::new(*node, &members, &plan, &mut rng)));
         let hosts: BTreeMap<NodeId, Host> = hosts.collect();
-        let mut checker = Checker::new(order.clone());
+        let mut checker = Checker::new(members);
         hosts.values().for_each(|host| checker.add_disk(host.node, host.disk.clone()));
         let mut world = World {
             now: Duration::ZERO,
@@ -70,6 +74,7 @@ impl World {
             trace,
             bug: None,
             rng,
+            messages_to: BTreeMap::new(),
             happened: 0,
             led_after: Duration::ZERO,
         };
@@ -144,6 +149,11 @@ impl World {
 
     pub fn running(&self) -> Vec<NodeId> {
         self.processes().map(|(node, _)| node).collect()
+    }
+
+    /// The running hosts that are members, by the committed entries.
+    pub fn running_members(&self) -> Vec<NodeId> {
+        self.processes().map(|(node, _)| node).filter(|node| self.checker.members().has(*node)).collect()
     }
 
     /// The role of a member, and the leader that it knows.

@@ -263,7 +263,11 @@ fn beginning(voters: &[NodeId], learners: &[NodeId], index: u64) -> (SnapshotMet
     let (mut start, mut hard) = (SnapshotMetadata::default(), HardState::default());
     if !voters.is_empty() {
         (start.index, start.term, hard.term, hard.commit) = (index, 1, 1, index);
-        start.set_conf_state(ConfState { voters: voters.to_vec(), learners: learners.to_vec(), ..ConfState::default() });
+        start.set_conf_state(ConfState {
+            voters: voters.to_vec(),
+            learners: learners.to_vec(),
+            ..ConfState::default()
+        });
     }
     (start, hard)
 }

@@ -33,6 +33,8 @@ pub struct Links {
     told: BTreeMap<NodeId, SocketAddr>,
     /// Peers for which `told` comes before `addresses`. Each failure to connect changes the order.
     moved: BTreeSet<NodeId>,
+    /// Peers to which this member needs no link (`Member::spared_peers`).
+    pub(super) spared: Vec<NodeId>,
     registry: Registry,
     listener: TcpListener,
     tls: Option<Tls>,
@@ -64,6 +66,7 @@ impl Links {
             addresses,
             told: BTreeMap::new(),
             moved: BTreeSet::new(),
+            spared: Vec::new(),
             registry,
             listener,
             tls,
@@ -84,11 +87,20 @@ impl Links {
         self.choose_whom_to_dial();
     }
 
+    /// Sets the peers to which this member needs no link. The side that dials closes such a link.
+    pub fn spare(&mut self, peers: Vec<NodeId>) {
+        if peers != self.spared {
+            self.spared = peers;
+            self.choose_whom_to_dial();
+        }
+    }
+
     /// Chooses the peers that this side dials. Leaves out removed members, because another member may answer at
     /// their address.
     pub(super) fn choose_whom_to_dial(&mut self) {
         let Identity { node, admitted, .. } = &self.identity;
-        let dials = |peer: &NodeId| peer < node && (admitted.contains(peer) || !admitted.contains(node));
+        let needed = |peer: &NodeId| admitted.contains(peer) && !self.spared.contains(peer);
+        let dials = |peer: &NodeId| peer < node && (needed(peer) || !admitted.contains(node));
         self.dial_at.retain(|peer, _| dials(peer));
         for peer in self.addresses.keys().chain(self.told.keys()).filter(|peer| dials(peer)) {
             self.dial_at.entry(*peer).or_insert(Duration::ZERO);
@@ -299,7 +311,9 @@ impl Links {
             }
             self.close(*token, turn);
         }
-        self.dial_at.insert(peer.node, turn.awake);
+        if !self.spared.contains(&peer.node) {
+            self.dial_at.insert(peer.node, turn.awake);
+        }
     }
 
     // -- ends --------------------------------------------------------------------------------------------------------

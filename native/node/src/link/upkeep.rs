@@ -38,6 +38,9 @@ impl Links {
             }
             self.close(token, turn);
         }
+        let dialed = self.spared.iter().filter(|peer| **peer < self.identity.node);
+        let needless: Vec<_> = dialed.filter_map(|peer| self.linked.get(peer).copied()).collect();
+        needless.into_iter().for_each(|token| self.close(token, turn));
         if !self.isolated {
             self.dial(turn);
         }
@@ -57,8 +60,9 @@ impl Links {
 
     /// At the start: asks the peers that dial this member to do it now.
     pub fn knock(&mut self, turn: &mut Turn) {
-        let greater: Vec<_> = self.addresses.range(self.identity.node + 1..).map(|(peer, _)| *peer).collect();
-        greater.into_iter().for_each(|peer| self.connect(peer, turn));
+        let greater = self.addresses.range(self.identity.node + 1..).map(|(peer, _)| *peer);
+        let needed: Vec<_> = greater.filter(|peer| !self.spared.contains(peer)).collect();
+        needed.into_iter().for_each(|peer| self.connect(peer, turn));
     }
 
     fn connect(&mut self, to: NodeId, turn: &mut Turn) {

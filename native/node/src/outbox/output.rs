@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tinysns_member::{Committed, NodeId, Ticket, View};
+use tinysns_member::{Committed, NodeId, Objection, Ticket, View};
 
 /// An event for Python. raftnode.pyi documents them all.
 #[derive(Clone, Debug, PartialEq)]
@@ -11,6 +11,7 @@ pub enum Output {
     View(View),
     Reads { tickets: Vec<Ticket>, index: u64 },
     StateWanted { index: u64 },
+    Decided(Option<Objection>),
     Health(Health),
     Contact { peer: NodeId, up: bool, incarnation: u64 },
     RolledBack { peer: NodeId, incarnation: u64 },

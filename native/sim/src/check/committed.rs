@@ -1,15 +1,14 @@
 //! Committed entries are on the disks of a quorum. They are the same at every member, in order, and never change.
 
 use bytes::Bytes;
-use raft::eraftpb::ConfChangeType;
 use tinysns_member::{Committed, NodeId};
 
-use super::{Checker, Fixed};
-use crate::entry::{change, digest, visible};
+use super::{Checker, Fixed, ON_A_QUORUM};
+use crate::entry::{digest, visible};
 use crate::state::State;
 
-/// A leader may count a quorum by an earlier membership: raft-rs uses the one that the leader has applied.
-const MEMBERSHIPS_BACK: usize = 3;
+/// A leader may count a quorum by the membership before the last one: raft-rs uses the one that the leader has applied.
+const MEMBERSHIPS_BACK: usize = 2;
 
 impl Checker {
     /// A member hands out a committed entry, and is expected to hand out `next`.
@@ -46,22 +45,12 @@ impl Checker {
     fn is_on_a_quorum(&self, node: NodeId, index: u64, term: u64) {
         let holds = |member: &NodeId| self.disks.get(member).is_some_and(|disk| disk.log().holds(index, term));
         let quorum = |voters: &Vec<NodeId>| voters.iter().filter(|voter| holds(voter)).count() > voters.len() / 2;
-        let in_force = self.voters.iter().rev().filter(|(since, _)| *since < index).take(MEMBERSHIPS_BACK);
+        let in_force = self.memberships.iter().rev().filter(|(since, _)| *since < index).take(MEMBERSHIPS_BACK);
         assert!(
-            self.only_consequences || in_force.clone().any(|(_, voters)| quorum(voters)),
-            "An entry is committed when a quorum has it on disk.\n  n{node}, entry {index} of term {term}; only {:?}",
+            self.only_consequences || in_force.clone().any(|(_, members)| quorum(&members.voters)),
+            "{ON_A_QUORUM}\n  n{node}, entry {index} of term {term}; only {:?}",
             self.disks.keys().filter(|member| holds(member)).collect::<Vec<_>>()
         );
-    }
-
-    fn change_members(&mut self, node: NodeId, index: u64) {
-        let Some(change) = self.disks[&node].log().entry(index).and_then(change) else { return };
-        let mut voters = self.voters.last().expect("the first voters").1.clone();
-        voters.retain(|voter| *voter != change.node_id);
-        if change.get_change_type() == ConfChangeType::AddNode {
-            voters.push(change.node_id);
-        }
-        self.voters.push((index, voters));
     }
 
     /// The state machine of a member has reached this state.

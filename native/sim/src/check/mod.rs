@@ -2,6 +2,7 @@
 //! at the model disks. None relies on what a member reports about itself. A broken invariant panics with its sentence.
 
 mod committed;
+mod members;
 mod sent;
 
 use std::collections::BTreeMap;
@@ -13,7 +14,10 @@ use crate::disk::{Disk, Log};
 use crate::entry::{digest_of, Command};
 use crate::state::State;
 
+pub use members::{Members, IDS};
+
 pub const DURABLE_FIRST: &str = "Votes and acknowledgements are durable before they are sent.";
+pub const ON_A_QUORUM: &str = "An entry is committed when a quorum has it on disk.";
 pub const READS: &str = "A read sees every write that was acknowledged, and all that any read saw, before it began.";
 
 /// A committed entry, as the first member handed it out.
@@ -37,8 +41,8 @@ pub struct Checker {
     /// A checksum of the state after each committed entry.
     states: Vec<u64>,
     state: State,
-    /// The voters from an index on.
-    voters: Vec<(u64, Vec<NodeId>)>,
+    /// The members from an index on.
+    memberships: Vec<(u64, Members)>,
     /// The index at which each command was executed.
     done: BTreeMap<Command, u64>,
     /// The last position that any client has seen.
@@ -48,11 +52,11 @@ pub struct Checker {
 }
 
 impl Checker {
-    pub fn new(voters: Vec<NodeId>) -> Checker {
+    pub fn new(members: Members) -> Checker {
         // the log begins at index 1, which stands for the empty state
         let state = State { position: 1, ..State::default() };
         let states = vec![state.digest; 2];
-        Checker { voters: vec![(1, voters)], state, states, ..Checker::default() }
+        Checker { memberships: vec![(1, members)], state, states, ..Checker::default() }
     }
 
     pub fn add_disk(&mut self, node: NodeId, disk: Disk) {

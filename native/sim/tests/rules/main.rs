@@ -10,13 +10,14 @@
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
 //! | 12, bad disks | `disks` |
-//! | 15, membership | `members` |
+//! | 15, membership | `members`, `check/members.rs`; bugs `ChangesForgotten`, `IdsForgotten` |
 
 mod disks;
 mod elections;
 mod lost_data;
 mod members;
 mod proposals;
+mod readers;
 mod snapshots;
 
 use std::time::Duration;
