@@ -1,42 +1,37 @@
 """A change of members fails definitely only if it was certainly not made."""
 
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from tests.router.support import members
 from tinysns.domain.membership import Part
 from tinysns.master.member_changes import Members
 from tinysns.rpc.failures import CallFailed
-from tinysns.runtime.settings import MasterSettings
 
 
 class Leader:
-    """As node and as replica of it: it loses its office, or all contact, right behind what it proposes."""
+    """The node and its replica. It gives these answers, and repeats the last one."""
 
-    def __init__(self, loses: str) -> None:
-        self.loses = loses
-        self.connected = frozenset({2, 3, 4})
-        self.view = SimpleNamespace(leads=True)
+    def __init__(self, *objections: str) -> None:
+        self._objections = list(objections)
 
     def members(self) -> tuple[list[int], list[int]]:
         return [1, 2, 3, 4], []
 
-    def change(self, changes: list[tuple[str, int]]) -> None:
-        assert changes == [("remove", 4)]
-        if self.loses == "office":
-            self.view.leads = False
-        else:
-            self.connected = frozenset()
+    async def change_member(self, what: str, node: int) -> SimpleNamespace:
+        assert (what, node) == ("remove", 4)
+        objection = self._objections.pop(0) if self._objections[1:] else self._objections[0]
+        return SimpleNamespace(objection=objection, text="a reason")
+
+    def with_names(self, text: str) -> str:
+        return text
 
 
-@pytest.mark.parametrize("loses", ["office", "contact"])
-async def test_a_change_that_was_proposed_may_come_later(loses: str) -> None:
-    settings = MasterSettings("h1", "10.0.0.1:3011", Path("data"), Path("run"), members(4), ("10.0.0.1:3010",))
-    leader = Leader(loses)
-    changing = Members(settings, leader, leader)  # type: ignore[arg-type]
+@pytest.mark.parametrize("objection", ["NOT_LEADER", "MISSING"])
+async def test_a_change_that_was_proposed_may_come_later(objection: str) -> None:
+    leader = Leader("BUSY", "", objection)
+    changing = Members(leader, leader)  # type: ignore[arg-type]
     with pytest.raises(TimeoutError):
         await changing.change(4, Part.NONE)
-    with pytest.raises(CallFailed):
+    with pytest.raises(CallFailed, match="nothing was changed: a reason"):
         await changing.change(4, Part.NONE)

@@ -166,10 +166,12 @@ async def test_a_reader_that_stands_still_is_dropped(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "STILL_SECONDS", 0.05)
+    monkeypatch.setattr(snapshot_sender, "RESUME_SECONDS", 0.05)
     master = service(tmp_path, state, Standing())
     with pytest.raises(Ended, match="the snapshot was not read"):
         await master.FetchState(REQUEST, Context(takes=0))
-    assert not master._copies.is_there
+    assert master._copies.is_there, "the reader may resume"
+    await until(lambda: not master._copies.is_there)
 
 
 async def test_a_reader_gets_keepalives_while_a_large_snapshot_is_made(

@@ -41,7 +41,7 @@ class _Service(master_pb2_grpc.MasterServicer):
 
     async def FetchState(self, request, context):
         copies = SnapshotSender(self._member.state.copy_to, self._member.folder / "state")
-        await copies.send(request.at_least_index, context.write)
+        await copies.send(request, context.write)
 
     async def GetStatus(self, request, context):
         member = self._member

@@ -28,6 +28,8 @@ from tinysns.wire.v1 import master_pb2_grpc
 TRANSFER_SECONDS = 2.0
 # Each transfer delays writers by some milliseconds. Frequent requests must not stop them.
 LEAST_LEADING_SECONDS = 1.0
+# A new member needs the entry that added it. Standbys and readers apply that a moment after the leader.
+CATCH_UP_SECONDS = 0.3
 
 
 class MasterService(master_pb2_grpc.MasterServicer):
@@ -60,13 +62,15 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}"
             raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
         if self._replica.applied_index < request.at_least_index:
+            await asyncio.sleep(CATCH_UP_SECONDS)
+        if self._replica.applied_index < request.at_least_index:
             sentence = f"{name} is at {self._replica.applied_index}, behind {request.at_least_index}"
             raise CallFailed(StatusCode.UNAVAILABLE, "BEHIND", sentence)
         if not self._copies.is_there and not self._has_room_for_a_copy():
             sentence = f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}"
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
         try:
-            await self._copies.send(request.at_least_index, context.write)
+            await self._copies.send(request, context.write)
         except TooManyReaders as e:
             sentence = f"{name}: {e}; try another master, or try again later"
             raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence) from None
@@ -132,7 +136,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             deletes_posts=True,
             reader=not settings.me.votes,
             listed=[pb.ListedMember(name=m.name, node=m.node, reader=not m.votes) for m in settings.members],
-            next_node=max(group.voters | group.learners, default=-1) + 1,
+            next_node=status.next_node if group.voters else 0,
         )
 
     async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:

@@ -18,6 +18,7 @@ import raftnode
 
 from tinysns.replication.interface import RolledBack
 from tinysns.replication.room import reserve_bytes
+from tinysns.runtime.access import no_port
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, certificate_name
 from tinysns.storage.database import remove_write_ahead_log
@@ -109,7 +110,9 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
             keep_mb=_LOG_KEEP_MB,
             tls=_credentials(settings),
         )
-    except (raftnode.InUse, raftnode.CannotListen) as e:
+    except raftnode.CannotListen as e:
+        raise CannotStart(f"{settings.name}: {no_port(settings.me.peers)}") from e
+    except raftnode.InUse as e:
         raise CannotStart(f"{settings.name}: {e}") from e
     except raftnode.Unusable as e:
         raise Damaged(settings, e) from e

@@ -91,7 +91,7 @@ class Master:
     async def _serve(self, node: raftnode.Node, state: StateMachine) -> Server:
         settings = self._settings
         replica = self._replica = Replica(settings, self._cluster_id, node, state, self._crash)
-        members = Members(settings, node, replica)
+        members = Members(node, replica)
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
         reader = Reader(state)
@@ -147,7 +147,7 @@ class Master:
         replica = self._replica
         assert replica is not None
         assert self._services is not None
-        if replica.view.leads:
+        if replica.view.leads and replica.has_other_voters:
             try:
                 await replica.transfer_leadership(TRANSFER_SECONDS)
             except TimeoutError:

@@ -1,7 +1,8 @@
 """Make snapshots of the state, and stream them to members that are too far behind (Master.FetchState).
 
-All readers share one snapshot, and the last reader closes it. If all readers leave while it is being made, it is kept
-until it is complete, and a new reader can use it.
+A *reader* here is any member that fetches a snapshot. All readers share one, and the last reader closes it. After a
+broken transfer, the snapshot is kept for a while, so that its reader can resume. If all readers leave while it is being
+made, it is kept until it is complete, and a new reader can use it.
 
 The file of a snapshot is unlinked before it is read, so a crash leaves nothing behind. The next start removes an
 unfinished one (storage/layout.py).
@@ -10,6 +11,7 @@ unfinished one (storage/layout.py).
 import asyncio
 import os
 import tempfile
+import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -21,12 +23,14 @@ CHUNK_BYTES = 1024 * 1024
 MOST_READERS = 4
 STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
 KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
+RESUME_SECONDS = 30.0  # a snapshot is kept for so long after a broken transfer
 
 
 @dataclass(frozen=True, slots=True)
 class Copy:
     """A complete snapshot, as an open SQLite file."""
 
+    id: str
     descriptor: int
     applied_index: int
     size_bytes: int
@@ -50,29 +54,48 @@ class SnapshotSender:
         self._copy_to, self._folder = copy_to, folder
         self._copy: asyncio.Future[Copy] | None = None
         self._readers = 0
+        self._kept: asyncio.TimerHandle | None = None  # runs while the reader of a broken transfer may return
 
     @property
     def is_there(self) -> bool:
         """Whether there is a snapshot, so that another reader needs no more disk space."""
         return self._copy is not None
 
-    async def send(self, at_least_index: int, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
-        """Send a snapshot that includes this log index.
+    async def send(self, request: pb.FetchStateRequest, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
+        """Send a snapshot that includes the requested log index, or the rest of the one that the request names.
 
         Raise TooManyReaders, sqlite3.Error, OSError, or TimeoutError if the reader accepts no data.
         """
+        self._drop_if_older(request.at_least_index)
         async with self._shared() as made:
             while not (await asyncio.wait({made}, timeout=KEEPALIVE_SECONDS))[0]:
                 await write(pb.StateChunk())
             copy = made.result()
-            if copy.applied_index < at_least_index:
+            if copy.applied_index < request.at_least_index:
                 raise TooManyReaders(f"an older snapshot (index {copy.applied_index}) is still being sent")
-            chunk = pb.StateChunk(applied_index=copy.applied_index, size_bytes=copy.size_bytes)
-            for offset in range(0, copy.size_bytes, CHUNK_BYTES):
-                chunk.data = await copy.read(offset)
-                async with asyncio.timeout(STILL_SECONDS):
-                    await write(chunk)
-                chunk = pb.StateChunk()
+            resumes = request.copy_id == copy.id and request.offset_bytes < copy.size_bytes
+            try:
+                await _stream(copy, request.offset_bytes if resumes else 0, write)
+            except BaseException:  # a broken connection cancels the call
+                self._stop_keeping()
+                self._kept = asyncio.get_running_loop().call_later(RESUME_SECONDS, self._drop, made)
+                raise
+            if resumes:
+                self._stop_keeping()
+
+    def _drop_if_older(self, index: int) -> None:
+        """Close a kept snapshot that is of no use to a new reader."""
+        if self._kept and self._copy and not self._readers and self._copy.result().applied_index < index:
+            self._drop(self._copy)
+
+    def _drop(self, copy: asyncio.Future[Copy]) -> None:
+        self._stop_keeping()
+        self._close_if_unread(copy)
+
+    def _stop_keeping(self) -> None:
+        if self._kept is not None:
+            self._kept.cancel()
+            self._kept = None
 
     @asynccontextmanager
     async def _shared(self) -> AsyncIterator[asyncio.Future[Copy]]:
@@ -91,7 +114,7 @@ class SnapshotSender:
 
     def _close_if_unread(self, copy: asyncio.Future[Copy]) -> None:
         # The thread that makes a snapshot cannot be stopped. Until it ends, a second one would need more space.
-        if copy is not self._copy or self._readers or not copy.done():
+        if copy is not self._copy or self._readers or self._kept or not copy.done():
             return
         self._copy = None
         if not copy.cancelled() and copy.exception() is None:
@@ -102,4 +125,15 @@ class SnapshotSender:
             path = Path(made) / "copy.db"
             applied_index = self._copy_to(path)
             descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-            return Copy(descriptor, applied_index, os.fstat(descriptor).st_size)
+            return Copy(uuid.uuid4().hex, descriptor, applied_index, os.fstat(descriptor).st_size)
+
+
+async def _stream(copy: Copy, start: int, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
+    chunk = pb.StateChunk(
+        applied_index=copy.applied_index, size_bytes=copy.size_bytes, copy_id=copy.id, offset_bytes=start
+    )
+    for offset in range(start, copy.size_bytes, CHUNK_BYTES):
+        chunk.data = await copy.read(offset)
+        async with asyncio.timeout(STILL_SECONDS):
+            await write(chunk)
+        chunk = pb.StateChunk()

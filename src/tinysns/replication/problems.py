@@ -8,7 +8,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from raftnode import Disk, Health, Status
+from raftnode import Disk, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
 from tinysns.replication.room import Room, reserve_bytes
@@ -22,22 +22,21 @@ _ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
 class Problems:
     """The problems of one member.
 
-    `leader()` returns the leader that the native member knows, or 0. `changed()` is called when a timeout has changed
-    `refusal`.
+    `changed()` is called when a timeout has changed `refusal`.
     """
 
-    def __init__(self, settings: MasterSettings, leader: Callable[[], int], changed: Callable[[], None]) -> None:
+    def __init__(self, settings: MasterSettings, node: Node, changed: Callable[[], None]) -> None:
         self._settings, self._name = settings, settings.name
         self._grace_seconds = 2 * settings.consensus.election_seconds
-        self._leader, self._changed = leader, changed
+        self._node, self._changed = node, changed
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._fetching = self._lacks_room = False
         self._disk: int = Disk.GOOD
-        self._contact = f"{self._name} has just started and has not found a leader yet"
+        self._contact = self._outside() or f"{self._name} has just started and has not found a leader yet"
         self.stopping = ""
         self.disk = ""
-        self.short_peers: set[str] = set()  # the names of the other masters that are short of space
+        self.short_peers: set[str] = set()  # the names of the other voters that are short of space
         self.locked = ""  # set while another process keeps the state locked
 
     @property
@@ -52,11 +51,13 @@ class Problems:
 
     @property
     def no_space(self) -> str:
-        """Why all masters refuse posts; empty while the masters with room are a quorum."""
-        if not self.short_peers:
+        """Why all masters refuse posts; empty while the voters with room are a quorum."""
+        if not self.short_peers and not self.is_short:
             return ""
-        short = sorted(self.short_peers | {self._name} if self.is_short else self.short_peers)
-        if 2 * len(short) < len(self._settings.members):
+        voters, _ = self._node.members()
+        counts = self.is_short and self._settings.node in voters
+        short = sorted(self.short_peers | {self._name} if counts else self.short_peers)
+        if not short or 2 * len(short) < len(voters):
             return ""
         return f"the disks of {', '.join(short)} are nearly full; see 'Full disks' in docs/operations.md"
 
@@ -72,6 +73,8 @@ class Problems:
             self.close()
         elif self._timer is None and not self._contact:
             self._wait(self._loop.time())
+        elif fetching and self._contact:
+            self._contact = f"{self._name} is too far behind and is fetching a snapshot"
 
     def disk_changed(self, health: Health, status: Status) -> None:
         """Update `disk` after the native member has reported a change."""
@@ -117,8 +120,17 @@ class Problems:
         seconds = self._loop.time() - since
         if self._fetching:
             self._contact = f"{self._name} is too far behind and has been fetching a snapshot for {seconds:.1f} s"
-        elif self._leader():  # the View event is still queued: this event loop was late, the leader was not silent
+        elif self._node.status().leader:  # the View event is still queued: this event loop was late, not the leader
             self._wait(since)
         else:
-            self._contact = f"{self._name} has had no contact with a leader for {seconds:.1f} s"
+            self._contact = self._outside() or f"{self._name} has had no contact with a leader for {seconds:.1f} s"
         self._changed()
+
+    def _outside(self) -> str:
+        """Return a sentence if this master was removed or has not been added; empty if it is a member."""
+        voters, learners = self._node.members()
+        if self._settings.node in voters + learners:
+            return ""
+        if not voters:
+            return f"{self._name} waits to be added to the cluster; if this lasts, run ansible-playbook deploy.yml"
+        return f"{self._name} was removed from the cluster; see docs/hosts.md"

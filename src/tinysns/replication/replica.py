@@ -11,6 +11,7 @@ import functools
 import logging
 import math
 import re
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -74,7 +75,7 @@ class Replica:
         self._names = {member.node: member.name for member in settings.members}
         self._applier = Applier(node, state, self._applied, crash, self._locked)
         self._compactor = Compactor(settings, node, state, self._applier)
-        self._problems = Problems(settings, lambda: node.status().leader, self._reconsider)
+        self._problems = Problems(settings, node, self._reconsider)
         self.survey = Survey(settings, node, state, self._problems, self._note_space)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
@@ -85,6 +86,7 @@ class Replica:
         self._visible = state.applied_index
         self._wanted_index = 0  # the least index of the snapshot to fetch; 0: none is needed
         self._contacts: dict[int, raftnode.Contact] = {}  # the last event of each peer
+        self._decisions: deque[asyncio.Future[raftnode.Decided]] = deque()  # one for each unanswered change of members
         self._change: asyncio.Future[None] | None = None
         self._unlogged: list[Elected | FirstCommit] = []
         self._closed = False
@@ -158,10 +160,18 @@ class Replica:
 
     @property
     def lost_peers(self) -> Mapping[int, int]:
-        """The node id and last known incarnation of each current member whose link was lost."""
+        """The node id and last known incarnation of each current member whose link was lost.
+
+        Readers close their links to each other, which is no loss.
+        """
         lost = {peer: contact.incarnation for peer, contact in self._contacts.items() if not contact.up}
-        members = {node for nodes in self._node.members() for node in nodes} if lost else ()
+        voters, learners = self._node.members() if lost else ([], [])
+        members = voters + learners if self._settings.node in voters else voters
         return {peer: incarnation for peer, incarnation in lost.items() if peer in members}
+
+    @property
+    def has_other_voters(self) -> bool:
+        return bool(set(self._node.members()[0]) - {self._settings.node})
 
     @property
     def leading_seconds(self) -> float:
@@ -176,6 +186,16 @@ class Replica:
             self._node.propose([encode_deletion(deletion)])
         except raftnode.Overloaded as e:
             raise Overloaded(f"{self._settings.name}: {e}") from None
+
+    def change_member(self, what: str, node: int) -> "asyncio.Future[raftnode.Decided]":
+        """Ask the native member for a change (raftnode.Node.change), and return a future for its decision."""
+        self._node.change(what, node)
+        self._decisions.append(self._loop.create_future())
+        return asyncio.shield(self._decisions[-1])
+
+    def with_names(self, text: str) -> str:
+        """Replace the node ids in a sentence of the native member with names."""
+        return _MEMBER.sub(lambda found: self._name(int(found[1])), text)
 
     def status(self) -> raftnode.Status:
         """Return the log indexes and counters of the native member."""
@@ -290,6 +310,8 @@ class Replica:
                     raise OSError(self._problems.disk)  # the next start waits for free space before it opens the log
                 self._note_space()
                 self._reconsider()
+            case raftnode.Decided():
+                self._decisions.popleft().set_result(event)
             case raftnode.RolledBack():
                 raise RolledBack(event.peer, event.incarnation)
             case raftnode.StateWanted():
@@ -311,8 +333,7 @@ class Replica:
             case raftnode.FirstCommit():
                 self._log_soon(FirstCommit(term=event.term, at=event.at))
             case raftnode.Note():
-                text = _MEMBER.sub(lambda found: self._name(int(found[1])), event.text)
-                log.log(logging.WARNING if event.warning else logging.INFO, "%s", text)
+                log.log(logging.WARNING if event.warning else logging.INFO, "%s", self.with_names(event.text))
 
     def _log_soon(self, event: Elected | FirstCommit) -> None:
         """Log an election after the clients that have waited for it were answered. The event has its own time."""
@@ -345,8 +366,8 @@ class Replica:
     async def _restore(self, index: int) -> None:
         """Replace the state with a snapshot of another member, at `index` or later."""
         log.info("the logs of the other masters begin after index %d: fetching a snapshot", index)
-        leader, stage = self.view.leader, self._state.stage
-        staged = await snapshot_fetcher.fetch(self._settings, leader, self._cluster_id, index, stage)
+        sources = snapshot_fetcher.sources(self._settings, self.view.leader, self.lost_peers)
+        staged = await snapshot_fetcher.fetch(self._settings, sources, self._cluster_id, index, self._state.stage)
         await self._applier.run(functools.partial(self._state.install, staged))
         self.snapshots_installed += 1
         self._wanted_index = 0

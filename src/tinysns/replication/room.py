@@ -6,7 +6,7 @@
     below half of the reserve    is short in any case, and the native member does not campaign
     below 12 MiB                 ends, and waits for room (master/member_data.py)
 
-If so many masters are short that the others are no quorum, all of them refuse posts (survey.py).
+If so many voters are short that the others are no quorum, all masters refuse posts (survey.py).
 """
 
 import os

@@ -7,13 +7,16 @@ is ahead of the log. That is safe for a snapshot: it holds only committed entrie
 
 import asyncio
 import logging
-from collections.abc import Callable
+import random
+import time
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 
 import grpc
 
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
-from tinysns.runtime.settings import MasterSettings
+from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.storage.schema import StateError
 from tinysns.storage.snapshots import Staged, Staging
 from tinysns.wire.v1 import master_pb2 as pb
@@ -23,47 +26,119 @@ log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 0.2
 CHUNK_DEADLINE_SECONDS = 10.0  # between two chunks
+RESUME_SECONDS = 3.0  # after a transfer has broken, only its source is asked for so long
+
+
+def sources(settings: MasterSettings, leader: int, lost: Collection[int]) -> list[Member]:
+    """Return the other masters in the order in which to ask them.
+
+    A snapshot slows its source. So readers come first, then standbys, then the leader. Masters that seem to be down
+    come last. Equals have a random order, so that several new hosts use different sources.
+    """
+    others = [member for member in settings.members if member != settings.me]
+    random.shuffle(others)
+    return sorted(others, key=lambda member: (member.node in lost, member.node == leader, member.votes))
 
 
 async def fetch(
-    settings: MasterSettings, leader: int, cluster_id: str, at_least_index: int, new_staging: Callable[[], Staging]
+    settings: MasterSettings,
+    masters: Sequence[Member],
+    cluster_id: str,
+    at_least_index: int,
+    new_staging: Callable[[], Staging],
 ) -> Staged:
-    """Return a staged snapshot at `at_least_index` or later.
-
-    Ask the leader first, then the other members, and repeat this until one succeeds.
-    """
-    open_channel = opener(settings.tls, MASTER)
-    others = [member for member in settings.members if member != settings.me]
-    others.sort(key=lambda member: member.node != leader)
+    """Return a staged snapshot at `at_least_index` or later. Ask `masters` in turn until one has sent it."""
+    transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, new_staging)
+    addresses = [member.inner or member.address for member in masters]
     while True:
-        for address in (member.inner or member.address for member in others):
-            staging = await asyncio.to_thread(new_staging)
-            try:
-                return await _fetch_from(address, open_channel, cluster_id, at_least_index, staging)
-            except (grpc.aio.AioRpcError, TimeoutError, StateError) as e:
-                why = e.details() if isinstance(e, grpc.aio.AioRpcError) else e
-                log.warning("cannot fetch a snapshot from %s: %s", address, why)
-                await asyncio.to_thread(staging.discard)
+        for address in sorted(addresses, key=lambda address: not transfer.resumes_at(address)):
+            if staged := await transfer.attempt(address):
+                return staged
+            if transfer.has_just_broken():
+                break
         await asyncio.sleep(RETRY_SECONDS)
 
 
-async def _fetch_from(
-    address: str, open_channel: Opener, cluster_id: str, at_least_index: int, staging: Staging
-) -> Staged:
-    async with open_channel(address) as channel:
-        request = pb.FetchStateRequest(cluster_id=cluster_id, at_least_index=at_least_index)
-        call = services.MasterStub(channel).FetchState(request)
-        applied_index = received = size = 0
-        while True:
-            async with asyncio.timeout(CHUNK_DEADLINE_SECONDS):
-                chunk = await call.read()
-            if chunk is grpc.aio.EOF:
-                break
-            applied_index = applied_index or chunk.applied_index
-            size = size or chunk.size_bytes
-            received += len(chunk.data)
-            await asyncio.to_thread(staging.write, chunk.data)
-    if received != size or applied_index < at_least_index:
-        raise StateError(f"{received} of {size} bytes at index {applied_index}, expected index {at_least_index}")
-    log.info("snapshot at index %d (%d bytes) received from %s", applied_index, size, address)
-    return await asyncio.to_thread(staging.finish, applied_index)
+@dataclass(slots=True)
+class _Download:
+    """The received part of one copy. `first`: its first chunk, which describes it."""
+
+    address: str
+    first: pb.StateChunk
+    staging: Staging
+    received_bytes: int = 0
+    broke_at: float | None = None  # None while chunks arrive
+
+
+class _Transfer:
+    """Keeps the received bytes between attempts, until a master begins to send another copy."""
+
+    def __init__(
+        self, open_channel: Opener, cluster_id: str, at_least_index: int, new_staging: Callable[[], Staging]
+    ) -> None:
+        self._open_channel, self._new_staging = open_channel, new_staging
+        self._cluster_id, self._at_least_index = cluster_id, at_least_index
+        self._download: _Download | None = None
+
+    def resumes_at(self, address: str) -> bool:
+        return self._download is not None and self._download.address == address and bool(self._download.first.copy_id)
+
+    def has_just_broken(self) -> bool:
+        """Whether to wait for the source of a copy that can be resumed."""
+        broke_at = self._download.broke_at if self._download and self._download.first.copy_id else None
+        return broke_at is not None and time.monotonic() < broke_at + RESUME_SECONDS
+
+    async def attempt(self, address: str) -> Staged | None:
+        """Ask one master. Return None after a failure, which is logged."""
+        try:
+            return await self._finish(await self._receive(address))
+        except (grpc.aio.AioRpcError, TimeoutError) as e:
+            why = e.details() if isinstance(e, grpc.aio.AioRpcError) else f"no data for {CHUNK_DEADLINE_SECONDS:g} s"
+            if self._download is not None and self._download.broke_at is None:
+                self._download.broke_at = time.monotonic()
+        except StateError as e:
+            why = str(e)
+            await self._discard()
+        log.warning("cannot fetch a snapshot from %s: %s", address, why)
+        return None
+
+    async def _receive(self, address: str) -> _Download:
+        request = pb.FetchStateRequest(cluster_id=self._cluster_id, at_least_index=self._at_least_index)
+        if self._download is not None and self.resumes_at(address):
+            request.copy_id, request.offset_bytes = self._download.first.copy_id, self._download.received_bytes
+        download = None
+        async with self._open_channel(address) as channel:
+            call = services.MasterStub(channel).FetchState(request)
+            while True:
+                async with asyncio.timeout(CHUNK_DEADLINE_SECONDS):
+                    chunk = await call.read()
+                if chunk is grpc.aio.EOF:
+                    break
+                if chunk.data:  # empty chunks arrive while the source makes its copy
+                    download = download or await self._begin(address, chunk)
+                    await asyncio.to_thread(download.staging.write, chunk.data)
+                    download.received_bytes += len(chunk.data)
+                    download.broke_at = None
+        if download is None:
+            raise StateError("it sent no data")
+        return download
+
+    async def _begin(self, address: str, first: pb.StateChunk) -> _Download:
+        if self._download is not None and first.offset_bytes:
+            log.info("resuming the snapshot from %s at byte %d of %d", address, first.offset_bytes, first.size_bytes)
+        else:
+            await self._discard()
+            self._download = _Download(address, first, await asyncio.to_thread(self._new_staging))
+        return self._download
+
+    async def _finish(self, download: _Download) -> Staged:
+        received, size, index = download.received_bytes, download.first.size_bytes, download.first.applied_index
+        if received != size or index < self._at_least_index:
+            raise StateError(f"{received} of {size} bytes at index {index}, expected index {self._at_least_index}")
+        log.info("snapshot at index %d (%d bytes) received from %s", index, size, download.address)
+        return await asyncio.to_thread(download.staging.finish, index)
+
+    async def _discard(self) -> None:
+        download, self._download = self._download, None
+        if download is not None:
+            await asyncio.to_thread(download.staging.discard)

@@ -1,12 +1,12 @@
-"""Ask the other masters for their status, for the decisions that depend on all of them.
+"""Ask the other masters for their status, for the decisions that depend on all of them. Readers are not asked.
 
-Posts are refused while the masters with room are no quorum. Every master stores every post, so more posts would end
-masters that the cluster needs, even for reads. While the others are a quorum, a short master only leaves the work to
+Posts are refused while the voters with room are no quorum. Every master stores every post, so more posts would end
+voters that the cluster needs, even for reads. While the others are a quorum, a short master only leaves the work to
 them.
 
 A new retention limit applies to the existing posts once every member reports that limit. Release 0.2.0 reports none. So
 it never gets an expiry (storage/retention.py), which it would skip. Deletions are checked in the same way
-(master/deletions.py).
+(master/deletions.py). A reader never runs that release, which rejects its settings.
 """
 
 import asyncio
@@ -82,25 +82,35 @@ class Survey:
         return self._node.status().role == raftnode.LEADER
 
     async def ask_members(self) -> dict[str, pb.MasterStatus | None]:
-        """Return the status of all other members by their names; None for those that do not answer."""
+        """Return the status of all other members except readers, by name; None for those that do not answer."""
         return self._by_member(await self._ask())
 
     def _by_member(self, found: dict[Member, pb.MasterStatus]) -> dict[str, pb.MasterStatus | None]:
         names = {member.node: member.name for member in self._peers}
         statuses = {status.node: status for status in found.values()}
-        others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node}
+        others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node} - self._readers()
         return {names.get(node, f"member {node}"): statuses.get(node) for node in sorted(others)}
+
+    def _readers(self) -> set[int]:
+        """Return the nodes that have no vote, and are not meant to get one."""
+        voters, _ = self._node.members()
+        return {peer.node for peer in self._peers if not peer.votes and peer.node not in voters}
 
     async def _ask(self) -> dict[Member, pb.MasterStatus]:
         """Return the status of each peer that answers."""
-        replies = await asyncio.gather(*(_status(self._open_channel, peer) for peer in self._peers))
-        return {peer: reply for peer, reply in zip(self._peers, replies, strict=True) if reply is not None}
+        readers = self._readers()
+        peers = [peer for peer in self._peers if peer.node not in readers]
+        replies = await asyncio.gather(*(_status(self._open_channel, peer) for peer in peers))
+        return {peer: reply for peer, reply in zip(peers, replies, strict=True) if reply is not None}
 
     def _note_room(self, found: dict[Member, pb.MasterStatus]) -> None:
         problems = self._problems
         # A peer that does not answer keeps its state: a master ends if its disk is full.
         silent = problems.short_peers - {peer.name for peer in found}
-        problems.short_peers = silent | {peer.name for peer, status in found.items() if status.short_of_space}
+        short = silent | {peer.name for peer, status in found.items() if status.short_of_space}
+        voters, _ = self._node.members()
+        nodes = {peer.name: found[peer].node if peer in found else peer.node for peer in self._peers}
+        problems.short_peers = {name for name in short if nodes[name] in voters}
         self._changed()
         if problems.is_short and not problems.no_space and self._leads:
             self._node.transfer()

@@ -6,7 +6,7 @@ release 0.1.0 hold their commands in another field.
 Every member skips the same commands and entries that it cannot decode, so bad data cannot stop the cluster. If you
 extend what a command can express, raise FORMAT (native/node/src/link/greeting.rs) and SCHEMA_VERSION (schema.py) to the
 same number. Members with different values do not connect, and do not open each other's state. A deployment uses the
-number to decide whether it can replace masters one by one (scripts/preflight/hosts.py).
+number to decide whether it can replace masters one by one (plugins/plugin_utils/preflight/hosts.py).
 
 Expiries and deletions need no new number: they enter the log only while all members know them (replication/survey.py).
 """

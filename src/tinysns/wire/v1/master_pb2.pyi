@@ -28,22 +28,30 @@ LEARNER: Part
 VOTER: Part
 
 class FetchStateRequest(_message.Message):
-    __slots__ = ("cluster_id", "at_least_index")
+    __slots__ = ("cluster_id", "at_least_index", "copy_id", "offset_bytes")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_INDEX_FIELD_NUMBER: _ClassVar[int]
+    COPY_ID_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_BYTES_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     at_least_index: int
-    def __init__(self, cluster_id: _Optional[str] = ..., at_least_index: _Optional[int] = ...) -> None: ...
+    copy_id: str
+    offset_bytes: int
+    def __init__(self, cluster_id: _Optional[str] = ..., at_least_index: _Optional[int] = ..., copy_id: _Optional[str] = ..., offset_bytes: _Optional[int] = ...) -> None: ...
 
 class StateChunk(_message.Message):
-    __slots__ = ("applied_index", "size_bytes", "data")
+    __slots__ = ("applied_index", "size_bytes", "data", "copy_id", "offset_bytes")
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    COPY_ID_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_BYTES_FIELD_NUMBER: _ClassVar[int]
     applied_index: int
     size_bytes: int
     data: bytes
-    def __init__(self, applied_index: _Optional[int] = ..., size_bytes: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
+    copy_id: str
+    offset_bytes: int
+    def __init__(self, applied_index: _Optional[int] = ..., size_bytes: _Optional[int] = ..., data: _Optional[bytes] = ..., copy_id: _Optional[str] = ..., offset_bytes: _Optional[int] = ...) -> None: ...
 
 class StatusRequest(_message.Message):
     __slots__ = ()

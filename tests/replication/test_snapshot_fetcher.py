@@ -1,0 +1,76 @@
+"""A snapshot comes from the master that can spare it best, and a broken transfer resumes."""
+
+from collections.abc import AsyncIterator
+from contextlib import closing
+from pathlib import Path
+
+import grpc
+import pytest
+
+from tinysns.local.ports import free_ports
+from tinysns.master import snapshot_sender
+from tinysns.master.snapshot_sender import SnapshotSender
+from tinysns.replication import snapshot_fetcher
+from tinysns.rpc.server import Server
+from tinysns.runtime.settings import MasterSettings, Member
+from tinysns.storage.state import StateMachine
+from tinysns.wire.v1 import master_pb2, master_pb2_grpc
+
+CHUNK_BYTES = 4096
+
+
+def settings(*members: Member) -> MasterSettings:
+    return MasterSettings("h1", "", Path(), Path(), (Member("h1", 1, "", "", ""), *members), ())
+
+
+def test_readers_are_asked_first_then_standbys_then_the_leader() -> None:
+    others = [Member(f"h{n}", n, "", "", "", votes=n < 4) for n in range(2, 6)]
+    assert [m.node for m in snapshot_fetcher.sources(settings(*others), leader=2, lost={4})] == [5, 3, 2, 4]
+
+
+class Source(master_pb2_grpc.MasterServicer):
+    """Its first transfer breaks after three chunks. `restarts`: it then loses its copy."""
+
+    def __init__(self, state: StateMachine, folder: Path) -> None:
+        self.address = f"127.0.0.1:{free_ports(1)[0]}"
+        self.restarts = False
+        self.sent_bytes = self.size_bytes = 0
+        self._new_sender = lambda: SnapshotSender(state.copy_to, folder)
+        self.sender = self._new_sender()
+        self._broken = False
+
+    async def FetchState(self, request, context):
+        async def write(chunk: master_pb2.StateChunk) -> None:
+            if self.sent_bytes == 3 * CHUNK_BYTES and not self._broken:
+                self._broken = True
+                self.sender = self._new_sender() if self.restarts else self.sender
+                await context.abort(grpc.StatusCode.UNAVAILABLE, "the connection broke")
+            self.sent_bytes += len(chunk.data)
+            self.size_bytes = chunk.size_bytes or self.size_bytes
+            await context.write(chunk)
+
+        await self.sender.send(request, write)
+
+
+@pytest.fixture
+async def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Source]:
+    monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", CHUNK_BYTES)
+    with closing(StateMachine.create(tmp_path / "source", "c1")) as state:
+        state.apply([], 7)
+        source, server = Source(state, tmp_path / "source"), Server()
+        master_pb2_grpc.add_MasterServicer_to_server(source, server.handlers)
+        await server.start([source.address], [])
+        yield source
+        await server.stop(0)
+
+
+@pytest.mark.parametrize(("restarts", "repeated_bytes"), [(False, 0), (True, 3 * CHUNK_BYTES)])
+async def test_a_broken_transfer_resumes_unless_its_copy_is_gone(
+    tmp_path: Path, source: Source, restarts: bool, repeated_bytes: int
+) -> None:
+    source.restarts = restarts
+    master = Member("h2", 2, source.address, "", "")
+    with closing(StateMachine.create(tmp_path / "target", "c1")) as state:
+        state.install(await snapshot_fetcher.fetch(settings(master), [master], "c1", 7, state.stage))
+        assert state.applied_index == 7
+    assert source.sent_bytes == source.size_bytes + repeated_bytes
