@@ -41,6 +41,22 @@ until ss -Hltn sport = :{port} | grep -q .; do sleep 0.1; done"""
 
 
 DAMAGES = {
+    "port of the router": Damage(
+        f"systemctl stop {ROUTER}\n{taking(3010, '10.67.0.11')}\nsystemctl start --no-block {ROUTER}",
+        f"systemctl stop squatter; systemctl restart {ROUTER}",
+        "router cannot start: .*:3010: another process",
+        "sport = :3010",
+        restarts=False,
+        host="h1",
+    ),
+    "firewall": Damage(
+        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
+        f" add rule ip wall in ip daddr {ADDRESS} ip saddr != {ADDRESS} drop'",
+        "nft delete table ip wall",
+        "no contact with a leader",
+        "repair the network and the firewall",
+        restarts=False,
+    ),
     "stopped": Damage(STOP, START, "the slave is stopped", f"sudo systemctl start {SLAVE}", restarts=False),
     "port of the slave": Damage(
         taking(3012),
@@ -50,14 +66,6 @@ DAMAGES = {
     ),
     "port of the master": Damage(
         taking(3011), "systemctl stop squatter", "master cannot start: .*:3011: another process", "sport = :3011"
-    ),
-    "port of the router": Damage(
-        f"systemctl stop {ROUTER}\n{taking(3010, '10.67.0.11')}\nsystemctl start --no-block {ROUTER}",
-        f"systemctl stop squatter; systemctl restart {ROUTER}",
-        "router cannot start: .*:3010: another process",
-        "sport = :3010",
-        restarts=False,
-        host="h1",
     ),
     "address": Damage(
         f"{CARD}; echo $card > /run/card; ip address delete {ADDRESS}/24 dev $card",
@@ -101,14 +109,6 @@ DAMAGES = {
         r"does not fit /usr/bin/python3 \(Python 3",
         "deploy.yml",
     ),
-    "firewall": Damage(
-        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
-        f" add rule ip wall in ip daddr {ADDRESS} ip saddr != {ADDRESS} drop'",
-        "nft delete table ip wall",
-        "no contact with a leader",
-        "repair the network and the firewall",
-        restarts=False,
-    ),
 }
 
 
@@ -120,7 +120,14 @@ def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
         service = Service(inside)
         service.healthy()
         yield service
-        service.healthy()
+        restart(service)
+
+
+def restart(service: Service) -> None:
+    """End the back-off of the last damage. Tests that stop the service anyway do not wait for this."""
+    if service.look().status.problems():
+        as_root(service, HOST, f"systemctl restart {SLAVE}")
+    service.healthy()
 
 
 def as_root(service: Service, host: str, *lines: str) -> None:
@@ -141,13 +148,16 @@ def wait_for(host: str, command: str, *patterns: str) -> str:
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
 def test_why_names_the_cause_and_the_next_command(service: Service, damage: Damage) -> None:
-    stop, start = ((STOP,), (START,)) if damage.restarts else ((), ())
-    as_root(service, damage.host, *stop, damage.do, *start)
+    if damage.restarts:
+        as_root(service, damage.host, STOP, damage.do, START)
+    else:
+        restart(service)
+        wait_for(damage.host, "sns why", r"\Acause +none")
+        as_root(service, damage.host, damage.do)
     try:
         for prefix in damage.asked_by:
             output = wait_for(damage.host, f"{prefix} sns why", rf"\A.*{damage.cause}", damage.command)
             assert "Traceback" not in output
             print(output)
     finally:
-        as_root(service, damage.host, damage.undo, *([f"systemctl restart {SLAVE}"] if damage.restarts else []))
-    wait_for(damage.host, "sns why", r"\Acause +none")
+        as_root(service, damage.host, damage.undo)
