@@ -15,24 +15,27 @@ from chaos.remotes import Remotes
 from tests.chaos.here import HOSTS
 from tests.play import running
 
-_DAEMON = 1  # other tests find the playground of their own user
+_NAMELESS = 61_234  # a user without an entry in /etc/passwd, as in containers; other tests find their own playground
 
 
-def test_a_run_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_on_five_voters_and_a_reader_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() == 0:
-        monkeypatch.setattr(running, "USER_ID", _DAEMON)
-    with running.Playground("--hosts", "3", "--no-page") as playground:
+        monkeypatch.setattr(running, "USER_ID", _NAMELESS)
+    with running.Playground("--hosts", "5", "--readers", "1", "--no-page") as playground:
         monkeypatch.setenv("SNS_CONFIG", str(playground.folder / "h1/client.toml"))
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
         output = playground.folder / "reports"
-        faults = "kill:available,pause:standby,restart:router"
+        faults = "kill:leader,pause:reader,restart:router,minority:leader"
         load = "--writers 1 --followers 1 --readers 5"
-        run = f"sns-chaos run --local --faults {faults} --windows 3 --window-seconds 2 {load} -o {output}"
+        run = f"sns-chaos run --local --faults {faults} --windows 4 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
-        assert (output / "latest/report.html").exists()
+        assert "sns-chaos run --local --plan " in (output / "latest/report.html").read_text()
     assert report["verdict"] in ("pass", "no verdict"), printed  # a busy machine may do too little for a result
-    assert {fault["kind"]: fault["problem"] for fault in report["faults"]} == {"kill": "", "pause": "", "restart": ""}
+    by_kind = {fault["kind"]: fault for fault in report["faults"]}
+    assert [by_kind[kind]["problem"] for kind in ("kill", "pause", "restart", "minority")] == [""] * 4
+    assert by_kind["pause"]["host"] == "h6"
+    assert by_kind["minority"]["evidence"].count("is down") == 2
     assert report["crowd"]["received"] >= 5 * report["crowd"]["acknowledged"] > 0
     assert any(fault["crowd_ms"] for fault in report["faults"])
 
