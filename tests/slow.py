@@ -70,7 +70,12 @@ SLOW = (
     "client/test_waits.py::test_a_call_that_gives_up_waits_no_longer",
     "router/test_router.py::test_a_master_that_stops_speaking_is_taken_off",
 )
-QUICK_FILES = ("ansible/test_preflight.py", "ansible/test_roles.py", "play/test_slow_motion.py")  # in slow folders
+QUICK_FILES = (  # in slow folders
+    "ansible/test_members.py",
+    "ansible/test_preflight.py",
+    "ansible/test_roles.py",
+    "play/test_slow_motion.py",
+)
 
 
 def is_slow(name: str) -> bool:
