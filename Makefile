@@ -20,11 +20,11 @@ endif
 
 .PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-chaos setup-lab setup-test \
   lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench bench-loopback \
-  bench-crowd animation lint format clean
+  bench-crowd bench-scale test-old-hosts animation lint format clean
 
 help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
-	@grep -HLiE '^# .*(a|last) part of' deploy.yml playbooks/*.yml | xargs awk \
+	@grep -HLiE '^# .*(a|last) part of' deploy.yml $(filter-out %/deploy.yml,$(wildcard playbooks/*.yml)) | xargs awk \
 	  'FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}'
 
 play:  ## start a local cluster without root, with a page where you kill processes (PLAY="--hosts 3")
@@ -56,6 +56,9 @@ test-local: setup-test  ## run the tests that need no lab
 test-quick:  ## run the quick tests: under a minute, with only Python and without root
 	@scripts/setup python
 	scripts/run_tests quick
+
+test-old-hosts: setup-lab  ## deploy to three lab hosts with Debian 11, and kill processes there (needs micromamba)
+	lab/old-hosts
 
 sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)
@@ -96,10 +99,10 @@ lab: setup-lab  ## boot the four hosts of the lab
 deploy: setup  ## deploy to the default inventory (the lab)
 	ansible-playbook deploy.yml
 
-deploy-profile: export ANSIBLE_CALLBACK_PLUGINS := playbooks/callback_plugins
 deploy-profile: setup  ## deploy, and show which tasks took longest
 	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \
-	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) ANSIBLE_CALLBACKS_ENABLED=durations ansible-playbook deploy.yml
+	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) \
+	  ANSIBLE_CALLBACKS_ENABLED=tinysns.cluster.durations,tinysns.cluster.preload ansible-playbook deploy.yml
 
 chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
 	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
@@ -121,6 +124,9 @@ bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENC
 
 bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m chaos.bench.crowd $(BENCH)
+
+bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
+	$(VENV)/python -m chaos.bench.scale $(BENCH)
 
 animation: setup-test  ## record docs/failover.gif from the page of a playground
 	scripts/record_failover
