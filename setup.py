@@ -28,7 +28,7 @@ class BuildMember(build_ext):
 
 
 can_have_member = not member.missing_tool() or (sys.platform == "linux" and member.is_current(for_hosts=False))
-if os.environ.get("TINYSNS_CLIENT_ONLY") or not can_have_member:
+if os.environ.get("TINYSNS_CLIENT_ONLY") == "1" or not can_have_member:
     setup()
 else:
     tags = {"py_limited_api": "cp311"}  # one wheel for Python 3.11 and all later versions

@@ -1,10 +1,12 @@
-"""What pip installs works outside a checkout: the client, the commands and all server processes."""
+"""What pip installs works outside a checkout, with the lowest versions of the libraries that it allows."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,67 +15,159 @@ from tests.play.running import Playground
 
 ROOT = Path(__file__).parents[1]
 OWN_CRATES = ("raftnode", "tinysns-member", "tinysns-node", "tinysns-wire")
+PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+UV_PIP = (sys.executable, "-m", "uv", "--quiet", "--system-certs", "pip")
+LOWEST = ("--resolution=lowest-direct", "--only-binary=:all:", f"--requirements={ROOT}/pyproject.toml")
+LIBRARIES = f"lib/python3.{sys.version_info.minor}/site-packages"
+
+
+def run(*command: str | Path, status: int = 0, typed: str = "", **variables: str) -> str:
+    """Return all output of a command that inherits no settings of gRPC or of `sns`."""
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("GRPC_", "SNS_"))}
+    done = subprocess.run(command, cwd="/", env=inherited | variables, input=typed, capture_output=True, text=True)
+    assert done.returncode == status, done.stderr
+    return done.stdout + done.stderr
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with this package alone, installed from a git URL. Its dependencies come from this Python."""
-    folder, repository, target = map(tmp_path_factory.mktemp, ("site", "repository", "target"))
+def url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The git URL of this checkout, including changes that are not committed."""
+    repository = tmp_path_factory.mktemp("repository")
     subprocess.run(("git", "init", "--quiet", repository), check=True)
     git = ("git", f"--git-dir={repository}/.git", f"--work-tree={ROOT}", "-c", "user.name=a", "-c", "user.email=a@a")
-    subprocess.run((*git, "add", "--all"), cwd=ROOT, check=True)  # including changes that are not committed
+    subprocess.run((*git, "add", "--all"), cwd=ROOT, check=True)
     subprocess.run((*git, "commit", "--quiet", "--no-gpg-sign", "--message", "Test"), check=True)
+    return f"git+{repository.as_uri()}"
+
+
+@pytest.fixture(scope="module")
+def client(url: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A virtual environment with the lowest versions, into which pip has installed the package without Rust."""
+    venv, programs = map(tmp_path_factory.mktemp, ("client", "programs"))
+    (programs / "git").symlink_to(shutil.which("git"))
+    run(sys.executable, "-m", "venv", "--without-pip", venv)
+    run(*UV_PIP, "install", f"--python={venv}/bin/python", *LOWEST)
+    run(*PIP, f"--python={venv}/bin/python", "install", url, PATH=str(programs))
+    return venv
+
+
+@pytest.fixture(scope="module")
+def site(url: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder with this package alone, installed with Rust."""
+    folder, target = map(tmp_path_factory.mktemp, ("site", "target"))
     # Saves minutes. Cargo compiles whatever is missing from the copy.
     subprocess.run(("cp", "--archive", ROOT / "native/target/release", target), check=False)
     # Cargo compiles our own crates again in pip's clone below TMPDIR. Optimizing them would take most of the time.
     (target / ".cargo").mkdir()
     unoptimized = (f"profile.release.package.{crate}.opt-level = 0\n" for crate in OWN_CRATES)
     (target / ".cargo/config.toml").write_text("".join(unoptimized))
-    pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
     options = ("--no-deps", "--no-build-isolation", "--target", str(folder))
-    environment = os.environ | {"CARGO_TARGET_DIR": str(target), "TMPDIR": str(target)}
     try:
-        subprocess.run((*pip, "install", *options, f"git+{repository.as_uri()}"), env=environment, check=True)
+        run(*PIP, "install", *options, url, CARGO_TARGET_DIR=str(target), TMPDIR=str(target))
     finally:
         shutil.rmtree(target)
     return folder
 
 
-def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(
-    site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(site))
-    monkeypatch.chdir(tmp_path)
-    with Playground("--hosts", "3") as playground:
-        timeline, post, kill = playground.commands
-        playground.type(post)
-        playground.type(kill)
-        playground.type(post)
-        assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
+@pytest.fixture(scope="module")
+def playground(site: Path, client: Path) -> Iterator[Playground]:
+    """The installed servers, with the lowest versions."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTHONPATH", f"{site}:{client / LIBRARIES}")
+        patch.chdir(site)
+        playground = Playground("--hosts", "3")
+    with playground:
+        yield playground
         playground.process.send_signal(signal.SIGTERM)
         assert playground.process.wait() == 0
         assert not playground.left()
 
 
-@pytest.mark.parametrize(
-    "arguments",
-    [
-        ("-m", "tinysns.cli", "--version"),
-        ("-m", "tinysns.cli", "play", "--help"),
-        ("-m", "tinysns.master", "--help"),
-        ("-m", "tinysns.slave", "--help"),
-        ("-m", "tinysns.router", "--help"),
-        ("-c", "import raftnode, chaos.cli, tinysns.client"),
-    ],
-    ids=" ".join,
-)
-def test_an_installed_package_runs_outside_a_checkout(site: Path, arguments: tuple[str, ...]) -> None:
-    environment = os.environ | {"PYTHONPATH": str(site)}
-    subprocess.run((sys.executable, *arguments), cwd=site, env=environment, check=True, stdout=subprocess.DEVNULL)
-
-
 def test_the_installed_package_is_used_instead_of_the_checkout(site: Path) -> None:
-    environment = os.environ | {"PYTHONPATH": str(site)}
-    where = "import raftnode, tinysns; print(raftnode.__file__, tinysns.__file__)"
-    found = subprocess.run((sys.executable, "-c", where), cwd=site, env=environment, check=True, capture_output=True)
-    assert all(path.startswith(str(site)) for path in found.stdout.decode().split())
+    where = "import chaos.cli, raftnode, tinysns; print(chaos.__file__, raftnode.__file__, tinysns.__file__)"
+    assert all(path.startswith(str(site)) for path in run(sys.executable, "-c", where, PYTHONPATH=str(site)).split())
+
+
+def test_every_file_of_the_packages_is_installed(site: Path) -> None:
+    for folder, package in ((ROOT / "src", "tinysns"), (ROOT, "chaos")):
+        files = run("git", "-C", folder, "ls-files", package).split()
+        assert files
+        assert [file for file in files if not (site / file).exists() and not file.endswith(".md")] == []
+
+
+@pytest.mark.parametrize("system", ["linux", "windows"])
+def test_the_client_commands_work_without_the_servers(system: str, client: Path, playground: Playground) -> None:
+    program = (client / "bin/sns",) if system == "linux" else (client / "bin/python", ROOT / "tests/like_windows.py")
+
+    def sns(*arguments: str, typed: str = "") -> str:
+        return run(*program, *arguments, typed=typed, SNS_CONFIG=str(playground.folder / "h1/client.toml"))
+
+    author, reader = f"{system}_author", f"{system}_reader"
+    sns("login", author)
+    sns("login", reader)
+    sns("follow", reader, author)
+    sns("post", author, "-", typed="from a pipe\n")
+    assert f"{author}: from a pipe" in sns("timeline", reader, "--limit", "1")
+    assert author in sns("shell", reader, typed="LIST\n")
+    assert "h3" in sns("status")
+
+
+def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(playground: Playground) -> None:
+    timeline, post, kill = playground.commands
+    playground.type(post)
+    playground.type(kill)
+    playground.type(post)
+    assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
+
+
+def test_a_command_that_needs_more_than_the_client_says_what_is_missing(client: Path) -> None:
+    like_windows = (client / "bin/python", ROOT / "tests/like_windows.py")
+    for command, status, missing in (
+        ((client / "bin/sns", "play"), 2, "needs the servers"),
+        ((*like_windows, "play"), 2, "Linux"),
+        ((*like_windows, "why"), 2, "Linux"),
+        ((client / "bin/sns-chaos", "--help"), 4, "pip install '.[chaos]'"),
+    ):
+        (sentence,) = run(*command, status=status).splitlines()
+        assert missing in sentence
+
+
+def test_sns_chaos_starts_with_the_lowest_versions_of_its_extra(client: Path, tmp_path: Path) -> None:
+    run(*UV_PIP, "install", f"--python={client}/bin/python", f"--target={tmp_path}", "--all-extras", *LOWEST)
+    assert "kill" in run(client / "bin/sns-chaos", "faults", PYTHONPATH=str(tmp_path))
+    assert (tmp_path / "bin/ansible-inventory").exists()
+
+
+@pytest.mark.parametrize("system", ["macos", "windows"])
+def test_other_systems_get_only_libraries_that_have_wheels_there(system: str) -> None:
+    chosen = run(*UV_PIP, "compile", f"--python-platform={system}", "--only-binary=:all:", ROOT / "pyproject.toml")
+    assert "grpcio==" in chosen
+    assert "uvloop" not in chosen
+
+
+def test_importing_the_library_changes_nothing_in_the_program(client: Path) -> None:
+    program = """
+import asyncio, gc, logging, os, signal, sys, threading, warnings
+import grpc.aio
+def state():
+    handlers = [signal.getsignal(number) for number in signal.Signals]
+    logs = logging.root.level, [*logging.root.handlers], [*warnings.filters]
+    return {**os.environ}, handlers, logs, asyncio.get_event_loop_policy(), gc.get_threshold(), threading.enumerate()
+before = state()
+import tinysns.client
+assert state() == before
+"""
+    run(client / "bin/python", "-c", program)
+
+
+@pytest.mark.parametrize("program", ["tinysns.cli", "tinysns.master", "tinysns.router", "tinysns.slave", "chaos"])
+def test_our_own_programs_set_the_variables_of_grpc_before_they_import_it(program: str) -> None:
+    module = "chaos.cli" if program == "chaos" else f"{program}.__main__"
+    imports = run(sys.executable, "-X", "importtime", "-c", f"import {module}, grpc")
+    assert re.findall(r"(?m) (grpc|tinysns\.runtime\.grpc_defaults)$", imports)[0] != "grpc"
+
+
+def test_the_locks_name_no_address() -> None:
+    locks = list(ROOT.glob("requirements/*.txt"))
+    assert locks
+    assert [lock for lock in locks if "://" in lock.read_text()] == []

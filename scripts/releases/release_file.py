@@ -11,7 +11,7 @@ from pathlib import Path
 from releases import BuildError, archive
 from releases.archive import Archive, Hosts
 
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")  # the hosts' requirements have wheels for these
+PYTHONS = ("3.11", "3.12", "3.13", "3.14")  # by default; each adds 18 MB
 MANIFEST = "manifest.json"
 
 
