@@ -74,7 +74,7 @@ def last_post(page: Visitor) -> int:
 
 def see_arrival(page: Visitor, text: str, after_position: int) -> None:
     page.wait_for(f"view.traffic.posts.some(post => post.position > {after_position}) && !view.traffic.waiting.length")
-    page.see("#posts li:first-child", f"{text}.*after [\\d.]+ m?s$")
+    page.see("#posts li:first-child", f"{text}.*after [\\d.]+\\sm?s$")
 
 
 def see_replay(page: Visitor, old_leader: str, term: int) -> None:
@@ -91,7 +91,7 @@ def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(pa
     see_arrival(page, "sent after the kill", position)
     see_replay(page, leader, term)
     page.see(ROWS, f"{leader} is killed")
-    page.see(ROWS, r"h\d is elected for term")
+    page.see(ROWS, "is elected for term")
     page.see("#legend", "leader.*standby.*reader.*killed")
     assert term_of(page, page.wait_until_healthy()) > term
 
@@ -150,7 +150,7 @@ def test_a_paused_leader_is_replaced_and_returns_as_a_standby(page: Visitor, loo
 @on_both_screens
 def test_a_post_reaches_the_whole_crowd(page: Visitor, look: Look) -> None:
     page.click("#try-crowd")
-    page.see("#crowd", r"reached 500 of 500 timelines in [\d.]+ m?s")
+    page.see("#crowd", r"500 of 500 timelines got the post in \d")
     look("crowd")
     page.click("#try-crowd")
     page.wait_for("document.getElementById('crowd').hidden && openTimelines(view.cluster) < 50")

@@ -54,6 +54,11 @@ def test_a_kill_that_was_seen_late_was_before_the_first_loss() -> None:
     assert replay(LOGS, [Moment(100.005, What.KILLED, "h1")], WRITES)[1:3] == ["0 x.. killed h1", "0 x?? lost h2 h3"]
 
 
+def test_a_master_that_asks_for_votes_at_once_has_lost_the_leader_first() -> None:
+    won = Elected(leader="h2", term=3, here=True, at=100.010, lost="h1", lost_term=2, lost_ms=9.0, asked_ms=9.0)
+    assert replay({**LOGS, "h2": [BEFORE, won]}, KILL, WRITES)[2:4] == ["1 x?? lost h2 h3", "1 x!? asked h2"]
+
+
 def test_there_is_none_without_an_answer_or_after_a_harmless_fault() -> None:
     assert replay(LOGS, KILL, WRITES[:1]) == []
     assert replay(LOGS, [Moment(99.8, What.KILLED, "h3")], WRITES) == []

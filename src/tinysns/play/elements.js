@@ -21,8 +21,8 @@ function setAction(button, action) {
 const number = value => value.toLocaleString("en");
 const count = (value, word) => `${number(value)} ${word}${value === 1 ? "" : "s"}`;
 const names = hosts => new Intl.ListFormat("en-GB").format(hosts.toSorted((a, b) => a.localeCompare(b, "en", {numeric: true})));
-const milliseconds = ms => `${number(ms < 10 ? +ms.toFixed(1) : Math.round(ms))} ms`;
-const duration = ms => ms < 999.5 ? milliseconds(ms) : `${+(ms / 1000).toFixed(1)} s`;
+const milliseconds = ms => `${number(ms < 10 ? +ms.toFixed(1) : Math.round(ms))}\u00a0ms`;
+const duration = ms => ms < 999.5 ? milliseconds(ms) : `${+(ms / 1000).toFixed(1)}\u00a0s`;
 
 // The word and the sign for each Role of state.py.
 const ROLES = {

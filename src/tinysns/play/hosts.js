@@ -10,8 +10,8 @@ function showStatus({cluster, traffic}) {
   let role = "leader", state = `${leader} leads`;
   if (spare < 0) [role, state] = ["off", `no quorum${waiting}`];
   else if (!leader) [role, state] = ["searching", `electing a leader${waiting}`];
-  const outlook = spare < 0 ? `${-spare} more must return` : spare ? `${spare} may fail` : "no more may fail";
-  const members = cluster.hosts.every(host => host.votes) ? "host" : "voting host";
+  const outlook = spare < 0 ? `${-spare} must return` : spare ? `${spare} may fail` : "none may fail";
+  const members = cluster.hosts.every(host => host.votes) ? "host" : "voter";
   $("status").dataset.role = role;
   setText($("headline"), cluster.hosts.length ? `${running} of ${voters}: ${state}` : "No answer");
   setText($("detail"), cluster.hosts.length ? `A write needs ${quorum} of ${count(voters, members)}, so ${outlook}.` : "");

@@ -81,6 +81,7 @@ class Live:
         self._tasks.start("refresh", self._refresh())
 
     def view(self, after_write: int) -> PageState:
+        self._update_failover()
         users = self.users
         writes = [write for write in users.writes if write.number > after_write]
         crowd = self._crowd[0] if self._crowd else None
@@ -116,7 +117,6 @@ class Live:
             with suppress(OSError):  # such as a full disk, which the page survives
                 (self._cluster.folder / LEADER_PID).write_text(f"{pid}\n")
             self._leader_known.set()
-        self._update_failover()
         changed, self.changed = self.changed, asyncio.Event()
         changed.set()
 

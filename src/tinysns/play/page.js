@@ -28,6 +28,7 @@ function show(next) {
   const {cluster, traffic, failover} = next;
   if (!view) reveal(traffic, traffic ? `.watch, ${cluster.voters > 1 ? ".single" : ".several"}` : ".play");
   if (failover) showFailover(failover, view !== null);
+  $("outdated").hidden = !(failover && cluster.hosts.some(host => host.name === cluster.leader && host.report.term > failover.term));
   view = next;
   showStatus(view);
   showHosts(view);

@@ -6,20 +6,21 @@ const replay = {failover: null, step: Infinity, timer: 0};  // Infinity: the las
 function sentence({what, hosts, roles}, {old_term, term, leader, voters, steps}) {
   const who = names(hosts), verb = (one, many) => `${who} ${hosts.length > 1 ? many : one}`;
   const running = voters.filter(host => ["standby", "searching", "candidate"].includes(roles[host])).length;
+  const hasAsked = steps.some(step => step.what === "asked" && step.hosts.includes(leader));  // not logged after a timeout
   return {
     led: `${who} leads in term ${old_term}`,
     killed: `${verb("is", "are")} killed`,
     switched_off: `${verb("is", "are")} switched off`,
-    paused: `${verb("is", "are")} paused`,
+    paused: verb("is paused, and sends no heartbeats", "are paused, and send no heartbeats"),
     failed: verb("fails", "fail"),
     no_quorum: `${running} of ${voters.length}: no quorum, so writes wait`,
     started: verb("starts a new master", "start new masters"),
     resumed: `${verb("is", "are")} resumed`,
     lost: `${verb("loses", "lose")} contact with ${steps[0].hosts[0]}`,
     asked: `${verb("asks", "ask")} for votes`,
-    elected: `${who} is elected for term ${term}`,
+    elected: `${who} ${hasAsked ? "" : "asks for votes, and "}is elected for term ${term}`,
     followed: `${verb("follows", "follow")} ${leader}`,
-    back: `${verb("is back, sees", "are back, see")} term ${term} and ${hosts.length > 1 ? "follow" : "follows"} ${leader}`,
+    back: `${verb("is", "are")} back, and ${hosts.length > 1 ? "follow" : "follows"} ${leader} in term ${term}`,
     durable: "a quorum has the waiting writes on disk",
     answered: "the waiting client has its answer",
   }[what];

@@ -22,6 +22,8 @@ _LATE_SECONDS = 1.0  # a fault from a terminal can be noticed so late that its w
 
 
 class What(StrEnum):
+    """Steps with the same time are shown in this order."""
+
     LED = auto()  # the state before the first fault
     KILLED = auto()
     SWITCHED_OFF = auto()
@@ -138,7 +140,7 @@ def failover(outage: Outage, logs: Logs, changes: Sequence[Moment], readers: Seq
     roles = {host: _role_before(cause.at, host, log, changes, readers) for host, log in logs.items()}
     steps = _Steps(roles | {outage.old_leader: Role.LEADER}, outage.old_leader, readers)
     steps.add(0.0, cause.what, cause.host)
-    for moment in sorted(moments):
+    for moment in sorted(moments, key=lambda moment: (moment.at, [*What].index(moment.what))):
         if began <= moment.at < end:
             steps.add(round((moment.at - began) * 1000, 1), moment.what, moment.host)
     return Failover(began, outage.old_term, outage.won.term, outage.won.leader, steps.voters, steps.steps)

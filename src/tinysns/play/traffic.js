@@ -25,7 +25,7 @@ function showCrowd({cluster, traffic: {crowd, posts}}) {
   const {timelines, reached} = crowd, sentAt = posts.find(post => post.position === crowd.position)?.sent_at;
   const time = sentAt && reached === timelines ? ` in ${duration(1000 * (crowd.reached_at - sentAt))}` : "";
   setText($("crowd"), reached
-    ? `The last post reached ${reached} of ${timelines} timelines${time}.`
+    ? `${reached} of ${timelines} timelines got the post${time}.`
     : `${Math.min(timelines, openTimelines(cluster))} of ${timelines} timelines are open.`);
 }
 
