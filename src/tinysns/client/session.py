@@ -25,6 +25,7 @@ from tinysns.client.post_pipeline import PostPipeline, each_text, packed
 from tinysns.client.retrying import CALL_ERRORS, Tries
 from tinysns.client.waits import Waits
 from tinysns.client.writing import SessionStream
+from tinysns.domain import pace
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
@@ -37,7 +38,8 @@ class Session:
 
     The methods that write raise SnsError. After 10 s without writes, the session closes its stream until the next one.
 
-    `rests`: close the stream after `Limits.try_seconds` instead, for processes with thousands of idle sessions.
+    `rests`: close the stream after `Limits.try_seconds` instead, and give a master more time while it has many calls
+    of this client. For processes with thousands of sessions.
     `on_submit`: called before each write. It can reject the write by raising an error.
     `token`: that of a registered name. All writes of a session have the same one.
     """
@@ -62,6 +64,7 @@ class Session:
         self._waiting = waits.waiting("a write")
         self._tries = Tries(masters, self._waiting)
         self._runner: asyncio.Task[None] | None = None
+        self._rests = rests
         self._rest_seconds = limits.try_seconds if rests else timing.IDLE_SESSION_SECONDS
         self._closed = False
         self._room = asyncio.Event()
@@ -220,6 +223,9 @@ class Session:
     async def _write(self, link: Link) -> Link | None:
         """Write on one stream until it ends. Return the link if the next stream should use it again."""
         try_seconds = self._limits.try_seconds * self._tries.backoff.timeout_factor
+        if self._rests:  # the calls of the other sessions come first, and retries would only add to them
+            queued_seconds = pace.crowd_seconds(len(link.calls) - link.timelines)
+            try_seconds = max(try_seconds, min(queued_seconds, timing.MAX_ANSWER_SECONDS))
         stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds, self._token)
         self._stream = stream
         error: BaseException | None = None
