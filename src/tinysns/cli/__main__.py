@@ -166,7 +166,7 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
     click.echo(f"followers: {' '.join(listing.followers)}")
     click.echo(f"following: {' '.join(listing.following)}")
     if listing.followers == (user,):
-        click.echo(f"sns: nobody else follows {user}; every user counts as its own follower", err=True)
+        click.echo(f"sns: no other user follows {user}; every user counts as its own follower", err=True)
 
 
 @main.command(cls=options.CommandWithText)

@@ -129,7 +129,7 @@ class Reads(Pages):
     async def delete_post(self, author: str, position: int) -> bool:
         """Delete a post. Return False if there is none at this position, perhaps because an earlier try deleted it.
 
-        Readers that have the post keep it. All masters must be running. You can safely repeat the call.
+        Clients that have the post keep it. All masters with a vote must be running. You can safely repeat the call.
         Raise Indefinite at the deadline, UpgradeNeeded, and Definite for an unknown author or a missing token.
         """
         _check_name(author)

@@ -6,8 +6,6 @@ from pathlib import Path
 
 from tinysns.runtime import discovery
 
-find = discovery.find_playground
-
 
 def register(settings: Path) -> Path | None:
     """Link to this client.toml, and return the link. Return None if another playground has one."""
