@@ -1,121 +1,139 @@
-"""The commands of the docs work when they are pasted into a shell. A local cluster takes the place of the lab."""
+"""The commands and programs of the docs work as pasted, from `make play` on, without root."""
 
-import asyncio
-import os
+import json
 import re
-import signal
-import sys
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, suppress
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from google.protobuf import descriptor_pool, json_format, message_factory
 
-from tests.docs.pages import ROOT, blocks, inline_code
-from tests.integration.dying import UNDISTURBED
-from tinysns.local.local_cluster import LocalCluster
+from tests.docs.newcomer import Newcomer, newcomer
+from tests.docs.pages import blocks, inline_code
+from tinysns.client import calls  # noqa: F401  # registers the messages
 
-PRELUDE = """
-set -aeo pipefail
-[ ! -e variables ] || . ./variables
-trap 'export -p >variables' EXIT
-sudo() { "$@"; }
-sleep() { :; }
-pkill() { # only the master of one host: the real command would find all masters on this machine
-  local pid=$(<"${SNS_CONFIG%/*}/run/master.lock")
-  [ "$2 $3" = "-x $(</proc/$pid/comm)" ] && kill "$1" "$pid"
-}
-lab/hosts() {
-  case $1 in
-    exec) "${@:2}" ;;
-    ssh) SNS_CONFIG=$CLUSTER/$2/client.toml "${@:3}" ;;
-    *) return 1 ;;
-  esac
-}
-"""
+README, TUTORIAL, USING, GRPC = "README.md", "docs/tutorial.md", "docs/using.md", "docs/grpc.md"
+ACTIVATE = ". build/play/bin/activate"
+# A test is faster than a reader, and a busy machine causes elections. So `sns status` waits for a healthy cluster.
+PATIENT_STATUS = """
+sns() {
+  local end=$((SECONDS + 240))
+  until command sns "$@"; do [ "$1" = status ] && [ $SECONDS -lt $end ] && sleep 1 || return; done
+}"""
 
 
-class Terminal:
-    """A shell in an empty home folder. Variables last from one block of commands to the next."""
+@dataclass
+class Playground:
+    """`kill`: the command that it has printed."""
 
-    def __init__(self, cluster: LocalCluster, home: Path) -> None:
-        self.cluster, self.home = cluster, home
+    user: Newcomer
+    kill: str
 
-    async def paste(self, block: str) -> str:
-        """Run the commands, which must succeed, and return their output."""
-        async with self.running(block) as process:
-            output, _ = await process.communicate()
-        assert process.returncode == 0, block
-        return output.decode()
+    def kill_the_leader(self) -> None:
+        """The playground rewrites the file with the leader's pid a moment after each election."""
+        self.user.paste(f"sns status\nuntil {self.kill}; do sleep 0.5; done")
 
-    @asynccontextmanager
-    async def running(self, block: str) -> AsyncIterator[asyncio.subprocess.Process]:
-        cluster = self.cluster
-        await cluster.ready()
-        routers = {"3010": cluster.routers, "3016": cluster.client_routers}
-        block = re.sub(r"10\.67\.0\.1(\d):(\d+)", lambda lab: routers[lab[2]][int(lab[1]) - 1], block)
-        block = re.sub(r"SNS_CA=\S+", f"SNS_CA={cluster.ca}", block)
-        environment = {
-            "PATH": f"{Path(sys.executable).parent}:/usr/bin:/bin",
-            "HOME": str(self.home),
-            "CLUSTER": str(cluster.folder),
-            "SNS_CONFIG": str(self.home / "missing.toml"),  # never use another cluster of this machine
-        }
-        streams = {"stdin": asyncio.subprocess.DEVNULL, "stdout": asyncio.subprocess.PIPE}
-        process = await asyncio.create_subprocess_exec(
-            "bash", "-c", PRELUDE + block, cwd=self.home, env=environment, start_new_session=True, **streams
-        )
-        try:
-            yield process
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            await process.communicate()
+
+@pytest.fixture(scope="module")
+def _playground() -> Iterator[Playground]:
+    start = blocks(README)[0]
+    assert start == blocks(TUTORIAL)[0]
+    with newcomer() as user:
+        with user.running(start) as play:
+            printed = "\n".join(play.read_until("Ctrl-C ends everything."))
+            router, kill, folder = (
+                re.findall(pattern, printed)[0]
+                for pattern in (r"other languages +(\S+)", r"kill -9 .*", r"\(cat (.*)/leader.pid")
+            )
+            user.replacements = dict.fromkeys(("127.0.0.1:3010", "localhost:3010", "10.67.0.11:3010"), router)
+            user.replacements["localhost:3010"] = router.replace("127.0.0.1", "localhost")
+            settings = re.findall(r"SNS_CONFIG=\S+", printed)[:1]  # if this user has another cluster
+            user.prelude = "\n".join([ACTIVATE, PATIENT_STATUS, *(f"export {setting}" for setting in settings)])
+            yield Playground(user, kill)
+        deadline = time.monotonic() + 120
+        while Path(folder).exists():  # it is deleted after the last process, which runs in the home folder
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
 
 
 @pytest.fixture
-def terminal(tmp_path: Path) -> Iterator[Terminal]:
-    settings = {"master": {"consensus": UNDISTURBED}, "router": {"silence_seconds": 60.0}}
-    with LocalCluster(tmp_path / "c", hosts=3, settings=settings) as cluster:
-        cluster.start()
-        yield Terminal(cluster, tmp_path)
+def playground(_playground: Playground) -> Playground:
+    _playground.user.paste("sns status")
+    return _playground
 
 
-def sns_blocks(page: str) -> list[str]:
-    """Return the blocks that use `sns` and end without Ctrl-C."""
-    return [block for block in blocks(page) if re.search(r"\bsns |SNS_ROUTERS", block) and "--follow" not in block]
+def test_the_program_of_the_readme_prints_its_post_and_keeps_reading_through_a_kill(playground: Playground) -> None:
+    (source,), (output,) = blocks(README, ("python",)), blocks(README, ("text",))
+    assert ACTIVATE in inline_code(README)
+    playground.user.save("first.py", source)
+    with playground.user.running("python first.py") as program:
+        assert program.read_until("world") == output.splitlines()
+        playground.kill_the_leader()
+        playground.user.paste("sns post ann 'still here?'")
+        assert program.read_until("?") == ["ann: still here?"]
 
 
-async def test_the_readme_shows_a_post_and_the_leader(terminal: Terminal) -> None:
-    output = "".join([await terminal.paste(block) for block in sns_blocks("README.md")])
+def test_the_tutorial_kills_the_leader_and_loses_no_post(playground: Playground) -> None:
+    user = playground.user
+    _, activate, follow, read, post, status, explain = blocks(TUTORIAL)
+    assert user.paste(activate + follow).endswith(" ann: hello, eve\n")
+    user.save("reader.py", *blocks(TUTORIAL, ("python",)))
+    # The test takes the place of `sleep`, and lets each post go.
+    with user.running(read) as reader, user.running(f"sleep() {{ read -r; }}\n{post}") as poster:
+        print("\n" * 300, end="", file=poster.input, flush=True)
+        lines = reader.read_until("post 300")
+        playground.kill_the_leader()
+        print("\n" * 300, end="", file=poster.input, flush=True)
+        lines += reader.read_until("post 600")
+        assert poster.read_until("lines") == ["posted 599 lines"]
+    assert lines == ["1 ann: hello, eve", *(f"{n} ann: post {n}" for n in range(2, 601))]
+    assert {lines[0], lines[-1]} <= set(inline_code(TUTORIAL))
+    assert " leader " in user.paste(status)
+    assert "SIGKILL" in user.paste(explain)
+
+
+def test_the_commands_for_the_lab_show_a_post_and_the_leader(playground: Playground) -> None:
+    (block,) = (block for block in blocks(README) if "lab/hosts exec sns" in block)
+    output = playground.user.paste(f'lab/hosts() {{ "${{@:2}}"; }}\nsns unfollow bob ann\n{block}')
     assert "ann: hello, world\n" in output
     assert " leader " in output
 
 
-async def test_the_tutorial_kills_the_leader_and_loses_no_post(terminal: Terminal) -> None:
-    outputs = [await terminal.paste(block) for block in sns_blocks("docs/tutorial.md")]
-    assert "600\n" in outputs
-    assert "killed by SIGKILL" in outputs[-1]
-
-
-async def test_the_user_guide_works_over_tls(terminal: Terminal) -> None:
-    page = "docs/using.md"
-    examples = [code for code in inline_code(page) if re.match(r"sns \w+ (ann|bob|bash)", code)]
-    output = await terminal.paste("\n".join([*sns_blocks(page), "sns unfollow bob ann", *dict.fromkeys(examples)]))
-    assert f"the token is in {terminal.home}/.config/tinysns/tokens/ann.token" in output
+def test_the_commands_of_the_user_guide_work(playground: Playground) -> None:
+    examples = [code for code in inline_code(USING) if re.match(r"sns \w+ (ann|bob|cora|bash)", code)]
+    commands = [*blocks(USING), "sns unfollow bob ann", *dict.fromkeys(examples), "sns follow bob ann"]
+    output = playground.user.paste("\n".join(commands))
+    assert f"the token is in {playground.user.home}/.config/tinysns/tokens/cora.token" in output
     assert "followers: bob\n" in output
 
 
-async def test_the_cpp_client_compiles_posts_and_reads_through_a_failover(terminal: Terminal) -> None:
-    generate, compile_and_run = blocks("docs/grpc.md")
-    (source,) = blocks("docs/grpc.md", ("cpp",))
-    (terminal.home / "proto").symlink_to(ROOT / "proto")
-    await terminal.paste(re.sub(r"apt-get .*", "", generate))  # `make setup-test` installs these packages
-    (terminal.home / "sns-client/client.cc").write_text(source)
-    async with terminal.running(compile_and_run) as client:
-        assert (await client.stdout.readline()).startswith(b"posted at ")
-        assert await client.stdout.readline() == b"ann: hello from C++\n"
-        terminal.cluster.kill_master(await terminal.cluster.leader())
-        async with terminal.cluster.client() as second:
-            await second.session().post("ann", ["after the kill"])
-        assert await client.stdout.readline() == b"ann: after the kill\n"
+def test_the_programs_of_the_user_guide_work(playground: Playground) -> None:
+    for name, source in zip(("in_asyncio.py", "blocking.py"), blocks(USING, ("python",)), strict=True):
+        playground.user.save(name, source)
+    with playground.user.running("python in_asyncio.py") as program:
+        texts = [line.partition(" ")[2] for line in program.read_until("post 999")]
+    assert texts == [f"ann post {n}" for n in range(980, 1000)]
+    assert playground.user.paste("python blocking.py") == "ann hello\nann again\n"
+
+
+@pytest.mark.parametrize(("folder", "language"), [("javascript", "JavaScript"), ("cpp", "C++")])
+def test_an_example_posts_and_keeps_reading_through_a_kill(playground: Playground, folder: str, language: str) -> None:
+    (block,) = (block for block in blocks(GRPC) if f"examples/{folder}" in block)
+    with playground.user.running(block) as client:
+        assert client.read_until(f"ann: hello from {language}")[-2].startswith("posted at ")
+        playground.kill_the_leader()
+        playground.user.paste("sns post ann 'still here?'")
+        assert client.read_until("?") == ["ann: still here?"]
+
+
+def test_the_requests_for_grpcurl_fit_their_methods(playground: Playground) -> None:
+    """Debian has no grpcurl, so a function prints its arguments."""
+    (block,) = (block for block in blocks(GRPC) if block.startswith("grpcurl"))
+    show = "grpcurl() { python -c 'import json, sys; print(json.dumps(sys.argv[1:]))' \"$@\"; }\n"
+    requests = [json.loads(line) for line in playground.user.paste(show + block).splitlines()]
+    assert len(requests) == 3
+    for *options, _, name in requests:
+        request = descriptor_pool.Default().FindMethodByName(name.replace("/", ".")).input_type
+        json_format.Parse(options[-1] if "-d" in options else "{}", message_factory.GetMessageClass(request)())
