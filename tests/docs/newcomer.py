@@ -16,7 +16,7 @@ from tests.docs.pages import ROOT
 
 _MEMBER = "src/raftnode.abi3.so"  # copied, so that `make play` need not compile it
 _NOT_SOURCES = shutil.ignore_patterns("__pycache__", "target", "node_modules", "*.egg-info", "pki")
-_OWN_SETTINGS = re.compile(r"SNS_|XDG_|PYTHON|VIRTUAL_ENV|MAKE|MFLAGS|UV_CACHE|TMPDIR")
+_OWN_SETTINGS = re.compile(r"SNS_|GRPC_VERBOSITY|GRPC_ENABLE|XDG_|PYTHON|VIRTUAL_ENV|MAKE|MFLAGS|UV_CACHE|TMPDIR")
 
 
 class Program:
