@@ -24,3 +24,12 @@ def test_a_token_that_could_not_be_stored_is_created_again(tmp_path: Path, monke
     kept = tokens.keep("ada")
     assert (kept.read_text(), kept.stat().st_mode & 0o777) == (token, 0o600)
     assert [path.name for path in kept.parent.iterdir()] == [kept.name]
+
+
+def test_a_user_without_a_home_folder_has_no_tokens(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("SNS_TOKEN", "XDG_CONFIG_HOME", "HOME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr("os.getuid", lambda: 2_000_000_001)
+    assert tokens.find("ada") == ""
+    with pytest.raises(click.ClickException, match="set XDG_CONFIG_HOME"):
+        tokens.prepare("ada")

@@ -7,6 +7,7 @@ import sys
 import typing
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -28,6 +29,8 @@ from tinysns.client import (
     Unreachable,
     User,
 )
+from tinysns.client.writing import SessionStream
+from tinysns.domain.pace import crowd_seconds
 
 
 @pytest.fixture
@@ -126,6 +129,16 @@ async def test_a_user_reads_the_newest_posts_and_then_new_ones(cluster: Cluster)
             await anext(client.timeline("bob", newest=-1))
 
 
+async def test_in_a_burst_of_users_each_write_waits_for_its_turn(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    streams = Mock(wraps=SessionStream)
+    monkeypatch.setattr("tinysns.client.session.SessionStream", streams)
+    await asyncio.gather(*(client.user(f"user{n}").login() for n in range(51)))
+    first, last = (streams.call_args_list[n].args[3] for n in (0, 50))
+    assert (first, last) == (Limits().try_seconds, crowd_seconds(50))
+
+
 def test_a_token_that_cannot_be_sent_is_refused_before_any_call() -> None:
     with pytest.raises(ValueError, match="over TLS only"):
         Client(NOWHERE).user("ada", token="secret")
@@ -156,7 +169,11 @@ print(next(posts).text)
 
 
 @pytest.mark.parametrize("program", [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT], ids=["asyncio", "blocking"])
-async def test_a_program_that_forgets_to_close_ends_without_warnings(cluster: Cluster, program: str) -> None:
+async def test_a_program_that_forgets_to_close_ends_without_warnings(
+    cluster: Cluster, program: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("GRPC_VERBOSITY", "GRPC_ENABLE_FORK_SUPPORT"):
+        monkeypatch.delenv(name, raising=False)
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
     command, pipe = (sys.executable, "-c", program, *cluster.router_addresses), asyncio.subprocess.PIPE
     process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe)

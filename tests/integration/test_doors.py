@@ -26,7 +26,7 @@ from tests.integration.messages import MESSAGES
 from tinysns import wire
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
-from tinysns.client.shared_timelines import SharedTimeline
+from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
 from tinysns.client.status import cluster_status
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
@@ -236,6 +236,25 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
                     await refused
         await author.post("again")
         assert {(await anext(timeline)).text for timeline in timelines} == {"again"}
+
+
+async def test_a_registered_user_reads_from_a_master_that_ignores_tokens_in_requests(
+    service: LocalCluster, tag: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Release 0.2.0 does not know that field."""
+    open_shared = SharedTimelines.open
+
+    def without_token(stream: SharedTimelines, request: sns_pb2.TimelineRequest, idle: float | None) -> SharedTimeline:
+        return open_shared(stream, sns_pb2.TimelineRequest(user=request.user), idle)
+
+    monkeypatch.setattr(SharedTimelines, "open", without_token)
+    async with service.client() as client:
+        author, reader = client.user(f"{tag}author"), client.user(f"{tag}reader")
+        await author.login()
+        await reader.register("token")
+        await reader.follow(author.name)
+        await author.post("hello")
+        assert (await anext(reader.timeline())).text == "hello"
 
 
 async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(service: LocalCluster) -> None:

@@ -17,6 +17,10 @@ from tinysns.runtime.text_files import BYTE_ORDER_MARK, read_text
 _BITS = 256
 
 
+class _NoHome(click.ClickException):
+    """There is no folder for tokens."""
+
+
 def find(user: str) -> str:
     """Return the token of this name, or an empty string. Raise SettingsMissing if it cannot be used."""
     where, token = "SNS_TOKEN", os.environ.get("SNS_TOKEN", "")
@@ -30,6 +34,8 @@ def find(user: str) -> str:
         if not os.path.isfile(where):  # also if its folder is closed: most names need no token
             return ""
         raise SettingsMissing(f"cannot read the token in {where}: {e.strerror}") from None
+    except _NoHome:
+        return ""
     except ValueError as e:
         raise SettingsMissing(f"{where}: {e}") from None
     return token
@@ -65,9 +71,13 @@ def keep(user: str) -> Path:
 
 
 def delete(user: str) -> None:
-    _path(user).unlink(missing_ok=True)
+    with contextlib.suppress(_NoHome):
+        _path(user).unlink(missing_ok=True)
 
 
 def _path(user: str) -> Path:
-    home = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
+    try:
+        home = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
+    except RuntimeError:  # a user id without an entry in /etc/passwd, as in containers
+        raise _NoHome("this user has no home folder for tokens; set XDG_CONFIG_HOME to a folder") from None
     return Path(home, "tinysns", "tokens", f"{quote(user, safe='')}.token")
