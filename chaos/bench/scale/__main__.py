@@ -33,10 +33,11 @@ _MEASURED = re.compile(r"(?s)(?<=<!-- measured -->\n).*(?=<!-- end -->)")
     show_default=True,
     help="Limit each master to so many cores.",
 )
+@click.option("--clients", type=click.IntRange(1), metavar="N", help=f"Connect N clients.  [default: {Plan().clients}]")
 @click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
 @click.option("--publish", is_flag=True, help="Also write the tables and the chart into docs/scaling.md.")
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
-def bench(quick: bool, cores: float, no_cgroups: bool, publish: bool, output: Path) -> None:
+def bench(quick: bool, cores: float, clients: int | None, no_cgroups: bool, publish: bool, output: Path) -> None:
     """Measure what 1, 2 and 4 readers serve, and what 8 readers cost the leader, on 127.0.0.1.
 
     Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
@@ -44,7 +45,9 @@ def bench(quick: bool, cores: float, no_cgroups: bool, publish: bool, output: Pa
 
     Exit status: 4 the run could not start or finish. A missed target is no failure.
     """
-    plan, folder, began = replace(QUICK if quick else Plan(), cores=cores), output.resolve() / "scale", time.monotonic()
+    plan = QUICK if quick else Plan()
+    plan = replace(plan, cores=cores, clients=clients or plan.clients)
+    folder, began = output.resolve() / "scale", time.monotonic()
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
     quotas = None if no_cgroups else find_quotas()
