@@ -112,11 +112,11 @@ def _settle(cluster: CrowdCluster, crowd: Helper[PagingCrowd], readers: list[str
 
     def settled() -> str:
         statuses = {name: complete(cluster.local.master_status(name)) for name in (*cluster.local.voters, *readers)}
-        timelines = sum(status.open_streams for name, status in statuses.items() if status and name in readers)
+        timelines = {name: status.open_streams for name, status in statuses.items() if status}
         leader = next((name for name, status in statuses.items() if status and status.leader == status.node), "")
         without_spare = crowd.call(PagingCrowd.count_without_spare)
-        if timelines != clients or without_spare or not leader:
-            raise NotYet(f"readers have {timelines} of {clients} timelines, and {without_spare} clients lack a link")
+        if sum(timelines.get(name, 0) for name in readers) != clients or without_spare or not leader:
+            raise NotYet(f"the timelines are at {timelines}, and {without_spare} clients lack a link")
         return leader
 
     try:
