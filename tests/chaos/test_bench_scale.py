@@ -30,12 +30,12 @@ def test_a_process_is_limited_only_during_the_block_even_after_an_error() -> Non
 
 
 def test_the_results_show_factors_late_answers_and_computed_rates(tmp_path: Path) -> None:
-    served = {4: Served(3500, 0.5, 0.1, 0.01), 1: Served(1000, 2.5, 0.1, 0.01)}
+    served = {4: Served(3500, 0.5, 0.1, 0.01), 1: Served(1000, 3.5, 0.1, 0.01)}
     posts = {0: {"leader": 2.0, "standby": 1.0}, 8: {"leader": 3.0, "standby": 1.0, "reader": 0.5}}
     results = Results(0.1, False, 1000, {"deliveries": served, "pages": served}, posts)
     text = markdown(results)
     assert "computed from CPU times" in text
-    assert "| pages | 1 | 1,000 | 1.00x | 2.50 (over the limit) |" in text
+    assert "| pages | 1 | 1,000 | 1.00x | 3.50 (over the limit) |" in text
     assert "| pages | 4 | 3,500 | 3.50x | 0.50 |" in text
     assert "| 8 | 3.00 | 1.50x | 1.00 | 0.50 |" in text
     draw(results, tmp_path / "chart.svg")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from chaos.report.plots import COLOURS, new_figure
 
-LIMIT_SECONDS = 2.0
+LIMIT_SECONDS = 3.0
 
 
 @dataclass(frozen=True, slots=True)
