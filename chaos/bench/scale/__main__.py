@@ -21,6 +21,7 @@ from chaos.bench.scale.results import Results, Served, draw, markdown
 from chaos.command import output_option, run_cli
 
 _PAGE = checkout.ROOT / "docs/scaling.md"
+_CHART = "![Deliveries and pages per second, by the number of readers](scaling.svg)"
 _MEASURED = re.compile(r"(?s)(?<=<!-- measured -->\n).*(?=<!-- end -->)")
 
 
@@ -68,7 +69,7 @@ def bench(quick: bool, cores: float, clients: int | None, no_cgroups: bool, publ
     click.echo(f"\n{markdown(results)}\n\nwritten: {output / 'scale.json'}, {output / 'scale.svg'}")
     if publish:
         shutil.copyfile(output / "scale.svg", _PAGE.with_suffix(".svg"))
-        _PAGE.write_text(_MEASURED.sub(f"\n{markdown(results)}\n\n", _PAGE.read_text()))
+        _PAGE.write_text(_MEASURED.sub(f"\n{_CHART}\n\n{markdown(results)}\n\n", _PAGE.read_text()))
 
 
 if __name__ == "__main__":
