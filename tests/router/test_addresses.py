@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
+import grpc
 import pytest
 from msgspec.structs import replace
 
@@ -65,7 +66,8 @@ async def router(cluster: Cluster) -> AsyncIterator[Router]:
 
 async def ask(router: str, path: str) -> bytes:
     async with open_channel(router) as channel:
-        return await channel.unary_unary(path)(b"", timeout=60)
+        call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(path)
+        return await call(b"", timeout=60)
 
 
 async def test_clients_outside_get_public_addresses(cluster: Cluster, router: Router) -> None:

@@ -19,7 +19,7 @@ def at(*hosts: int) -> list[str]:
 
 def report(routing: Routing, *hosts: int, seconds: float = 0.0, lost: str = "", **changes: Any) -> None:
     for host, address in zip(hosts, at(*hosts), strict=True):
-        usual = {"incarnation": 1, "serving": True, "term": 1, "leader": at(1)[0], "cluster_id": "c"}
+        usual: dict[str, Any] = {"incarnation": 1, "serving": True, "term": 1, "leader": at(1)[0], "cluster_id": "c"}
         peers = [LostPeer(name=name, incarnation=1) for name in lost.split()]
         state = MasterState(name=f"h{host}", lost_peers=peers, **usual | changes)
         routing.table.record(KnownMaster(address=address, state=state), host, seconds)
@@ -36,7 +36,7 @@ def cluster(**changes: Any) -> Routing:
 def test_writes_go_to_voters_first_and_reads_to_the_readers_that_serve(policy: str) -> None:
     routing = cluster(policy=policy)
     report(routing, 5, serving=False)
-    routing.table.ended(*at(6), 6)
+    routing.table.ended(at(6)[0], 6)
     route = routing.route(stay=at(4)[0])
     assert route is not None
     assert sorted([route.primary, *route.backups[:2]]) == at(*VOTERS)
