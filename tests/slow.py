@@ -28,6 +28,7 @@ SLOW = (
     "ansible",
     "slave",
     "chaos/test_bare.py",
+    "chaos/test_bench_scale.py",
     "chaos/test_bench_settings.py",
     "chaos/test_crowd.py",
     "chaos/test_evaluation.py",
