@@ -2,6 +2,7 @@
 
 import dataclasses
 import socket
+import subprocess
 import sys
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import InventoryHost
+from chaos.remotes import ProgramRemote
 from chaos.ssh import connect, find_settings
 from tests.chaos.here import HOSTS
 
@@ -76,3 +78,14 @@ def test_a_proxy_that_cannot_connect_is_quoted(tmp_path: Path) -> None:
 def test_a_configuration_that_ssh_refuses_is_quoted(tmp_path: Path) -> None:
     with pytest.raises(CannotRun, match="Bad configuration option"):
         find_settings(host(tmp_path, "Nonsense yes\n"))
+
+
+@pytest.mark.parametrize(("uid", "expected"), [(0, "done\n"), (1000, "sudo -n\n")])
+def test_sudo_is_used_only_by_other_users_than_root(uid: int, expected: str, tmp_path: Path) -> None:
+    for name, script in (("id", f"echo {uid}"), ("sudo", "echo sudo $1")):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    command = ProgramRemote(HOSTS[0]).root_command("echo done")
+    assert (
+        subprocess.check_output(command, shell=True, env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, text=True) == expected
+    )

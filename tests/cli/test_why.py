@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tinysns.cli.causes import Unit
+from tinysns.cli.causes import Unit, of_data_folder
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 from tinysns.domain.events import Elected, Ended
@@ -130,6 +130,8 @@ def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monke
     monkeypatch.undo()
     assert disk(tmp_path).endswith(f" GiB free for {tmp_path}")
     assert disk(tmp_path / "gone") == f"cannot access {tmp_path}/gone: No such file or directory"
+    assert not list(of_data_folder(tmp_path))
+    assert ["sudo mount -a" in cause.next_step for cause in of_data_folder(tmp_path / "gone")] == [True]
 
 
 def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:

@@ -55,7 +55,7 @@ def of_address(no_address: str) -> Cause:
 
 
 def of_disk(folder: Path, reserve_mb: int) -> Iterator[Cause]:
-    """Yield a cause if the disk of the data folder cannot take writes. The master reports a missing folder itself."""
+    """Yield a cause if the disk of the data folder cannot take writes."""
     try:
         disk = os.statvfs(folder)
     except OSError:
@@ -72,6 +72,16 @@ def of_disk(folder: Path, reserve_mb: int) -> Iterator[Cause]:
     elif disk.f_files and not disk.f_favail:
         sentence = f"the disk of {folder} is full: it has no free inodes"
         yield Cause(sentence, f"run `sudo du -x --inodes --max-depth=2 {mount}` and {keep}")
+
+
+def of_data_folder(folder: Path) -> Iterator[Cause]:
+    """Yield a cause if the folder is missing. systemd starts no slave without its disk, so no master can report it."""
+    try:
+        folder.stat()
+    except FileNotFoundError:
+        yield Cause(f"the data folder {folder} is missing", "mount its disk: run `sudo mount -a`, and see `lsblk`")
+    except OSError:  # this user may not look
+        return
 
 
 def of_unit(unit: Unit, unreachable: str) -> Cause:

@@ -98,6 +98,9 @@ def look(config: Path) -> Known:
     else:
         states = asyncio.run(ask())
     is_deployed = slave.runtime.parent == _RUN  # a playground has neither systemd nor a journal
+    slave_unit = causes.read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
+    if slave_unit.is_stopped:
+        of_host += causes.of_data_folder(master.data)
     return Known(
         *states,
         log=recent_log.read(slave.runtime),
@@ -105,7 +108,7 @@ def look(config: Path) -> Known:
         at=time.time(),
         crashes=crashes_in_journal() if is_deployed else (),
         of_host=of_host,
-        slave_unit=causes.read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE,
+        slave_unit=slave_unit,
         router_unit=_router_unit() if is_deployed and (config / "router.toml").exists() else None,
         has_backup_router=slave.backup_router is not None,
     )

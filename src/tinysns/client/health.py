@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from tinysns.client.status import ClusterStatus, MasterState
 
-_FINISH = "finish the change: run ansible-playbook deploy.yml, or playbooks/replace.yml if that was interrupted"
+_FINISH = "run the interrupted playbook again, or else ansible-playbook deploy.yml"
 _AGAIN = "run `sns status` again; if this stays, "
 
 
