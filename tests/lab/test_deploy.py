@@ -128,11 +128,11 @@ def test_destroy_changes_no_host_if_one_folder_has_no_marker(deployed: None) -> 
     on_host("h3", "sudo rm /srv/other/thesis && sudo rmdir /srv/other")
 
 
-def test_another_number_of_masters_is_refused_before_anything_is_changed(deployed: None) -> None:
+def test_a_master_that_the_inventory_lacks_is_refused_before_anything_is_changed(deployed: None) -> None:
     before = main_pids("tinysns-slave")
     outcome = deploy("-i", "inventory/lab-three.yml")
     assert outcome.status != 0
-    assert "created with the masters h1, h2, h3, h4, and the inventory has h1, h2, h3." in outcome.prose
+    assert "-e remove_hosts=h4" in outcome.prose
     assert outcome.changed == {}
     assert main_pids("tinysns-slave") == before
 
