@@ -1,5 +1,5 @@
 # Backs up all data to backups/ on this machine. The service continues.
-# A standby or a reader makes the copy, or the only master. It needs space for the copy in backup_room. The copy contains
+# A standby, a reader or the only master makes the copy, and needs space for it in backup_room. The copy contains
 # every write that was acknowledged before the playbook started. To save it to another folder, set backup_folder.
 # Release 0.1.0 cannot copy its data while it runs. Stop it, and the playbook saves the data folder of every master.
 - name: Check how Ansible was started

@@ -6,7 +6,8 @@
   hosts: tinysns_hosts
   gather_facts: false
   vars:
-    status_answers: "{{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('stdout', 'defined') }}"
+    status_answers: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('stdout', 'defined') }}
     status_tables: "{{ status_answers | selectattr('stdout') }}"
     status_silent: >-
       No host can be reached over SSH; the errors are above. In the lab, run `lab/hosts up`.

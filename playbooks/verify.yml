@@ -17,7 +17,8 @@
     verify_asker: "{{ ansible_play_hosts | reject('in', verify_absent) | first | default('') }}"
     verify_found: "{{ verify_status | tinysns.cluster.health(groups['masters']) }}"
     verify_all_healthy: >-
-      {{ verify_found.healthy and verify_found.backup_routers >= groups['masters'] | difference(groups['router']) | length }}
+      {{ verify_found.healthy
+         and verify_found.backup_routers >= groups['masters'] | difference(groups['router']) | length }}
     verify_rest_healthy: >-
       {{ verify_absent | length > 0 and verify_found.leader != '' and verify_found.down is subset(verify_absent) }}
     verify_missing: "{{ verify_status.stdout == '' and verify_status.stderr == '' }}"  # there is no command sns

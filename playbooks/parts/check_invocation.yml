@@ -11,7 +11,8 @@
     invocation_no_cluster: >-
       There is no cluster in this inventory: give yours with -i (see inventory/four-hosts.example.yml).
       Ansible reads ansible.cfg only in the current folder, and only if that folder is not world-writable.
-    invocation_hosts: "{{ (groups.get('router', []) + groups.get('masters', []) + groups.get('readers', [])) | unique }}"
+    invocation_hosts: >-
+      {{ (groups.get('router', []) + groups.get('masters', []) + groups.get('readers', [])) | unique }}
     invocation_strategy: "{{ lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
     invocation_problem: >-
       {% if ansible_version.full is version(invocation_oldest_ansible, '<') -%}

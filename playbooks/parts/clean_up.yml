@@ -23,12 +23,12 @@
              + ([tidy_left_out] if 'left_out' in groups else []) }}
       run_once: true
       vars:
-        tidy_hosts: "{{ ansible_play_hosts | map('extract', hostvars) }}"
-        tidy_outdated: >-
-          {% for host in tidy_hosts %}{% for name in ['router', 'slave'] -%}
-          {{ name ~ '@' ~ host.inventory_hostname if 'outdated:' in host[name ~ '_compared'].stdout | default('') else '' }}
-          {% endfor %}{% endfor %}
-        tidy_restarts: "restarts   {{ tidy_outdated.split() | join(', ') | replace('@', ' on ') | default('none', true) }}"
+        tidy_outdated: |
+          {% for host in ansible_play_hosts %}{% for name in ['router', 'slave'] %}
+          {% if 'outdated:' in hostvars[host][name ~ '_compared'].stdout | default('') %}
+          {{ name }} on {{ host }}
+          {% endif %}{% endfor %}{% endfor %}
+        tidy_restarts: "restarts   {{ (tidy_outdated or '').splitlines() | select | join(', ') or 'none' }}"
         tidy_ports: >-
           {{ ([router_port] if tinysns_plaintext | bool else [])
           + ([router_tls_port ~ ' (TLS)'] if tinysns_mutual_tls | bool else []) }}

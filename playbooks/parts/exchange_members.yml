@@ -19,7 +19,8 @@
   any_errors_fatal: true
   become: true
   vars:
-    ansible_python_interpreter: "{{ hostvars[inventory_hostname].ansible_python_interpreter | default(tinysns_python) }}"
+    ansible_python_interpreter: >-
+      {{ hostvars[inventory_hostname].ansible_python_interpreter | default(tinysns_python) }}
   tasks:
     - name: Clean the hosts
       ansible.builtin.import_role:

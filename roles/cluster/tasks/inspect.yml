@@ -2,7 +2,8 @@
 - name: Inspect the hosts
   ansible.builtin.raw: |
     echo  # a login message may lack its line break
-    set -- {{ cluster_endpoints.split() | join(' ') if cluster_probes_ports | default(false) and cluster_endpoints else '' }}
+    set -- {{ cluster_endpoints.split() | join(' ')
+              if cluster_probes_ports | default(false) and cluster_endpoints else '' }}
     {{ lookup('ansible.builtin.template', 'tinysns.fact.j2') }}
   register: cluster_inspection
   changed_when: false

@@ -2,7 +2,8 @@
 - name: Change the members, one at a time
   # A new voter copies all data before it gets its vote.
   ansible.builtin.command: >-
-    /usr/local/bin/sns members --{{ item.option }} {{ item.node }} --seconds {{ 3600 if item.option == 'admit' else 120 }}
+    /usr/local/bin/sns members --{{ item.option }} {{ item.node }}
+    --seconds {{ 3600 if item.option == 'admit' else 120 }}
   changed_when: true
   loop: "{{ members_steps }}"
   loop_control:
