@@ -1,4 +1,4 @@
-namespace: tinysns
+namespace: tinysns  # noqa: galaxy[no-repository] (only a publication on Galaxy needs that address)
 name: cluster
 version: 0.3.0-dev0
 description: Deploys and operates Tiny SNS, a small social network service that is replicated with Raft

@@ -14,7 +14,9 @@
         members_host: "{{ item.host }}"  # if its address is new, only its own backup router knows it
 
 - name: Remove the service from former members
-  hosts: "{{ hostvars[groups['taking_part'] | first].members_plan.leaving | intersect(groups['all']) or '!all' }}"
+  hosts: >-
+    {{ hostvars[groups['taking_part'] | first].members_plan.leaving | default([]) | intersect(groups['all'])
+       or '!all' }}
   gather_facts: false
   any_errors_fatal: true
   become: true

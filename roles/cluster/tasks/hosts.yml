@@ -45,3 +45,8 @@
   ansible.builtin.import_role:
     name: tinysns.cluster.members
     rolespec_validate: false
+
+- name: Record the node ids
+  ansible.builtin.set_fact:
+    cluster_members: "{{ members_plan.members }}"
+  run_once: true

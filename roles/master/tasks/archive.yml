@@ -4,7 +4,7 @@
   tinysns.cluster.check_root: {}
   become: true
 
-- name: Check whether the master runs
+- name: Check whether the master runs  # noqa: command-instead-of-module (the module cannot only read a state)
   ansible.builtin.command: systemctl is-active tinysns-slave
   register: master_unit
   changed_when: false

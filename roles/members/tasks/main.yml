@@ -1,4 +1,4 @@
-# Makes the plan, and changes nothing. plugins/plugin_utils/members describes it. Sets members_plan and cluster_members.
+# Makes the plan, and changes nothing. plugins/plugin_utils/members describes it. Sets members_plan.
 - name: Ask the leader for the members
   ansible.builtin.command: /usr/local/bin/sns members --json --seconds 20
   register: members_answer
@@ -22,11 +22,6 @@
     that: members_plan.refused is not defined
     fail_msg: "{{ members_plan.refused | default('') }}"
     quiet: true
-  run_once: true
-
-- name: Record the node ids
-  ansible.builtin.set_fact:
-    cluster_members: "{{ members_plan.members }}"
   run_once: true
 
 - name: Show the plan

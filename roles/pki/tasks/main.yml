@@ -4,5 +4,5 @@
   when: tinysns_mutual_tls | bool
 
 - name: Install
-  ansible.builtin.import_tasks: install.yml
+  ansible.builtin.include_tasks: install.yml  # an import would evaluate its loops without a CA
   when: tinysns_mutual_tls | bool
