@@ -32,6 +32,7 @@ class Cluster:
     learners: set[int]
     next_node: int
     off: set[str] = field(default_factory=set)
+    stopped: set[str] = field(default_factory=set)  # the host answers, and its master does not
     used: set[int] = field(default_factory=set)  # the ids of all data folders that a voter's list has named
 
     @classmethod
@@ -50,9 +51,13 @@ class Cluster:
         self.off |= set(names)
         return self
 
+    def stop(self, names: str) -> "Cluster":
+        self.stopped |= set(names)
+        return self
+
     def serving(self) -> dict[int, str]:
-        nodes = self.voters | self.learners
-        return {host.node: name for name, host in self.hosts.items() if host.node in nodes and name not in self.off}
+        nodes, down = self.voters | self.learners, self.off | self.stopped
+        return {host.node: name for name, host in self.hosts.items() if host.node in nodes and name not in down}
 
     def consensus(self) -> Consensus:
         serving = frozenset(self.serving())
@@ -173,7 +178,7 @@ def test_steps(cluster: Cluster, wanted: Wish, expected: list[str]) -> None:
         (Cluster.of("abc").lose_disks("b"), wish("abc"), "-e replace_host=b; --limit 'all:!b'"),
         (Cluster.of("abc", "d").lose_disks("d"), wish("abc", "de"), "-e replace_host=d;"),
         (Cluster.of("abcde").lose_disks("de"), wish("abcde", replace="d"), "-e replace_host=e;"),
-        (Cluster.of("abc"), wish("abc", replace="c"), "-e replace_discard=yes"),
+        (Cluster.of("abc").stop("c"), wish("abc", replace="c"), "-e replace_discard=yes"),
         (Cluster.of("abc"), wish("abcd", replace="d"), "deploy.yml adds a new host"),
         (Cluster.of("abc", "d").switch_off("d"), wish("abc", "d", replace="d"), "d must answer over SSH"),
         (Cluster.of("abc").switch_off("d"), wish("abc", "d"), "d is new, and must answer over SSH"),
@@ -254,8 +259,6 @@ def test_random_changes_with_interruptions_are_safe_and_reach_the_inventory(firs
                 assert "group `readers`" in str(e), seed  # noqa: PT017  (most plans are accepted)
                 break
             for actions in (chance.randint(0, 12), chance.randint(0, 25), None):
-                # Once a replaced host is a member, replace.yml refers the operator to deploy.yml.
-                wanted = replace(wanted, replace=wanted.replace - set(cluster.serving().values()))
                 cluster.deploy(wanted, actions)
             serving = cluster.serving()
             assert {serving[node] for node in cluster.voters} == set(wanted.masters), seed

@@ -37,13 +37,13 @@ def _six_hosts() -> Iterator[None]:
         good("purge")
 
 
-def deploy(folder: Path, masters: str, readers: str, *arguments: str) -> Outcome:
-    """Deploy to the hosts with these digits. The first master runs the router."""
+def run(playbook: str, folder: Path, masters: str, readers: str, *arguments: str) -> Outcome:
+    """Run a playbook on the hosts with these digits. The first master runs the router."""
     content = yaml.safe_load((second.REPOSITORY / "inventory/lab-readers.yml").read_text())
     for group, digits in (("router", masters[0]), ("masters", masters), ("readers", readers)):
         content["all"]["children"][group]["hosts"] = {f"h{digit}": {} for digit in digits}
     (folder / "hosts.yml").write_text(yaml.safe_dump(content))
-    return play("deploy.yml", "-i", str(folder / "hosts.yml"), *arguments, environment=ENVIRONMENT)
+    return play(playbook, "-i", str(folder / "hosts.yml"), *arguments, environment=ENVIRONMENT)
 
 
 def members(host: str) -> tuple[list[int], list[int]]:
@@ -56,23 +56,24 @@ def test_a_cluster_grows_and_shrinks_under_load(
 ) -> None:
     spans_ns: dict[str, tuple[int, int]] = {}
 
-    def change(name: str, masters: str, readers: str, *arguments: str) -> None:
+    def change(name: str, masters: str, readers: str, *arguments: str, playbook: str = "deploy.yml") -> None:
         began_ns = time.monotonic_ns()
-        deploy(tmp_path, masters, readers, *arguments).succeeded()
+        run(playbook, tmp_path, masters, readers, *arguments).succeeded()
         spans_ns[name] = began_ns, time.monotonic_ns()
 
-    assert "survives no failure" in deploy(tmp_path, "1", "").succeeded().prose
+    assert "survives no failure" in run("deploy.yml", tmp_path, "1", "").succeeded().prose
     command = (second.REPOSITORY / "lab/hosts", "exec", sys.executable, "-m", "tests.lab.steady_clients", tmp_path)
     pipe = subprocess.PIPE
     with subprocess.Popen(command, cwd=second.REPOSITORY, env=ENVIRONMENT, stdin=pipe, stdout=pipe) as clients:
         assert clients.stdout.readline() == b"started\n"
         change("1 to 3", "123", "")
         assert members("h3") == ([1, 2, 3], [])
+        change("rolling restart of 3, for comparison", "123", "", playbook="playbooks/restart.yml")
 
         change("3 to 5 and a reader", "12345", "6")
         assert members("h6") == ([1, 2, 3, 4, 5], [6])
 
-        refused = deploy(tmp_path, "245", "")
+        refused = run("deploy.yml", tmp_path, "245", "")
         assert "add -e remove_hosts=h1,h3,h6" in refused.prose
         assert (refused.status != 0, refused.changed) == (True, {})
 

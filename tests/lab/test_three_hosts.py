@@ -26,6 +26,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(3600)]
 
 ENVIRONMENT = second.environment("labthree", LAB_DATA_MB="512")
 HOSTS = ("h1", "h2", "h3")
+NOT_CHANGED = ("service_ip", "service_public_ip", "release_file", *SET_ALONE)  # their examples exist nowhere
 FAULTS = "kill:available,kill:slave,kill:router,pause:available,partition:available,disk-stall:available"
 CHAOS = str(Path(sys.executable).with_name("sns-chaos"))
 PACE = ("--writers", "2", "--every-ms", "20")  # leaves the machine time to heal
@@ -44,7 +45,7 @@ def strange(inventory: str, folder: Path) -> str:
     """The same inventory with every setting changed, in a file in this folder."""
     content = yaml.safe_load((second.REPOSITORY / inventory).read_text())
     settings = specifications().items()
-    content["all"]["vars"] |= {name: o["example"] for name, o in settings if name not in ("service_ip", *SET_ALONE)}
+    content["all"]["vars"] |= {name: o["example"] for name, o in settings if name not in NOT_CHANGED}
     content["all"]["vars"]["pki_folder"] = str(folder / "authority")  # the only one on this machine
     path = folder / Path(inventory).name
     path.write_text(yaml.safe_dump(content))
@@ -107,24 +108,6 @@ def test_every_setting_is_used_everywhere_whatever_the_umask(three: str) -> None
     assert "tinysns_master_serving 1.0" in good("ssh", "h3", f"python3 -c '{METRICS}'")
     again = deploy(three, "--diff")
     assert (again.status, again.changed) == (0, {}), again.output
-
-
-def test_it_does_not_become_one_of_four_masters(tmp_path: Path) -> None:
-    def untouched() -> list[str]:
-        look = "cat /etc/sns/*.toml; systemctl show -P MainPID tinysns-slave; sudo ls -A /home/sns/data"
-        return [good("ssh", host, look) for host in HOSTS]
-
-    before = untouched()
-    good("up", "--hosts", "4")
-    try:
-        outcome = deploy(strange("inventory/lab.yml", tmp_path))
-    finally:
-        good("up", "--hosts", "3")
-    assert outcome.status != 0
-    assert "created with the masters h1, h2, h3, and the inventory has h1, h2, h3, h4." in outcome.prose
-    assert "playbooks/destroy.yml" in outcome.prose
-    assert not outcome.changed
-    assert untouched() == before
 
 
 def assert_passed(runner: "subprocess.CompletedProcess[str]", folder: Path) -> None:

@@ -4,7 +4,7 @@ These hold after every step, wherever a deploy is interrupted. tests/ansible/tes
 
 - A majority of the voters serves, and there are at most MAX_VOTERS.
 - The list of every voter has all other voters.
-- A node id belongs to one data folder, for ever. A host without data gets an id that nobody has seen.
+- A node id belongs to one data folder, for ever. A host without data gets an id that no list contains.
 - No member leaves, changes its role or loses data unless the operator has named its host.
 """
 
@@ -52,7 +52,7 @@ class _Planner:
         dismissals = self._dismissals(members)
         moves = self._moves(members)
         additions = self._additions(members)
-        self._check_replaced(additions)
+        intact = self._intact(additions)
         before = self._in_safe_order(dismissals + moves)
         # The cluster accepts new ids only in ascending order.
         between = tuple(takewhile(lambda step: step.option == "admit" and step.host in wish.replace, additions))
@@ -72,6 +72,7 @@ class _Planner:
             between=between,
             after=after,
             emptied=tuple(name for name in joining if name in wish.replace),
+            intact=intact,
             joining=joining,
             leaving=tuple(sorted(wish.remove)),
         )
@@ -208,14 +209,15 @@ class _Planner:
                 "The running release cannot remove or move hosts: run playbooks/upgrade.yml with the old inventory."
             )
 
-    def _check_replaced(self, additions: list[Step]) -> None:
-        replace = self._wish.replace
-        if replace and not any(step.host in replace for step in additions):
+    def _intact(self, additions: list[Step]) -> tuple[str, ...]:
+        """Return the hosts to replace that are members and serve, as after a run that was interrupted near its end."""
+        members = sorted(self._wish.replace - {step.host for step in additions})
+        if down := [name for name in members if self._nodes[name] not in self._group.serving]:
             raise Refused(
-                f"{listed(sorted(replace))} was not replaced, because it has its data and is a member. If its journal"
-                " reports that the data cannot be used, add -e replace_discard=yes to delete it. To finish a"
-                " replacement that was interrupted near its end, run deploy.yml."
+                f"{listed(down)} was not replaced, because it has its data and is a member. If its journal reports that"
+                " the data cannot be used, add -e replace_discard=yes to delete it."
             )
+        return tuple(members)
 
     def _check_quorum(self, staying: Mapping[str, int]) -> None:
         """Require that all remaining voters serve: each of them restarts, and the others then carry the cluster."""

@@ -87,6 +87,7 @@ class Plan:
     between: tuple[Step, ...] = ()
     after: tuple[Step, ...] = ()
     emptied: tuple[str, ...] = ()  # replaced hosts, which lose their old data after `before`
+    intact: tuple[str, ...] = ()  # hosts that were to be replaced, and need not be
     joining: tuple[str, ...] = ()  # hosts that get the data of a new member
     leaving: tuple[str, ...] = ()  # hosts from which the service is removed after `before`
 
@@ -99,6 +100,7 @@ class Plan:
             pause = "" if len(self.voters) >= MIN_VOTERS_FOR_A_FAILURE else "; writes wait while a voter restarts"
             found.append(f"restart the masters one at a time, with the new list of members{pause}")
         found += [self._describe(step) for step in self.after]
+        found += [f"keep {host}, which serves; only -e replace_discard=yes would replace it" for host in self.intact]
         if sum(member.votes for member in self.members.values()) == 1:
             found.append("Warning: a cluster with one host in `masters` survives no failure of that host or its disk.")
         return found

@@ -3,6 +3,7 @@
   tinysns.cluster.check_root: {}
   register: members_root
   ignore_unreachable: true
+  any_errors_fatal: false  # it would end the playbook, in spite of ignore_unreachable
 
 - name: Report a host that cannot be reached
   ansible.builtin.debug:
