@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     fn log(writes: &[(u64, u64, u64)]) -> Log {
-        let mut log = Log::created(vec![1, 2, 3]);
+        let mut log = Log::created(&Members { voters: vec![1, 2, 3], learners: vec![] });
         for (first, term, count) in writes {
             let entry = |index| Entry { index, term: *term, ..Entry::default() };
             log.execute(&Write { entries: (*first..first + count).map(entry).collect(), ..Write::default() });

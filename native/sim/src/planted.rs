@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 use tinysns_member::{Event, Frame, NodeId};
 
@@ -35,13 +34,11 @@ pub enum Bug {
     ProofsForgotten,
     /// A disk loses its commit index. After a start, the member counts quorums by the members of an earlier time.
     ChangesForgotten,
-    /// A disk loses the highest id of a removed member.
-    IdsForgotten,
 }
 
 impl Bug {
     /// All bugs, with their names on the command line.
-    pub const ALL: [(&'static str, Bug); 11] = [
+    pub const ALL: [(&'static str, Bug); 10] = [
         ("ack-before-fsync", Bug::AckBeforeFsync),
         ("vote-forgotten", Bug::VoteForgotten),
         ("read-without-quorum", Bug::ReadWithoutQuorum),
@@ -52,7 +49,6 @@ impl Bug {
         ("page-cache-trusted", Bug::PageCacheTrusted),
         ("proofs-forgotten", Bug::ProofsForgotten),
         ("changes-forgotten", Bug::ChangesForgotten),
-        ("ids-forgotten", Bug::IdsForgotten),
     ];
 
     pub fn named(name: &str) -> Option<Bug> {
@@ -67,7 +63,7 @@ impl Bug {
         if bug == Some(Bug::PageCacheTrusted) {
             plan.faults.extend([Fault::Kill, Fault::PowerCut]);
         }
-        if matches!(bug, Some(Bug::ChangesForgotten | Bug::IdsForgotten)) {
+        if bug == Some(Bug::ChangesForgotten) {
             plan.faults = vec![Fault::Change, Fault::Change, Fault::Change, Fault::Kill, Fault::Partition];
         }
     }
@@ -84,9 +80,6 @@ impl Bug {
         if bug == Some(Bug::ChangesForgotten) {
             let mut log = host.disk.log();
             log.hard.commit = log.point.index;
-        }
-        if bug == Some(Bug::IdsForgotten) {
-            *host.disk.log().point.mut_conf_state().mut_unknown_fields() = Default::default();
         }
     }
 

@@ -6,7 +6,7 @@ use tinysns_member::NodeId;
 use super::Checker;
 use crate::entry::change;
 
-pub const IDS: &str = "A node id is never used twice.";
+const IDS: &str = "A node id is never used twice.";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {

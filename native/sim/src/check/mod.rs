@@ -14,7 +14,7 @@ use crate::disk::{Disk, Log};
 use crate::entry::{digest_of, Command};
 use crate::state::State;
 
-pub use members::{Members, IDS};
+pub use members::Members;
 
 pub const DURABLE_FIRST: &str = "Votes and acknowledgements are durable before they are sent.";
 pub const ON_A_QUORUM: &str = "An entry is committed when a quorum has it on disk.";

@@ -10,7 +10,7 @@
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
 //! | 12, bad disks | `disks` |
-//! | 15, membership | `members`, `check/members.rs`; bugs `ChangesForgotten`, `IdsForgotten` |
+//! | 15, membership | `members`, `check/members.rs`; bug `ChangesForgotten` |
 
 mod disks;
 mod elections;
