@@ -16,14 +16,19 @@ class Backoff:
     def __init__(self, pauses_seconds: tuple[float, float]) -> None:
         self._first_seconds, self._longest_seconds = pauses_seconds
         self._growth = 1
+        self._timeouts = 0
 
     @property
     def timeout_factor(self) -> int:
-        return min(self._growth, timing.MAX_TIMEOUT_FACTOR)
+        return min(max(self._growth, 1 << self._timeouts // 2), timing.MAX_TIMEOUT_FACTOR)
 
     def succeeded(self) -> None:
         """Start again with the first pause. Only an answer is a success, however long a try has lasted."""
-        self._growth = 1
+        self._growth, self._timeouts = 1, 0
+
+    def timed_out(self) -> None:
+        """Count a try without an answer. One server may hang; if two are silent, the timeout is probably too short."""
+        self._timeouts = min(self._timeouts + 1, 32)
 
     def failed(self, crowd_seconds: float = 0.0) -> float:
         """Count a failure, and return the seconds to wait before the next try."""

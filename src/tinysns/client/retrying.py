@@ -1,7 +1,8 @@
 """Try a call on one master after the other, until one answers.
 
 A failed call goes to each connected master once, without a pause. When all have failed it, the client connects to one
-more master, and pauses as backoff.py says. An overloaded master sets the pause itself.
+more master, and pauses as backoff.py says. An overloaded master sets the pause itself. Timeouts also grow within a
+round, because a round gets longer with the number of hosts.
 """
 
 from __future__ import annotations
@@ -64,6 +65,8 @@ class Tries:
             raise error
         else:
             self._waiting.reason = f"{link.address} does not answer"
+            if link.ready:
+                self.backoff.timed_out()
         self.avoid = {earlier for earlier in self.avoid if earlier.ready} | {link}
         is_round_over = self.avoid.issuperset(self._masters.connected(self._only))
         if is_round_over:
