@@ -63,6 +63,8 @@ pub(crate) struct Link {
     /// As reader: the last index that its clients wait for, and when it got its last heartbeat (readers.rs).
     pub awaited: u64,
     pub heartbeat_at: Duration,
+    /// The acknowledgement that this member holds back as reader, and for how many appends it stands.
+    pub held: Option<(Message, usize)>,
 }
 
 impl Link {

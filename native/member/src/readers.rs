@@ -7,6 +7,7 @@
 //!   for each reader, so their share of the leader's time does not grow with posts or readers.
 //! - A reader whose own client waits for a write or read is fed at once.
 //! - One feed reads at most one append from the disk, for all readers that are far behind together.
+//! - A reader holds its acknowledgement back until it sends another message, or until half of its window is used.
 //!
 //! Only the time of messages changes, so none of this affects safety.
 
@@ -15,7 +16,7 @@ use std::time::Duration;
 use raft::eraftpb::{Message, MessageType};
 use raft::{ProgressState, StateRole};
 
-use crate::event::NodeId;
+use crate::event::{Action, Frame, NodeId};
 use crate::member::{Link, Member, MAX_INFLIGHT_APPENDS};
 
 #[derive(Default)]
@@ -93,6 +94,29 @@ impl Member {
             link.heartbeat_at = self.now.monotonic;
         }
         spares
+    }
+
+    /// As reader: whether this acknowledgement may wait. The first one of a link or term ends a probe, and must not.
+    pub(crate) fn may_hold_back(&self, message: &Message) -> bool {
+        let accepts = message.get_msg_type() == MessageType::MsgAppendResponse && !message.reject;
+        let follows = || self.acknowledged.get(&message.to).is_some_and(|(term, _)| *term == message.term);
+        accepts && !self.raft.raft.promotable() && follows()
+    }
+
+    pub(crate) fn hold_back(&mut self, acknowledgement: Message) {
+        let to = acknowledgement.to;
+        let link = self.links.get_mut(&to).expect("messages are sent over links");
+        let count = link.held.take().map_or(1, |(_, count)| count + 1);
+        link.held = Some((acknowledgement, count));
+        if count >= MAX_INFLIGHT_APPENDS / 2 {
+            self.send_held(to);
+        }
+    }
+
+    pub(crate) fn send_held(&mut self, to: NodeId) {
+        if let Some((acknowledgement, _)) = self.links.get_mut(&to).and_then(|link| link.held.take()) {
+            self.out.push(Action::Send { to, frame: Frame::Raft(acknowledgement) });
+        }
     }
 
     /// As leader: closes the windows of readers, and opens those of all others.

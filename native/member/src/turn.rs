@@ -291,9 +291,14 @@ impl Member {
             MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,
             _ => {}
         }
+        let may_wait = self.may_hold_back(&message);
         if !self.links.contains_key(&message.to) || self.is_echo(&message) {
             return;
         }
+        if may_wait {
+            return self.hold_back(message);
+        }
+        self.send_held(message.to);
         self.out.push(Action::Send { to: message.to, frame: Frame::Raft(message) });
     }
 
@@ -321,6 +326,7 @@ impl Member {
             if entry.get_entry_type() != EntryType::EntryNormal {
                 self.memberships.apply(&mut self.raft, &entry);
                 self.membership_changed();
+                self.send_held(self.view.leader); // commits may wait for this member from here on
                 let (index, term) = (entry.index, entry.term);
                 let mut changed = SnapshotMetadata { index, term, ..SnapshotMetadata::default() };
                 changed.set_conf_state(self.memberships.at(index));

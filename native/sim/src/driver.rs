@@ -146,8 +146,8 @@ impl World {
                 let leads = |view: tinysns_member::View| view.leads() && view.term == message.term;
                 leaders_log = process_of(&to).filter(|leader| leads(leader.view)).map(|leader| &leader.handed_out);
             }
-            if let Some(sent) = self.messages_to.get_mut(&to) {
-                *sent += 1;
+            for node in [from, to] {
+                self.messages.entry(node).and_modify(|count| *count += 1);
             }
             self.checker.sent(from, pid, message, leaders_log);
         }

@@ -40,8 +40,8 @@ pub struct World {
     pub bug: Option<Bug>,
     /// For all that has no generator of its own.
     pub rng: Rng,
-    /// Counts the raft messages to the nodes that a test has put here.
-    pub messages_to: BTreeMap<NodeId, u64>,
+    /// Counts the raft messages from and to the nodes that a test has put here.
+    pub messages: BTreeMap<NodeId, u64>,
     /// Events so far.
     pub happened: u64,
     /// How long it took after the end of all faults until all members knew a leader.
@@ -74,7 +74,7 @@ impl World {
             trace,
             bug: None,
             rng,
-            messages_to: BTreeMap::new(),
+            messages: BTreeMap::new(),
             happened: 0,
             led_after: Duration::ZERO,
         };

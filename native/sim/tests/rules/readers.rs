@@ -14,14 +14,14 @@ fn idle(readers: usize) -> World {
 #[test]
 fn writes_and_reads_of_others_cost_a_reader_few_messages() {
     let mut group = idle(8);
-    group.messages_to.extend([(2, 0), (11, 0)]);
+    group.messages.extend([(2, 0), (11, 0)]);
     for ticket in 1..=500 {
         group.write(1, 1);
         group.read_at(4 + ticket % 2);
         group.pass(ms(2));
     }
-    assert!(group.messages_to[&2] > 500, "a voter takes part in every round: {:?}", group.messages_to);
-    assert!(group.messages_to[&11] < 70, "a feed every 24 ms, and heartbeats: {:?}", group.messages_to);
+    assert!(group.messages[&2] > 1000, "a voter takes part in every round: {:?}", group.messages);
+    assert!(group.messages[&11] < 90, "a feed every 24 ms, heartbeats, their answers: {:?}", group.messages);
     group.until(ms(50), |group| group.unsettled_why().is_none());
 }
 
@@ -35,6 +35,17 @@ fn the_clients_of_a_reader_do_not_wait_for_the_next_feed() {
         group.until(ms(20), |group| group.hosts[&4].process.as_ref().is_some_and(|it| it.reads.is_empty()));
         let session = group.write(5, 1);
         group.until(ms(20), |group| group.clients[session as usize - 1].done == 1);
+    }
+}
+
+#[test]
+fn no_write_waits_for_the_acknowledgement_that_a_promoted_reader_held_back() {
+    for delay in 0..8 {
+        let mut group = World::idle_with(1, |plan| plan.readers = 1);
+        group.change(Change::Voter(2));
+        group.pass(ms(delay) / 2);
+        let session = group.write(1, 1);
+        group.until(ms(20), |group| group.checker.executed(session) == 1);
     }
 }
 
