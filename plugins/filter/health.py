@@ -26,7 +26,8 @@ _value:
 def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     answered = result.get("stdout", "").startswith("{")
     status = json.loads(result["stdout"]) if answered else {}
-    masters = {master["name"]: master for master in status.get("masters", [])}
+    # While a host changes its address, routers list its master twice. The entry that serves counts.
+    masters = {one["name"]: one for one in sorted(status.get("masters", []), key=lambda one: one["serving"])}
     applied = {name: master.get("applied_index", 0) for name, master in masters.items()}
     serving = sorted((name for name, master in masters.items() if master["serving"]), key=applied.__getitem__)
     leader = status.get("leader") or ""

@@ -34,6 +34,11 @@ def test_a_reader_that_is_down_leaves_the_cluster_healthy_and_a_voter_does_not()
     assert list(health(result, "ab")["lag"].items()) == [("b", 5), ("a", 0)]
 
 
+def test_a_master_that_has_moved_serves_although_its_old_address_does_not() -> None:
+    masters = [{"name": "a", "serving": serving} for serving in (False, True, False)]
+    assert health({"rc": 3, "stdout": json.dumps({"masters": masters})}, "a")["down"] == []
+
+
 @pytest.mark.parametrize("rc", [0, 3])
 def test_the_exit_status_of_release_0_2_0_decides(rc: int) -> None:
     assert health(answer(rc, {"a": 1}), "a")["healthy"] is (rc == 0)
