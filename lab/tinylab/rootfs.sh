@@ -16,12 +16,10 @@ rm -f etc/ssh/ssh_host_* etc/resolv.conf
 touch etc/default/locale
 mkdir -p srv/data
 
-# Many connections at once, from deploys and fault injectors, must not be throttled.
+# The limits on connections stay those of a stock host.
 cat > etc/ssh/sshd_config.d/lab.conf <<'EOF'
 PasswordAuthentication no
 UseDNS no
-MaxStartups 100:30:200
-MaxSessions 50
 PrintMotd no
 EOF
 
