@@ -17,6 +17,7 @@ description:
 
 _LOOKUPS = ("env", "ansible.builtin.file", "ansible.builtin.template", "tinysns.cluster.differing")
 _FILTERS = ("bool", "default", "first", "from_json", "join", "length", "map", "selectattr", "unique")  # the most used
+_OWN_FILTERS = ("health", "layout", "problems", "witness")  # one of each module; Ansible keeps no byte code for them
 
 
 class CallbackModule(CallbackBase):
@@ -28,7 +29,7 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_start(self, playbook: Any) -> None:
         for name in _LOOKUPS:
             lookup_loader.get(name, class_only=True)
-        for name in _FILTERS:
+        for name in (*_FILTERS, *(f"tinysns.cluster.{name}" for name in _OWN_FILTERS)):
             filter_loader.get(name)
         test_loader.get("search")
 
