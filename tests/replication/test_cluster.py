@@ -121,7 +121,8 @@ async def test_a_survivor_that_notices_nothing_is_told_by_the_others(
 
 
 async def test_one_broken_link_does_not_depose_a_healthy_leader(tmp_path: Path) -> None:
-    async with running(tmp_path, with_network=True) as cluster:
+    # The links pass through this process. If it waits for the processor, all of them are silent.
+    async with running(tmp_path, with_network=True, election_ms=4000) as cluster:
         leader = await cluster.settled()
         term = leader.replica.view.term
         follower = next(m for m in cluster.alive if m is not leader)
