@@ -156,18 +156,20 @@ def test_a_post_reaches_the_whole_crowd(page: Visitor, look: Look) -> None:
     page.wait_for("document.getElementById('crowd').hidden && openTimelines(view.cluster) < 50")
 
 
-def test_the_replay_is_right_after_three_masters_were_killed_and_can_be_saved(
+def test_the_replay_is_right_after_three_masters_were_down_and_can_be_saved(
     page: Visitor, look: Look, tmp_path: Path
 ) -> None:
     leader = page.wait_until_healthy()
-    term, killed = term_of(page, leader), [*page.texts(".host[data-role=standby] h2")[:2], leader]
-    page.value(f"inOrder(...{json.dumps([['kill', {'host': host, 'kind': 'master'}] for host in killed])})")
+    term, standbys = term_of(page, leader), page.texts(".host[data-role=standby] h2")[:2]
+    # Switched off, because on a busy machine a killed standby can be back before the leader is killed.
+    off, on = ([["switch", {"host": host, "on": on}] for host in standbys] for on in (False, True))
+    page.value(f"inOrder(...{json.dumps([*off, ['kill', {'host': leader, 'kind': 'master'}], *on])})")
     see_replay(page, leader, term)
     page.wait_until_healthy()
     page.click(f"{ROWS}:last-child")
     look("three-kills")
     steps = page.value("replay.failover.steps")
-    assert all(any(step["roles"][host] in ("killed", "starting") for step in steps) for host in killed)
+    assert ["off", "off", "killed"] in [[step["roles"][host] for host in (*standbys, leader)] for step in steps]
     assert "no_quorum" in [step["what"] for step in steps]
     [elected] = [step for step in steps if step["what"] == "elected"]
     assert [host for host, role in elected["roles"].items() if role == "leader"] == elected["hosts"]
