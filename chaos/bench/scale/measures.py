@@ -29,7 +29,7 @@ _WAIT_SECONDS = 120.0
 class Plan:
     clients: int = 1_000
     users: int = 20_000
-    cores: float = 0.1  # of each master; all of them and the clients must fit on the machine
+    cores: float = 0.2  # of each master; all of them and the clients must fit on the machine
     seconds: float = 10.0  # of each measurement
     readers: tuple[int, ...] = (4, 2, 1)  # falling: readers are killed in between
     many_readers: int = 8
