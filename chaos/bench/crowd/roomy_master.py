@@ -8,10 +8,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-import tinysns  # noqa: F401  # first: it sets the environment for gRPC
-
-# isort: split
-import grpc
+import grpc  # its variables come from the environment of the benchmark
 
 _LIMIT = "grpc.max_allowed_incoming_connections"
 _create_server = grpc.aio.server
