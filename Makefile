@@ -137,7 +137,7 @@ lint: setup-test  ## run all linters
 format: setup-test  ## format Python and Rust code
 	ruff format .
 	ruff check --fix .
-	cargo fmt $(RUST)
+	cargo fmt --all $(RUST)
 
 clean:  ## remove build output and .venv; keep the lab
 	rm -rf build .venv native/target src/tinysns.egg-info src/raftnode.abi3.so

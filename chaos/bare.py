@@ -26,7 +26,7 @@ from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 FAULT_NS = 250_000_000
 _NS_PER_MS = 1e6
 _CALLS_PER_SECOND = 200  # the client's pace, if the machine has time for all calls
-_LEAST_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
+_MIN_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
 _FAULT_FREE_SECONDS = 0.3
 KILL_SECONDS = _FAULT_FREE_SECONDS + 2 * FAULT_NS / 1e9  # for `Baseline.kill`, without the start of the new server
 _TRY_SECONDS = 1.0
@@ -73,7 +73,7 @@ class Baseline:
     def clock(self) -> float:
         """Return seconds that pass as fast as this machine works, so that timeouts are fair on a slow one."""
         self._fetch_successes()
-        return max(len(self._successes) / _CALLS_PER_SECOND, (time.monotonic() - self._began) * _LEAST_PACE)
+        return max(len(self._successes) / _CALLS_PER_SECOND, (time.monotonic() - self._began) * _MIN_PACE)
 
     def pace(self, begin_ns: int, end_ns: int) -> float:
         """Return the pace of this machine: 1 if it had time for all calls, 0.1 if it had time for every tenth."""

@@ -20,7 +20,7 @@ _READ = "journalctl --unit='tinysns-*' --since=-{}s --output=short-unix --no-hos
 _READ_SECONDS = 60.0
 _LINE = re.compile(r"(\d+)\.(\d{6}) [^ :]+: (.*)")
 _OURS = re.compile(r"[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
-_MOST_CHARACTERS = 1000
+_MAX_CHARACTERS = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ def _parse(output: str) -> Iterator[tuple[int, str]]:
     """Yield (ns of the host's wall clock, text). If an entry has several lines, use only the first one."""
     for line in output.splitlines():
         if found := _LINE.fullmatch(line):
-            entry = _OURS.sub(r"\1: \2", found[3])[:_MOST_CHARACTERS]
+            entry = _OURS.sub(r"\1: \2", found[3])[:_MAX_CHARACTERS]
             _, event = events.read(entry)
             logged_ns = int(found[1] + found[2]) * 1000
             yield (round(event.at * 1e9) if event and event.at else logged_ns), entry

@@ -4,7 +4,7 @@ import importlib
 import re
 from pathlib import Path
 
-from tinysns.rpc.server import MOST_CONNECTIONS
+from tinysns.rpc.server import MAX_CONNECTIONS
 
 ROOT = Path(__file__).parents[1]
 SOURCES = ROOT / "src/tinysns"
@@ -12,7 +12,7 @@ NATIVE = ROOT / "native/member/src/limits.rs"
 
 _ROW = re.compile(r"^\| `([\w.]+)` \| ([^|]+) \| [^|]+ \|$", re.MULTILINE)
 _NATIVE = re.compile(r"^ +(\w+_bytes): (\d+) << (\d+),$", re.MULTILINE)
-_BOUND = re.compile(r"^((?:MAX|MOST|LEAST)_[A-Z_]+)\b.* = ", re.MULTILINE)
+_BOUND = re.compile(r"^((?:MAX|MIN)_[A-Z_]+)\b.* = ", re.MULTILINE)
 
 
 def listed() -> dict[str, str]:
@@ -39,7 +39,7 @@ def test_each_bound_is_what_the_table_says() -> None:
 
 
 def test_no_bound_is_missing_in_the_table() -> None:
-    """Whatever is called MAX_, MOST_ or LEAST_, and is not a module's own business."""
+    """A bound is a public constant whose name starts with MAX_ or MIN_."""
     files = [path for path in SOURCES.rglob("*.py") if "wire" not in path.parts]
     found = {
         ".".join((*path.relative_to(SOURCES).with_suffix("").parts, constant))
@@ -54,4 +54,4 @@ def test_units_have_the_descriptors_for_all_connections() -> None:
     units = [path.read_text() for path in ROOT.glob("roles/*/templates/*.service.j2")]
     limits = [int(limit) for unit in units for limit in re.findall(r"^LimitNOFILE=(\d+)$", unit, re.MULTILINE)]
     assert len(limits) == len(units) > 0
-    assert 3 * min(limits) // 4 >= 2 * MOST_CONNECTIONS, "two ports for clients share three quarters"
+    assert 3 * min(limits) // 4 >= 2 * MAX_CONNECTIONS, "two ports for clients share three quarters"

@@ -14,7 +14,7 @@ from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 
 _PAUSE_SECONDS = 0.01
 _BURST_FACTOR = 20  # a burst has so many times the single posts
-_MOST_SECONDS = 600.0
+_MAX_SECONDS = 600.0
 
 
 def course_streams(session: BenchContext) -> None:
@@ -32,7 +32,7 @@ def course_streams(session: BenchContext) -> None:
 async def _measure(address: str, author: str, singles: int) -> tuple[list[float], float]:
     async with open_channel(address) as channel:
         service, reader = SNSServiceStub(channel), f"{author}-reader"
-        posting, reading = service.Timeline(timeout=_MOST_SECONDS), service.Timeline(timeout=_MOST_SECONDS)
+        posting, reading = service.Timeline(timeout=_MAX_SECONDS), service.Timeline(timeout=_MAX_SECONDS)
         for user in (author, reader):
             await service.Login(Request(username=user))
         await service.Follow(Request(username=reader, arguments=[author]))

@@ -9,7 +9,7 @@ from statistics import median
 from chaos.checks.percentiles import summarise
 
 FILE = "summary.json"
-_MOST_SHOWN = 20  # values in a line of progress
+_MAX_SHOWN = 20  # values in a line of progress
 Entry = dict[str, str | int | float | dict[str, float]]
 
 
@@ -52,7 +52,7 @@ class Sink:
         for part, value in (parts or {}).items():
             measure.parts.setdefault(part, []).append(value)
         shown = (
-            ", ".join(map(_number, values)) if len(values) <= _MOST_SHOWN else f"p50 {_number(summarise(values).p50)}"
+            ", ".join(map(_number, values)) if len(values) <= _MAX_SHOWN else f"p50 {_number(summarise(values).p50)}"
         )
         self.on_progress(f"{name}: {shown} {unit}")
 

@@ -6,11 +6,11 @@ from enum import StrEnum
 
 import numpy
 
-_LEAST_FOR_INTERVAL = 10  # fewer give no useful interval
+_MIN_FOR_INTERVAL = 10  # fewer give no useful interval
 _DRAWS = 10_000
 
 Array = numpy.ndarray[tuple[int, ...], numpy.dtype[numpy.float64]]
-_LEAST_FOR_TREND = 5  # on each side
+_MIN_FOR_TREND = 5  # on each side
 _CONFIDENCE = 0.99  # high, because a table has many comparisons; about one in fifty still finds a false difference
 
 
@@ -22,7 +22,7 @@ def medians(values: Sequence[float], random: numpy.random.Generator) -> Array:
 
 def interval(values: Sequence[float]) -> tuple[float, float] | None:
     """Return the interval that contains the median with 95 % confidence; None if there are too few values."""
-    if len(values) < _LEAST_FOR_INTERVAL:
+    if len(values) < _MIN_FOR_INTERVAL:
         return None
     low, high = numpy.quantile(medians(values, numpy.random.default_rng(1)), (0.025, 0.975))  # a fixed seed
     return float(low), float(high)
@@ -53,7 +53,7 @@ def difference(before: Sequence[float], after: Sequence[float], *, more_is_bette
     random = numpy.random.default_rng(1)  # a fixed seed
     old, new = medians(before, random), medians(after, random)
     low, high = map(float, numpy.quantile(new / old, ((1 - _CONFIDENCE) / 2, (1 + _CONFIDENCE) / 2)))
-    if min(len(before), len(after)) < _LEAST_FOR_TREND:
+    if min(len(before), len(after)) < _MIN_FOR_TREND:
         change = Trend.TOO_FEW
     elif low <= 1 <= high:
         change = Trend.NOISE

@@ -9,8 +9,8 @@ from chaos.history import Histories, Result
 from chaos.plan import Plan
 from chaos.record import RunRecord, WindowRecord
 
-LEAST_POSTS = 10  # in each second without downtime, at the full pace of the machine
-LEAST_CHANGES = 20  # of follows, by each mixer
+MIN_POSTS = 10  # in each second without downtime, at the full pace of the machine
+MIN_CHANGES = 20  # of follows, by each mixer
 ARRIVAL_SECONDS = 5.0  # windows of this length need a login of a new client; one tries every second
 
 
@@ -44,7 +44,7 @@ def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, flo
     for window in record.windows:
         posts = acknowledged(seen.writers, window.begin_ns, window.end_ns)
         seconds = (window.seconds - waits_ms.get(window.number, 0) / 1000) * paces.get(window.number, 1)
-        least = max(1, round(LEAST_POSTS * seconds))
+        least = max(1, round(MIN_POSTS * seconds))
         if posts < least:
             yield f"window {window.number}: only {posts} acknowledged posts, at least {least} are needed"
         for visitor in seen.visitors:
@@ -81,8 +81,8 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
             yield f"{course.name} typed nothing"
     for mixer in seen.mixers:
         changes = sum(change.changed for change in mixer.changes)
-        if changes < LEAST_CHANGES:
-            yield f"{mixer.name} changed only {changes} follows, at least {LEAST_CHANGES} are needed"
+        if changes < MIN_CHANGES:
+            yield f"{mixer.name} changed only {changes} follows, at least {MIN_CHANGES} are needed"
         if len({listing.master for listing in mixer.listings}) < len(record.masters):
             yield f"not every master has listed the follows of {mixer.name}"
         if not mixer.timeline.ended:

@@ -7,7 +7,7 @@ from chaos.faults.lasting import DO_SECONDS, Lasting, Place
 from chaos.inventory import InventoryHost
 
 _SLOWER, _FILLER = "sns-chaos-slower", "sns-chaos-filler"  # systemd units on the host
-_MOST_INODES = 300_000  # a host can create this many in a few seconds
+_MAX_INODES = 300_000  # a host can create this many in a few seconds
 _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
 _OWN_DISK = """\
@@ -116,7 +116,7 @@ class Inodes(_OfDisk):
     def possible(self, host: InventoryHost) -> str:
         return f"""{super().possible(host)}
 {_INODES_LEFT}
-test "$left" -lt {_MOST_INODES} || {{ echo "$mount has $left inodes, too many to use up in time" >&2; exit 1; }}"""
+test "$left" -lt {_MAX_INODES} || {{ echo "$mount has $left inodes, too many to use up in time" >&2; exit 1; }}"""
 
     def do(self, place: Place) -> str:
         return f"""{_INODES_LEFT}

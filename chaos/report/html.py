@@ -13,8 +13,8 @@ from chaos.report.contents import Run, checks
 from chaos.report.plots import COLOURS, timeline
 from chaos.report.rendering import render_page
 
-_MOST_MS = 10_000  # longer waits are shown in seconds
-_MOST_LINES = 60  # of the journals, for each fault
+_MAX_MS = 10_000  # longer waits are shown in seconds
+_MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
 _VICTIMS = {
     "available": "the leader",
@@ -62,9 +62,9 @@ def _sentence(verdict: Verdict) -> str:
 def _waited(verdict: Verdict) -> str:
     """Return the longest wait of any client, as text."""
     longest_ms = max((checked.longest_ms for checked in verdict.faults), default=0)
-    return f"{longest_ms:,.0f} ms" if longest_ms < _MOST_MS else f"{longest_ms / 1000:,.1f} s"
+    return f"{longest_ms:,.0f} ms" if longest_ms < _MAX_MS else f"{longest_ms / 1000:,.1f} s"
 
 
 def _around(run: Run, fault: FaultRecord) -> list[JournalEntry]:
     """Return the lines of the journals from the fault until the cluster was healthy."""
-    return run.record.journal.between(fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS)[:_MOST_LINES]
+    return run.record.journal.between(fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS)[:_MAX_LINES]

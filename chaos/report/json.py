@@ -8,7 +8,7 @@ from chaos.checks.verdict import CheckedFault
 from chaos.report.contents import Run, checks
 
 VERSION = 2
-_MOST_FINDINGS = 100
+_MAX_FINDINGS = 100
 
 
 def write_json(run: Run) -> None:
@@ -115,4 +115,4 @@ def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
 
 
 def _findings(findings: tuple[Finding, ...]) -> list[dict[str, str]]:
-    return [asdict(finding) for finding in findings[:_MOST_FINDINGS]]
+    return [asdict(finding) for finding in findings[:_MAX_FINDINGS]]

@@ -15,11 +15,11 @@ from chaos.report.contents import Run
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
-_LEAST_GAP_MS = 1.0
-_MOST_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
-_MOST_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
+_MIN_GAP_MS = 1.0
+_MAX_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
+_MAX_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
 _MOMENTS = 800  # about the width of the picture in pixels
-_LEAST_SECONDS = 0.1
+_MIN_SECONDS = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ def timeline(run: Run) -> tuple[str, Values]:
     acknowledged = [[*map(run.seconds, writer.answered_ns)] for writer in run.seen.writers]
     deliveries = [[*map(run.seconds, follower.received_ns)] for follower in run.seen.followers]
     end = max((times[-1] for times in (*acknowledged, *deliveries) if times), default=1.0)
-    step = max(_LEAST_SECONDS, end / _MOMENTS)  # long runs get longer steps, so that the page stays small
+    step = max(_MIN_SECONDS, end / _MOMENTS)  # long runs get longer steps, so that the page stays small
     moments = int(end / step) + 1
     counts = numpy.bincount(_moments([at for times in acknowledged for at in times], step), minlength=moments)
     posts = [round(count / step) for count in counts]
@@ -82,7 +82,7 @@ def _fault(figure: Figure, run: Run, checked: CheckedFault) -> tuple[float, floa
     for axes in figure.axes:
         axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
         axes.axvline(at, color=colour, linewidth=1)
-    if len(run.verdict.faults) <= _MOST_NAMES:
+    if len(run.verdict.faults) <= _MAX_NAMES:
         above = figure.axes[0].get_xaxis_transform()
         figure.axes[0].text(at, 1.02, f"{name}\n{fault.host}", transform=above, fontsize=7, rotation=40, color=colour)
     return round(at, 2), round(back, 2), f"{name} on {fault.host}"
@@ -109,13 +109,13 @@ def _leaders(axes: Axes, run: Run, end: float) -> None:
 def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
     for times in clients:
         gaps = ((b, (b - a) * 1000) for a, b in pairwise(times))
-        shown = sorted((gap for gap in gaps if gap[1] >= _LEAST_GAP_MS), key=lambda gap: -gap[1])[:_MOST_POINTS]
+        shown = sorted((gap for gap in gaps if gap[1] >= _MIN_GAP_MS), key=lambda gap: -gap[1])[:_MAX_POINTS]
         axes.scatter(
             [at for at, _ in shown], [gap for _, gap in shown], s=3, alpha=0.45, linewidths=0, color="#34495e",
             rasterized=True,
         )  # fmt: skip
     axes.set_yscale("log")
-    axes.set_ylim(bottom=_LEAST_GAP_MS)
+    axes.set_ylim(bottom=_MIN_GAP_MS)
     axes.yaxis.set_major_formatter(matplotlib.ticker.FormatStrFormatter("%g"))
     axes.yaxis.set_minor_formatter(matplotlib.ticker.NullFormatter())
     axes.set_ylabel(label)

@@ -99,7 +99,7 @@ async def test_a_post_that_waits_for_room_is_stored_although_its_client_hangs_up
 async def test_all_streams_together_are_bounded_and_none_waits_for_others(
     service: Service, shared: Room, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(held_posts, "MOST_HELD_BYTES", 10)
+    monkeypatch.setattr(held_posts, "MAX_TOTAL_HELD_BYTES", 10)
     one, other = HeldPosts("ann", shared), HeldPosts("bob", shared)
     assert (await typing(one, "12345678")).done()
     waiting = await typing(one, "123")

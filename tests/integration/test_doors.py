@@ -41,7 +41,7 @@ from tinysns.wire.v1 import router_pb2, router_pb2_grpc, sns_pb2, sns_pb2_grpc
 ROLES = ("master", "router", "operator")
 HEALTH = "/grpc.health.v1.Health/Check"
 LISTENS_SECONDS = 0.5  # to streams that last
-MOST_MIB = 64  # that a process may take for whatever it is sent
+MAX_MIB = 64  # that a process may take for whatever it is sent
 EXAMPLES = 40 * int(os.environ.get("FUZZ", "1"))  # `make fuzz` asks for more
 CLUSTER = {"hosts": 2, "metrics": True}
 
@@ -381,4 +381,4 @@ def test_no_bytes_do_any_harm(service: LocalCluster) -> None:
         send_to_all()
         runner.run(is_as_before())
     assert before.keys() >= {service.master_pid(name) for name in service.names}, "none of them has ended"
-    assert {pid: mib for pid, was in before.items() if (mib := resident_mib(pid)) > was + MOST_MIB} == {}
+    assert {pid: mib for pid, was in before.items() if (mib := resident_mib(pid)) > was + MAX_MIB} == {}

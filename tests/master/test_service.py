@@ -15,8 +15,8 @@ import pytest
 from tests.master.test_founding import settings
 from tests.waiting import until
 from tinysns.master import snapshot_sender
-from tinysns.master.master_service import LEAST_LEADING_SECONDS, MasterService
-from tinysns.master.snapshot_sender import MOST_READERS
+from tinysns.master.master_service import MIN_LEADING_SECONDS, MasterService
+from tinysns.master.snapshot_sender import MAX_READERS
 from tinysns.replication.replica import View
 from tinysns.service.counters import Counters
 from tinysns.storage.state import StateMachine
@@ -91,7 +91,7 @@ async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
     monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", 4096)
     master, folder = service(tmp_path, state, Standing()), settings(tmp_path).data / "state"
     before = set(folder.rglob("*"))
-    slow = [Context(takes=1) for _ in range(MOST_READERS)]
+    slow = [Context(takes=1) for _ in range(MAX_READERS)]
     reading = [asyncio.create_task(master.FetchState(REQUEST, context)) for context in slow]
     for context in slow:
         await context.stands_still.wait()
@@ -216,7 +216,7 @@ async def test_repeated_leadership_transfers_do_not_stop_writers(tmp_path: Path,
     leader = Standing()
     reply = await service(tmp_path, state, leader).TransferLeadership(pb.TransferLeadershipRequest(), Context())
     assert (reply.leader, reply.term) == (2, 9)
-    assert leader.led_seconds[0] > 0.9 * LEAST_LEADING_SECONDS
+    assert leader.led_seconds[0] > 0.9 * MIN_LEADING_SECONDS
 
 
 async def test_concurrent_digest_requests_read_the_state_once(tmp_path: Path, state: StateMachine) -> None:

@@ -157,7 +157,7 @@ async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_re
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login(largest.author))
-        monkeypatch.setattr(replica, "MOST_PENDING_BYTES", 3 << 19)  # one and a half of them
+        monkeypatch.setattr(replica, "MAX_PENDING_BYTES", 3 << 19)  # one and a half of them
         first, second = (asyncio.ensure_future(leader.write(n, 1, largest, seconds=60)) for n in (6, 7))
         with pytest.raises(Overloaded, match="too many writes are pending"):
             await second
@@ -165,7 +165,7 @@ async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_re
         assert (await leader.write(7, 1, largest, seconds=60)).outcome is Outcome.DONE
 
 
-@pytest.mark.parametrize(("limit", "value"), [("MOST_SESSIONS", 3), ("SESSION_LIFETIME_ENTRIES", 4)])
+@pytest.mark.parametrize(("limit", "value"), [("MAX_SESSIONS", 3), ("SESSION_LIFETIME_ENTRIES", 4)])
 async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_its_session_expires(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:

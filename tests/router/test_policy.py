@@ -11,7 +11,7 @@ import pytest
 from tests.router.support import new_routing, report
 from tinysns.domain import pace
 from tinysns.router.policy import available, balanced
-from tinysns.router.reports import MOST_LOST_PEERS, ReportRejected
+from tinysns.router.reports import MAX_LOST_PEERS, ReportRejected
 from tinysns.runtime.settings import Tls
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1.router_pb2 import KnownMaster, MasterState
@@ -163,4 +163,4 @@ def test_of_peers_without_number_a_few_are_read() -> None:
     state = pb.MasterState(name="h1", lost_peers=[pb.LostPeer()] * 1000)
     routing.record(pb.Message(text="10.0.0.1:3011", state=state), 1)
     (row,) = routing.table.known()
-    assert len(row.report.state.lost_peers) == MOST_LOST_PEERS
+    assert len(row.report.state.lost_peers) == MAX_LOST_PEERS

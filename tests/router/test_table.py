@@ -3,7 +3,7 @@
 import pytest
 
 from tinysns.domain.addresses import BadAddress, check_address
-from tinysns.router.reports import MOST_OPEN_STREAMS, ReportRejected
+from tinysns.router.reports import MAX_OPEN_STREAMS, ReportRejected
 from tinysns.router.table import Table
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1.router_pb2 import KnownMaster, LostPeer, MasterState
@@ -199,7 +199,7 @@ def test_what_was_said_in_a_masters_name_is_over_when_it_speaks_itself() -> None
     router.receive(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
     assert router.table.leader == "a3"
     (row,) = router.table.known()
-    assert row.report.state.open_streams == MOST_OPEN_STREAMS
+    assert row.report.state.open_streams == MAX_OPEN_STREAMS
     for host in (1, 2, 3):
         router.receive(host, leader=1, term=5)
     assert (router.table.leader, router.table.term) == ("a1", 5)

@@ -131,7 +131,7 @@ async def test_a_client_stays_connected_exactly_as_long_as_its_host_answers() ->
 
 
 async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rpc_server, "MOST_CALLS", 2)
+    monkeypatch.setattr(rpc_server, "MAX_CALLS", 2)
     go_on = asyncio.Event()
 
     async def wait(_: bytes, __: grpc.aio.ServicerContext) -> bytes:

@@ -98,10 +98,10 @@ class World:
         self.state.close()
 
 
-@pytest.fixture(autouse=True, params=[0, audience.MOST_INDEXED], ids=["follows thousands", "follows few"])
+@pytest.fixture(autouse=True, params=[0, audience.MAX_INDEXED], ids=["follows thousands", "follows few"])
 def _reader(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Posts come to both by different ways."""
-    monkeypatch.setattr(audience, "MOST_INDEXED", request.param)
+    monkeypatch.setattr(audience, "MAX_INDEXED", request.param)
 
 
 @pytest_asyncio.fixture
@@ -346,7 +346,7 @@ def test_who_follows_thousands_is_never_gone_through_on_the_event_loop(monkeypat
         def __iter__(self) -> Iterator[str]:
             raise AssertionError("all that are followed are gone through")
 
-    monkeypatch.setattr(audience, "MOST_INDEXED", 2_000)
+    monkeypatch.setattr(audience, "MAX_INDEXED", 2_000)
     readers, reader = audience.Audience(), audience.Following("reader", 0)
     readers.learn(reader, 1, Many(f"u{n}" for n in range(2_001)))
     assert list(readers.of("u7")) == [reader]
@@ -358,7 +358,7 @@ def test_who_follows_thousands_is_never_gone_through_on_the_event_loop(monkeypat
 
 
 def test_who_comes_to_follow_thousands_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(audience, "MOST_INDEXED", 3)
+    monkeypatch.setattr(audience, "MAX_INDEXED", 3)
     readers, reader = audience.Audience(), audience.Following("reader", 0)
     readers.learn(reader, 1, {"u1", "u2"})
     for n in range(3, 6):

@@ -12,7 +12,7 @@ from tests.waiting import until
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
 from tinysns.service import fanout, shared_stream, timelines
-from tinysns.service.v1 import MOST_BACKLOG_POSTS
+from tinysns.service.v1 import MAX_BACKLOG_POSTS
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Follow, Post, Unfollow
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub
@@ -84,9 +84,9 @@ async def test_a_backlog_is_what_clients_of_the_course_get_and_its_cursor_is_beh
 
 
 async def test_a_backlog_that_no_message_could_hold_is_refused_and_not_read(master: Member) -> None:
-    request = sns_pb2.TimelineRequest(user="reader", newest=MOST_BACKLOG_POSTS + 1, backlog=True)
+    request = sns_pb2.TimelineRequest(user="reader", newest=MAX_BACKLOG_POSTS + 1, backlog=True)
     assert await fails(master.sns.Timeline(request, timeout=60), "INVALID_ARGUMENT") == ("LONG_BACKLOG", True)
-    assert MOST_BACKLOG_POSTS * (MAX_TEXT_BYTES + MAX_NAME_CHARACTERS + 32) < MAX_MESSAGE_BYTES
+    assert MAX_BACKLOG_POSTS * (MAX_TEXT_BYTES + MAX_NAME_CHARACTERS + 32) < MAX_MESSAGE_BYTES
 
 
 async def test_newest_begins_with_the_last_posts_of_those_followed(master: Member) -> None:
@@ -310,7 +310,7 @@ async def test_a_reader_who_went_away_leaves_nothing_behind(master: Member) -> N
 
 
 async def test_one_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timelines, "MOST_TIMELINES", 1)
+    monkeypatch.setattr(timelines, "MAX_TIMELINES", 1)
     async with NativeTimeline(master, "reader"):
         assert await fails(NativeTimeline(master, "reader").call, "RESOURCE_EXHAUSTED") == ("TOO_MANY_TIMELINES", True)
 
@@ -341,7 +341,7 @@ async def test_a_shared_timeline_cannot_be_opened_over_one_that_is_open(master: 
 
 
 async def test_one_shared_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shared_stream, "MOST_SHARED_TIMELINES", 0)
+    monkeypatch.setattr(shared_stream, "MAX_SHARED_TIMELINES", 0)
     await master.post("ann", "one")
     stream = master.sns.Timelines(timeout=60)
     await stream.write(opening(1))

@@ -192,7 +192,7 @@ async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite
 async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(v1, "MOST_STREAM_BYTES", 1000)
+    monkeypatch.setattr(v1, "MAX_STREAM_BYTES", 1000)
     writer = Writer(master, 7)
     await writer.send(writer.command(login=Login(user="ann")))
     await writer.answers(1)

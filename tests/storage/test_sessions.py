@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.storage.making import CLUSTER, Entry, digest, entry, post
-from tinysns.domain.writes import MOST_SESSIONS, SESSION_LIFETIME_ENTRIES, Command, Login, Outcome
+from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, Command, Login, Outcome
 from tinysns.storage.ledger import Changes, Ledger
 from tinysns.storage.state import StateMachine
 
@@ -25,7 +25,7 @@ Drawn = list[tuple[int, list[int], list[int]]]
 @pytest.fixture(autouse=True, scope="module")
 def _few_sessions() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("tinysns.storage.sessions.MOST_SESSIONS", FEW)
+        patch.setattr("tinysns.storage.sessions.MAX_SESSIONS", FEW)
         yield
 
 
@@ -92,4 +92,4 @@ def test_a_log_of_an_earlier_release_is_read_by_its_rules() -> None:
 
 
 def test_there_is_room_for_the_sessions_of_one_entry() -> None:
-    assert MOST_SESSIONS > 1 << 16
+    assert MAX_SESSIONS > 1 << 16

@@ -23,7 +23,7 @@ _FOLLOWERS = {20: 100, 2000: 5}  # by their number of follows
 _POSTS_PER_USER = 10
 _POSTS_PER_ENTRY = 64
 _FIRST_ENTRY = 3  # of posts; logins are in entry 1, and follows in entry 2
-_PARETO, _LEAST_FOLLOWS, _MAX_FOLLOWS = 1.8, 9.4, 5000
+_PARETO, _MIN_FOLLOWS, _MAX_FOLLOWS = 1.8, 9.4, 5000
 _ZIPF = 0.9
 _PRIME = 2_147_483_647  # multiplying by it permutes the users
 _TEXT = ("lorem ipsum dolor sit amet " * 6)[:140]
@@ -95,7 +95,7 @@ def _fill(database: sqlite3.Connection, users: int, fans: int, rng: random.Rando
     for name, _ in indexes:  # it is faster to sort once
         database.execute(f"DROP INDEX {name}")
     database.executemany("INSERT INTO numbers VALUES (?)", ((k,) for k in range(_MAX_FOLLOWS)))
-    people = ((n, user(n), round(_LEAST_FOLLOWS * rng.paretovariate(_PARETO)), rng.random()) for n in range(users))
+    people = ((n, user(n), round(_MIN_FOLLOWS * rng.paretovariate(_PARETO)), rng.random()) for n in range(users))
     database.executemany(f"INSERT INTO people VALUES (?, ?, min(?, {_MAX_FOLLOWS}), ?)", people)
     fixed = list(_fixed_follows(users, fans, rng))
     database.executemany("INSERT INTO follows(user, target, since, until) VALUES (?, ?, 2 << 16, 1 << 62)", fixed)

@@ -19,9 +19,9 @@ use crate::timing::Timing;
 /// An election needs about this many fsyncs in a row.
 const FSYNCS_OF_AN_ELECTION: u32 = 4;
 /// The largest factor for election timeouts. Once the faults have ended, there must be a leader soon.
-const MOST_PATIENCE: f64 = 16.0;
+const MAX_PATIENCE: f64 = 16.0;
 /// The largest factor for failed elections. Most of them failed because of faults that have ended since.
-const MOST_FOR_DISPUTES: f64 = 4.0;
+const MAX_FOR_DISPUTES: f64 = 4.0;
 
 pub(crate) struct Failover {
     succession: Succession,
@@ -109,8 +109,8 @@ impl Failover {
     /// How much longer an election takes than on a quick disk and without other candidates.
     pub fn patience(&self, timing: &Timing) -> f64 {
         let disk = (self.usual_write * FSYNCS_OF_AN_ELECTION).as_secs_f64() / timing.election.as_secs_f64();
-        let disputes = 2f64.powi(self.elections.saturating_sub(1)).min(MOST_FOR_DISPUTES);
-        disk.max(disputes).clamp(1.0, MOST_PATIENCE)
+        let disputes = 2f64.powi(self.elections.saturating_sub(1)).min(MAX_FOR_DISPUTES);
+        disk.max(disputes).clamp(1.0, MAX_PATIENCE)
     }
 
     /// When to close all links, if the disk is stalled.

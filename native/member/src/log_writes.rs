@@ -10,7 +10,7 @@ use raft::eraftpb::{HardState, Message, MessageType, SnapshotMetadata};
 use crate::event::Write;
 
 /// Far more than a group has members.
-const MOST_EARLY_VOTES: usize = 64;
+const MAX_EARLY_VOTES: usize = 64;
 
 /// A task that waits until a write is durable.
 pub(crate) enum OnceDurable {
@@ -114,7 +114,7 @@ impl LogWrites {
 
     /// Keeps a vote that arrives before this member's own one is durable.
     pub fn keep_vote(&mut self, vote: Message) {
-        if self.early_votes.len() < MOST_EARLY_VOTES {
+        if self.early_votes.len() < MAX_EARLY_VOTES {
             self.early_votes.push(vote);
         }
     }

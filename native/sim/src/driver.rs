@@ -12,7 +12,7 @@ use crate::trace;
 use crate::world::World;
 
 /// A member that requests more turns in a row than this, without an event or an action, spins.
-const MOST_IDLE_TURNS: u32 = 50;
+const MAX_IDLE_TURNS: u32 = 50;
 
 impl World {
     /// The event loop of a process runs once. It takes the events of its inbox, or now and then only the first ones.
@@ -42,7 +42,7 @@ impl World {
         let idle = idle && actions.is_empty() && now - process.last_turn < Duration::from_millis(1);
         process.idle_turns = if idle { process.idle_turns + 1 } else { 0 };
         assert!(
-            process.idle_turns <= MOST_IDLE_TURNS,
+            process.idle_turns <= MAX_IDLE_TURNS,
             "A member does not spin.\n  n{node} wants a turn at once, always"
         );
         (process.turn_at, process.last_turn, process.room_taken) = (None, now, 0);

@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 MAX_HELD_POSTS = 256
 MAX_HELD_BYTES = MAX_BATCH_BYTES  # held posts become one write
-MOST_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
+MAX_TOTAL_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
 NO_SPACE_PAUSE_SECONDS = 5.0
 
 
@@ -85,7 +85,7 @@ class HeldPosts:
         return not self.count or (
             self.count < MAX_HELD_POSTS
             and self.size_bytes + size_bytes <= MAX_HELD_BYTES
-            and self._room.held_bytes + size_bytes <= MOST_HELD_BYTES
+            and self._room.held_bytes + size_bytes <= MAX_TOTAL_HELD_BYTES
         )
 
     def _hold(self, count: int, size_bytes: int) -> None:

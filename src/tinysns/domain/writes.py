@@ -35,7 +35,7 @@ SESSION_WINDOW = 64
 SESSION_LIFETIME_ENTRIES = 1_000_000
 # Beyond this number, the least recently used sessions are dropped. Each takes 300 bytes of memory, or 1,200 with a full
 # window.
-MOST_SESSIONS = 100_000
+MAX_SESSIONS = 100_000
 
 
 class Outcome(IntEnum):

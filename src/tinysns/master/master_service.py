@@ -27,7 +27,7 @@ from tinysns.wire.v1 import master_pb2_grpc
 
 TRANSFER_SECONDS = 2.0
 # Each transfer delays writers by some milliseconds. Frequent requests must not stop them.
-LEAST_LEADING_SECONDS = 1.0
+MIN_LEADING_SECONDS = 1.0
 # A new member needs the entry that added it. Standbys and readers apply that a moment after the leader.
 CATCH_UP_SECONDS = 0.3
 
@@ -147,7 +147,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
     async def TransferLeadership(
         self, request: pb.TransferLeadershipRequest, context: AnyContext
     ) -> pb.TransferLeadershipReply:
-        await asyncio.sleep(LEAST_LEADING_SECONDS - self._replica.leading_seconds)
+        await asyncio.sleep(MIN_LEADING_SECONDS - self._replica.leading_seconds)
         try:
             view = await self._replica.transfer_leadership(TRANSFER_SECONDS)
         except TimeoutError:

@@ -20,7 +20,7 @@ from pathlib import Path
 from tinysns.wire.v1 import master_pb2 as pb
 
 CHUNK_BYTES = 1024 * 1024
-MOST_READERS = 4
+MAX_READERS = 4
 STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
 KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
 RESUME_SECONDS = 30.0  # a snapshot is kept for so long after a broken transfer
@@ -99,8 +99,8 @@ class SnapshotSender:
 
     @asynccontextmanager
     async def _shared(self) -> AsyncIterator[asyncio.Future[Copy]]:
-        if self._readers >= MOST_READERS:
-            raise TooManyReaders(f"{MOST_READERS} readers are already fetching a snapshot")
+        if self._readers >= MAX_READERS:
+            raise TooManyReaders(f"{MAX_READERS} readers are already fetching a snapshot")
         if self._copy is None:
             self._copy = asyncio.ensure_future(asyncio.to_thread(self._make))
             self._copy.add_done_callback(self._close_if_unread)

@@ -38,7 +38,7 @@ PROPOSE_AGAIN_SECONDS = 0.05
 LOG_ELECTION_SECONDS = 0.03
 # The limit of the commands that were submitted here and are not applied here yet. It takes effect if the state is
 # slower than the log. The native member has a separate limit of 64 MiB for uncommitted commands.
-MOST_PENDING_BYTES = 80 * 1024 * 1024
+MAX_PENDING_BYTES = 80 * 1024 * 1024
 _MEMBER = re.compile(r"#(\d+)")  # "#2" in a note of the native member stands for the name of member 2
 
 
@@ -114,7 +114,7 @@ class Replica:
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
             since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
             encoded = encode_command(command._replace(since=since, keep_posts=self._settings.retention_posts))
-            if self._pending.size_bytes + len(encoded) > MOST_PENDING_BYTES:
+            if self._pending.size_bytes + len(encoded) > MAX_PENDING_BYTES:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
                 refused.set_exception(Overloaded(f"{self._settings.name}: too many writes are pending"))
                 return refused

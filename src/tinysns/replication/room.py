@@ -16,7 +16,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.state import WAL_LIMIT_BYTES, StateMachine
 
 # A master that refuses posts must be able to restart, which takes half of this.
-_LEAST_RESERVE_MB = 48
+_MIN_RESERVE_MB = 48
 _TIGHT_BYTES = WAL_LIMIT_BYTES * 3 // 2
 
 
@@ -38,7 +38,7 @@ class Room:
 
 
 def reserve_bytes(settings: MasterSettings) -> int:
-    return max(settings.reserve_mb, _LEAST_RESERVE_MB) << 20
+    return max(settings.reserve_mb, _MIN_RESERVE_MB) << 20
 
 
 def measure(settings: MasterSettings, state: StateMachine) -> Room:

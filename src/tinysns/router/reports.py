@@ -15,11 +15,11 @@ from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
 # No master carries more streams. A higher number would only send all clients to other masters.
-MOST_OPEN_STREAMS = 100_000
+MAX_OPEN_STREAMS = 100_000
 # No cluster has more masters. A longer list would only block the router.
-MOST_LOST_PEERS = 100
+MAX_LOST_PEERS = 100
 # A single master that reports a term further ahead of all others is ignored: terms grow by one with each election.
-MOST_TERMS_AHEAD = 1_000
+MAX_TERMS_AHEAD = 1_000
 
 
 class ReportRejected(CallFailed):
@@ -63,16 +63,16 @@ def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iter
                 f"{report.address} belongs to cluster {state.cluster_id[:80]!r}, but most masters belong to"
                 f" {cluster_id!r}; rebuild the wrong one with replace.yml"
             )
-    state.rank, state.open_streams = rank, min(state.open_streams, MOST_OPEN_STREAMS)
+    state.rank, state.open_streams = rank, min(state.open_streams, MAX_OPEN_STREAMS)
     report.reader = not members[rank - 1].votes
-    del state.lost_peers[MOST_LOST_PEERS:]
+    del state.lost_peers[MAX_LOST_PEERS:]
 
 
 def agreed_leader(reports: Iterable[pb.KnownMaster]) -> tuple[str, int]:
     """Return the leader of the newest reported term, and that term. The leader is empty if no master knows one, or if
     the leader itself reports that it does not lead."""
     by_term = sorted((r for r in reports if r.state.term), key=lambda r: r.state.term, reverse=True)
-    if len(by_term) > 1 and by_term[0].state.term > by_term[1].state.term + MOST_TERMS_AHEAD:
+    if len(by_term) > 1 and by_term[0].state.term > by_term[1].state.term + MAX_TERMS_AHEAD:
         by_term = by_term[1:]
     newest = next((r.state for r in by_term if r.state.leader), None)
     if newest is None:

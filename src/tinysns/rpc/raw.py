@@ -18,7 +18,7 @@ Context: TypeAlias = "grpc.aio.ServicerContext[bytes, bytes]"
 
 FIRST_MESSAGE_SECONDS = 60.0
 # Python repairs a message field by field, on the event loop. Real messages have a few fields.
-_MOST_REPAIRED_FIELDS = 100
+_MAX_REPAIRED_FIELDS = 100
 
 
 async def receive_first(context: Context) -> bytes | None:
@@ -59,7 +59,7 @@ def parse_replacing(kind: type[M], data: bytes) -> M:
         received = UnknownFieldSet(Empty.FromString(data))
     except DecodeError:
         raise _malformed(kind) from None
-    if len(received) > _MOST_REPAIRED_FIELDS:
+    if len(received) > _MAX_REPAIRED_FIELDS:
         raise _malformed(kind)
     message = kind()
     for index in range(len(received)):

@@ -20,14 +20,14 @@ from tinysns.runtime.tasks import Tasks
 
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
 # one while it writes. An idle call takes 30 KiB.
-MOST_CALLS = 30_000
+MAX_CALLS = 30_000
 # Fits the largest batch of posts (domain/names.py) in its encoded form. Longer messages would block the event loop
 # while they are parsed.
 MAX_RECEIVED_BYTES = 1024 * 1024
 # Connections to one port. Further ones are closed at once. An idle connection takes 15 KiB.
-MOST_CONNECTIONS = 20_000
+MAX_CONNECTIONS = 20_000
 # Shortest permitted interval between a client's keepalive pings, even without open calls.
-LEAST_PING_SECONDS = 5.0
+MIN_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long.
 VANISHED_SECONDS = 20.0
 _KEEPALIVE_SECONDS = 10.0
@@ -38,7 +38,7 @@ _OPTIONS = (
     ("grpc.so_reuseport", 0),  # otherwise, a second server could silently bind the same port and take half of the calls
     ("grpc.max_receive_message_length", MAX_RECEIVED_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
-    ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * LEAST_PING_SECONDS)),
+    ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * MIN_PING_SECONDS)),
     ("grpc.keepalive_permit_without_calls", 1),
     # Limits the data that clients can send before we read it. With gRPC's default, sixty streams of long posts can take
     # 1.2 GB of a master's memory.
@@ -59,7 +59,7 @@ def _connection_limits(client_ports: int) -> tuple[int, int]:
     state and links.
     """
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return min(MOST_CONNECTIONS, 3 * descriptors // 4 // max(1, client_ports)), max(1, descriptors // 32)
+    return min(MAX_CONNECTIONS, 3 * descriptors // 4 // max(1, client_ports)), max(1, descriptors // 32)
 
 
 class Handlers:
@@ -172,7 +172,7 @@ class Server:
         self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], connections: int
     ) -> None:
         options = (*self._options, ("grpc.max_allowed_incoming_connections", connections))
-        port = grpc.aio.server(interceptors=(self._guard,), options=options, maximum_concurrent_rpcs=MOST_CALLS)
+        port = grpc.aio.server(interceptors=(self._guard,), options=options, maximum_concurrent_rpcs=MAX_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port)
         try:

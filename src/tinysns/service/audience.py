@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from tinysns.domain.writes import Effect, Follow, Unfollow
 
-MOST_INDEXED = 2_000
+MAX_INDEXED = 2_000
 """Users who follow more authors are not indexed."""
 
 
@@ -47,7 +47,7 @@ class Audience:
         The audience changes the set `authors` afterwards: do not use it again.
         """
         following.known, following.index, following.authors = True, index, authors
-        if len(authors) > MOST_INDEXED:
+        if len(authors) > MAX_INDEXED:
             self._not_indexed.add(following)
         else:
             for author in authors:
@@ -74,7 +74,7 @@ class Audience:
                 following.authors.add(author)
                 if following not in self._not_indexed:
                     self._by_author.setdefault(author, set()).add(following)
-                    if len(following.authors) > MOST_INDEXED:
+                    if len(following.authors) > MAX_INDEXED:
                         self._leave_index(following)
                         self._not_indexed.add(following)
             case Unfollow(_, author):

@@ -20,7 +20,7 @@ from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder
 
 log = logging.getLogger(__name__)
 
-MOST_SHARED_TIMELINES = 50_000  # on one stream
+MAX_SHARED_TIMELINES = 50_000  # on one stream
 
 Serve = Callable[[bytes, Context], Awaitable[None]]
 
@@ -79,7 +79,7 @@ class SharedStream:
             sentence = f"timeline {number} is open already, or its request is longer than {MAX_REQUEST_BYTES} bytes"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
         call = _Call(self, number)
-        if len(self._open) >= MOST_SHARED_TIMELINES:  # awaited, so that a client must read this before we read on
+        if len(self._open) >= MAX_SHARED_TIMELINES:  # awaited, so that a client must read this before we read on
             with contextlib.suppress(_TimelineEnded):
                 await call.end(grpc.StatusCode.RESOURCE_EXHAUSTED, "this stream has too many timelines; open another")
             return

@@ -28,11 +28,11 @@ from tinysns.service.queries import Queries
 from tinysns.service.read_queue import ReadQueue
 from tinysns.storage.reader import Page, Reader, StoredPost
 
-MOST_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
+MAX_TIMELINES = 100_000  # open at once on a master; an idle one needs 10 KiB
 # A page can have twice as many posts as the one before. So short posts need few queries. Long posts end a page early.
 # The next page is then small, and reads few posts in vain.
-_MOST_PAGE_POSTS = 512
-_LEAST_PAGE_POSTS = 8
+_MAX_PAGE_POSTS = 512
+_MIN_PAGE_POSTS = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,8 +64,8 @@ class Timelines:
         `proof`: the SHA-256 of the reader's token. `live`: if false, you can read only its `history`. It then costs the
         hub nothing, and is no load for routers to balance. Raise CallFailed if too many timelines are open.
         """
-        if self._count >= MOST_TIMELINES:
-            sentence = f"{MOST_TIMELINES} timelines are open on this master; open this one on another"
+        if self._count >= MAX_TIMELINES:
+            sentence = f"{MAX_TIMELINES} timelines are open on this master; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
         timeline = Timeline(self._sources, user, proof, live)
         self._count += 1
@@ -148,7 +148,7 @@ class Timeline:
                 self._stored_index = None
             if batches:
                 yield batches[-1:]
-            page_posts = min(max(_LEAST_PAGE_POSTS, 2 * len(page.posts)), _MOST_PAGE_POSTS)
+            page_posts = min(max(_MIN_PAGE_POSTS, 2 * len(page.posts)), _MAX_PAGE_POSTS)
             page = None
 
     async def groups(self, heartbeat_seconds: float | None = None) -> AsyncIterator[list[Batch]]:

@@ -29,11 +29,11 @@ from tinysns.storage.reader import Lists, StoredPost
 from tinysns.wire.v1 import sns_pb2
 
 # With shorter intervals, hundreds of streams would take most of a master's time.
-_LEAST_HEARTBEAT_MS = 20
+_MIN_HEARTBEAT_MS = 20
 # Limit for the unanswered writes of one stream. A full stream is not read, and gRPC's flow control stops the client.
-MOST_STREAM_BYTES = 2 * 1024 * 1024
+MAX_STREAM_BYTES = 2 * 1024 * 1024
 # A backlog is one message, however long its posts are.
-MOST_BACKLOG_POSTS = 50
+MAX_BACKLOG_POSTS = 50
 _CAUGHT_UP = sns_pb2.Posts(caught_up=True).SerializeToString()
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
@@ -186,7 +186,7 @@ class _WriteStream:
         answers to the writes before it."""
         while True:
             await self._room.acquire()  # while nothing is read, flow control stops the client
-            while self._size_bytes >= MOST_STREAM_BYTES:
+            while self._size_bytes >= MAX_STREAM_BYTES:
                 self._answered.clear()
                 await self._answered.wait()
             raw = await (receive(self._context) if self._session else receive_first(self._context))
@@ -258,14 +258,14 @@ class _WriteStream:
 
 def _start_of(request: sns_pb2.TimelineRequest) -> Start:
     """Raise CallFailed if the request asks for too long a backlog."""
-    if request.backlog and request.newest > MOST_BACKLOG_POSTS:
-        sentence = f"a backlog has {MOST_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
+    if request.backlog and request.newest > MAX_BACKLOG_POSTS:
+        sentence = f"a backlog has {MAX_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)
     return Start(request.after_position, request.newest, request.backlog)
 
 
 def _heartbeat_seconds(request: sns_pb2.TimelineRequest) -> float | None:
-    return max(request.heartbeat_ms, _LEAST_HEARTBEAT_MS) / 1000 if request.heartbeat_ms and not request.quiet else None
+    return max(request.heartbeat_ms, _MIN_HEARTBEAT_MS) / 1000 if request.heartbeat_ms and not request.quiet else None
 
 
 def _serialised(lists: Lists) -> bytes:

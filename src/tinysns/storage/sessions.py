@@ -9,7 +9,7 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import MOST_SESSIONS, SESSION_LIFETIME_ENTRIES, SESSION_WINDOW, Answer, Outcome
+from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, SESSION_WINDOW, Answer, Outcome
 
 _OUTCOME_BITS = 4
 _OUTCOME_MASK = (1 << _OUTCOME_BITS) - 1
@@ -78,14 +78,14 @@ class Sessions:
         self._sessions.move_to_end(session)
 
     def make_room(self) -> list[int]:
-        """Drop the least recently used sessions beyond MOST_SESSIONS, and return them. Call this after each entry.
+        """Drop the least recently used sessions beyond MAX_SESSIONS, and return them. Call this after each entry.
 
         Sessions that the same entry used last are dropped together, because their order is not stored.
         """
         forgotten: list[int] = []
         left = len(self._sessions)
         for session, record in self._sessions.items():
-            if left <= MOST_SESSIONS and record.used_index > self.forgotten_index:
+            if left <= MAX_SESSIONS and record.used_index > self.forgotten_index:
                 break
             self.forgotten_index = record.used_index
             forgotten.append(session)

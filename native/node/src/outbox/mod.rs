@@ -26,7 +26,7 @@ use crate::disk::log::Log;
 /// Bytes of entries that are kept in memory for Python.
 const UNTAKEN_BYTES: usize = 32 << 20;
 /// A longer delay counts as this one in `owner_late`. A single pause of Python must not look like a busy machine.
-const MOST_LATE: Duration = Duration::from_millis(3);
+const MAX_LATE: Duration = Duration::from_millis(3);
 
 pub struct Outbox {
     untaken: Mutex<Untaken>,
@@ -125,7 +125,7 @@ impl Outbox {
         let mut untaken = self.untaken();
         if let Some(since) = untaken.signalled.take() {
             let (late, average) = (clock::monotonic() - since, self.owner_late());
-            let late = late.min(MOST_LATE);
+            let late = late.min(MAX_LATE);
             self.late_ns.store((average - average / 16 + late / 16).as_nanos() as u64, Relaxed);
         }
         untaken.news.take()
