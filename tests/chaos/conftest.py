@@ -6,7 +6,7 @@ import pytest
 
 from chaos.report import build
 from chaos.report.plots import Values
-from tests.chaos.making import write_run
+from tests.chaos.factories import write_run
 
 
 @pytest.fixture(scope="session")

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.bare import FAULT_NS, wait_ms
-from tests.chaos.making import MS
+from tests.chaos.factories import MS
 
 KILL = 1000 * MS
 

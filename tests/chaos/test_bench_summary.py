@@ -10,7 +10,7 @@ from chaos.bench.checked_traffic import check
 from chaos.bench.measure import Measure, Sink, entries, lines, ratios, write_summary
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
-from tests.chaos.making import READERS, WRITERS, with_deliveries
+from tests.chaos.factories import READERS, WRITERS, with_deliveries
 
 FLOOR = Measure("floor_kill", "ms", [4.0, 5.0, 90.0])
 GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="floor_kill")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from chaos.cluster import observe
 from chaos.inventory import Inventory
-from tests.chaos.here import HOSTS
+from tests.chaos.fake_hosts import HOSTS
 from tests.client.double import Cluster
 
 

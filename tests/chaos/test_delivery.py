@@ -4,7 +4,7 @@ import dataclasses
 
 from chaos.checks.delivery import check_delivery
 from chaos.history import Delivery, Result
-from tests.chaos.making import POSTS, READERS, WRITERS, position, spoil_writer, with_deliveries
+from tests.chaos.factories import POSTS, READERS, WRITERS, position, spoil_writer, with_deliveries
 
 ALL = list(READERS[0].deliveries)
 OTHERS = READERS[1:]

@@ -17,7 +17,7 @@ from chaos.checks.downtime import (
 )
 from chaos.checks.percentiles import Summary, summarise
 from chaos.history import ReaderHistory, VisitorHistory
-from tests.chaos.making import MS, READERS, WRITERS, S, silent, with_deliveries
+from tests.chaos.factories import MS, READERS, WRITERS, S, silent, with_deliveries
 
 
 def deaf(found: ReaderHistory, begin_ms: int, end_ms: int) -> ReaderHistory:

@@ -6,7 +6,7 @@ import pytest
 
 from chaos.early_stop import EarlyStop
 from chaos.record import FaultRecord
-from tests.chaos.making import MS, POSTS, RECORD, append, position
+from tests.chaos.factories import MS, POSTS, RECORD, append, position
 
 FAULT = RECORD.faults[0]
 

@@ -8,7 +8,7 @@ from click.testing import CliRunner, Result
 from chaos.bench.measure import Measure, write_summary
 from chaos.figures import figures
 from chaos.report import build
-from tests.chaos.making import append, write_run
+from tests.chaos.factories import append, write_run
 
 
 def write_page(folder: Path) -> Result:

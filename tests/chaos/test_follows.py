@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from chaos.checks.follows import check_follows
 from chaos.checks.linearizable import Call, wrong_answer
 from chaos.history import Change, Delivery, FollowList, MixerHistory, ReaderHistory, Result
-from tests.chaos.making import EVERY_NS, POSTS, WRITERS, position
+from tests.chaos.factories import EVERY_NS, POSTS, WRITERS, position
 
 AUTHOR = WRITERS[0].author
 

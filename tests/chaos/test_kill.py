@@ -18,7 +18,7 @@ from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victi
 from chaos.faults.signals import KillAgain
 from chaos.preflight import read_faults
 from chaos.remotes import RemoteError
-from tests.chaos.here import HOSTS, Here, cluster
+from tests.chaos.fake_hosts import HOSTS, Here, cluster
 from tinysns.client.status import MasterState, RouterState, SlaveState
 
 

@@ -12,7 +12,7 @@ from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place, undo_all
 from chaos.inventory import InventoryHost
 from chaos.remotes import RemoteError
-from tests.chaos.here import Here, cluster
+from tests.chaos.fake_hosts import Here, cluster
 from tests.namespaces import unshare
 
 NAME = "sns-chaos-mark-standby"

@@ -12,7 +12,7 @@ from chaos.inventory import Inventory
 from chaos.local_inventory import read_playground
 from chaos.preflight import read_faults, split_by_support
 from chaos.remotes import Remotes
-from tests.chaos.here import HOSTS
+from tests.chaos.fake_hosts import HOSTS
 from tests.play import running
 
 _NAMELESS = 61_234  # a user without an entry in /etc/passwd, as in containers; other tests find their own playground

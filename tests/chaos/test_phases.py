@@ -9,8 +9,8 @@ from msgspec import structs
 
 from chaos.checks.phases import Phases, phases
 from chaos.journal import Journal, JournalEntry, fetch_journals, read_journal
-from tests.chaos.here import HOSTS, Here
-from tests.chaos.making import MS, WRITERS, silent
+from tests.chaos.factories import MS, WRITERS, silent
+from tests.chaos.fake_hosts import HOSTS, Here
 from tinysns.domain.events import Elected, Ended, Event
 
 HOUR_NS = 3600 * 10**9

@@ -14,8 +14,8 @@ from chaos.cli import cli
 from chaos.record import RunRecorder
 from chaos.report import build, publish
 from chaos.report.plots import leaders
-from tests.chaos.here import cluster
-from tests.chaos.making import PLAN, RECORD, append, write_run
+from tests.chaos.factories import PLAN, RECORD, append, write_run
+from tests.chaos.fake_hosts import cluster
 
 
 def test_report_json_says_what_programs_need(reported: Path) -> None:

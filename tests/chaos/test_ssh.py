@@ -12,7 +12,7 @@ from chaos.cannot_run import CannotRun
 from chaos.inventory import InventoryHost
 from chaos.remotes import ProgramRemote
 from chaos.ssh import connect, find_settings
-from tests.chaos.here import HOSTS
+from tests.chaos.fake_hosts import HOSTS
 
 PASS_ON = """\
 import socket, sys

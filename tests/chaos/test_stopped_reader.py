@@ -14,7 +14,7 @@ from chaos.record import RunRecord
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
-from tests.chaos.making import PLAN, RECORD, SEEN, S
+from tests.chaos.factories import PLAN, RECORD, SEEN, S
 from tests.waiting import until
 from tinysns.local.local_cluster import LocalCluster
 

@@ -21,7 +21,7 @@ from chaos.history import (
 )
 from chaos.plan import Plan
 from chaos.record import Leader, RunRecord, StateDigest, WindowRecord
-from tests.chaos.making import MS, PLAN, READERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
+from tests.chaos.factories import MS, PLAN, READERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
 
 DOOR = "10.0.0.1:3010"
 TYPED = tuple(text_of(RUN, "c", n) for n in range(1, 6))

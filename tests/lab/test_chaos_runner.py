@@ -12,7 +12,7 @@ from chaos.cannot_run import CannotRun
 from chaos.faults import FAULTS, CannotInject, ProcessIdentity, Victim
 from chaos.inventory import Inventory, InventoryHost
 from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
-from tests.chaos.here import HOSTS
+from tests.chaos.fake_hosts import HOSTS
 from tests.lab import second
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(900)]
