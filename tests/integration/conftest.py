@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.dying import UNDISTURBED
+from tests.integration.crashes import UNDISTURBED
 from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.patient_master import PATIENT_MASTER
 from tinysns.local.local_cluster import LocalCluster

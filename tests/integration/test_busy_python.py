@@ -8,14 +8,14 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from chaos.bench.signpost import Signpost
-from tests.integration.dying import mortal_cluster
+from tests.integration.crashes import crashable_cluster
 from tests.integration.faulty_master import GATE
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import LocalCluster, until
 
 POSTS = 50
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0)  # the answers are to come from the standby that was asked
-CLUSTER = mortal_cluster(silence_seconds=600.0)
+CLUSTER = crashable_cluster(silence_seconds=600.0)
 
 
 def waits_for_a_lock(pid: int) -> bool:

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from tests.client.double import Cluster
-from tests.integration.judging import digests_agree
+from tests.integration.checks import digests_agree
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tinysns.client import Client, Definite, Indefinite, Limits, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster

@@ -21,7 +21,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests import certificates
-from tests.integration.judging import digests_agree
+from tests.integration.checks import digests_agree
 from tests.integration.messages import MESSAGES
 from tinysns import wire
 from tinysns.cli.__main__ import main

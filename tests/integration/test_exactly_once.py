@@ -12,8 +12,8 @@ import pytest
 
 from chaos.bench.signpost import Signpost
 from tests.client.model import Model
-from tests.integration.dying import Doom, mortal_cluster
-from tests.integration.judging import judge
+from tests.integration.checks import check_masters
+from tests.integration.crashes import PlannedCrash, crashable_cluster
 from tests.waiting import until
 from tinysns.client import Client
 from tinysns.client.session import Limits, Session
@@ -40,7 +40,7 @@ CASES = [
     for case in POINTS_AND_KINDS
     if (through, case[0]) != ("standby", "proposed")
 ]
-CLUSTER = mortal_cluster()
+CLUSTER = crashable_cluster()
 
 
 @pytest.mark.parametrize(("through", "point", "kind"), CASES)
@@ -49,11 +49,14 @@ async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
 ) -> None:
     leader = await service.leader()
     writes, marked = pipeline(tag, kind)
-    async with client_through(service, through, leader) as client, Doom(service, leader, point, marked) as doom:
+    async with (
+        client_through(service, through, leader) as client,
+        PlannedCrash(service, leader, point, marked) as crash,
+    ):
         await until(lambda: client.route.primary in client.connected)  # or it begins where it was connected first
         session, first_asked = client.session(), client.route.order[0]
         answers = await send_all(session, writes)
-        death = await doom.came()
+        death = await crash.wait()
         assert (session.master == first_asked) == (through == "standby")
     model = Model()
     expected = [model.apply(command_to_wire(Command(1, number, w))) for number, w in enumerate(writes, start=1)]
@@ -62,7 +65,7 @@ async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
     assert positions == sorted(set(positions))
     if point != "proposed":  # what the dead leader had committed was executed, and not what was sent again
         assert entry_of(positions[writes.index(marked)]) == death.index
-    await judge(service, model, tag)
+    await check_masters(service, model, tag)
 
 
 def pipeline(tag: str, kind: type[Write]) -> tuple[list[Write], Write]:

@@ -12,9 +12,9 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.client.model import Model
+from tests.integration.checks import check_masters
 from tests.integration.course_clients import SNS, Stream, User
-from tests.integration.dying import Doom, mortal_cluster
-from tests.integration.judging import judge
+from tests.integration.crashes import PlannedCrash, crashable_cluster
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
@@ -22,7 +22,7 @@ from tinysns.local.local_cluster import LocalCluster
 USERS = 8
 POSTS = 60
 TYPING_SECONDS = 0.001  # for each line. A stream packs what comes at once into one write: here there are to be several
-CLUSTER = mortal_cluster()
+CLUSTER = crashable_cluster()
 
 
 def address_of(service: LocalCluster, through: str, leader: str) -> str:
@@ -61,11 +61,13 @@ async def test_unary_calls_are_answered_as_if_nobody_had_died(
     marked = {Login: Login(names[3]), Follow: Follow(names[3], target), Unfollow: Unfollow(names[3], target)}[kind]
     async with user_at(address, target) as first:
         assert await first.login() == "Login Successful!"
-    async with Doom(service, leader, point, marked) as doom:
+    async with PlannedCrash(service, leader, point, marked) as crash:
         replies = await asyncio.gather(*(whole_life(address, name, target) for name in names))
-        await doom.came()
+        await crash.wait()
     assert replies == USERS * [["Login Successful!", "Follow Successful", "UnFollow Successful", "Follow Successful"]]
-    await judge(service, model_of(Login(target), *(Login(n) for n in names), *(Follow(n, target) for n in names)), tag)
+    await check_masters(
+        service, model_of(Login(target), *(Login(n) for n in names), *(Follow(n, target) for n in names)), tag
+    )
 
 
 async def whole_life(address: str, name: str, target: str) -> list[str]:
@@ -98,14 +100,14 @@ async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
     async with (
         user_at(address, author) as user,
         user_at(address, reader) as follower,
-        Doom(service, leader, point, marked) as doom,
+        PlannedCrash(service, leader, point, marked) as crash,
         user.timeline() as typing,
         follower.timeline() as reading,
     ):
         await type_slowly(typing, lines)
         assert await reading.read(POSTS) == [(author, line) for line in lines]
-        await doom.came()
-    await judge(service, model_of(*setting(author, reader), *posts(author, lines)), tag)
+        await crash.wait()
+    await check_masters(service, model_of(*setting(author, reader), *posts(author, lines)), tag)
 
 
 async def ready_to_post(service: LocalCluster, tag: str) -> tuple[str, str, str, list[str]]:

@@ -11,9 +11,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from tests.integration.checks import digests_agree
 from tests.integration.course_clients import CALL_SECONDS, MESSENGER, SNS, Interface, Stream, User
 from tests.integration.forgiving_slave import FORGIVING
-from tests.integration.judging import digests_agree
 from tinysns.local.local_cluster import LocalCluster, until
 
 WRITERS = 8

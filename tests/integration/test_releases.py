@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.integration.judging import digests_agree
+from tests.integration.checks import digests_agree
 from tests.storage import releases
 from tinysns.client import Client, Definite
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster

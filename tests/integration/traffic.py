@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import itertools
 
-from tests.integration.judging import digests_agree
+from tests.integration.checks import digests_agree
 from tinysns.local.local_cluster import LocalCluster, until
 
 PAUSE_SECONDS = 0.003

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.storage.making import Log, lose_first_page
+from tests.storage.logs import Log, lose_first_page
 from tinysns.master import founding
 from tinysns.master.member_data import Damaged, mark_damage, open_member
 from tinysns.replication.interface import RolledBack

@@ -9,7 +9,7 @@ import raftnode
 
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
-from tests.storage.making import entry
+from tests.storage.logs import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
 from tinysns.master.member_data import ROLLED_BACK

@@ -9,7 +9,7 @@ import pytest
 import raftnode
 
 from tests.replication.bad_disks import FailingDisk, failing_disk
-from tests.storage.making import CLUSTER, Log
+from tests.storage.logs import CLUSTER, Log
 from tinysns.local.ports import free_ports
 from tinysns.storage.state import StateMachine
 

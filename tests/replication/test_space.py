@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.replication.cluster import Cluster, running, until
-from tests.storage.making import Log
+from tests.storage.logs import Log
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import make_room
 from tinysns.replication import applier, room, survey

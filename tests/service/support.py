@@ -17,7 +17,7 @@ import grpc
 from tests.client.double import Process
 from tests.course.clients import CourseClient
 from tests.router.support import free_address
-from tests.storage.making import entry
+from tests.storage.logs import entry
 from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
 from tinysns.rpc.channels import open_channel

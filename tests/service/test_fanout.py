@@ -9,7 +9,7 @@ import pytest
 import pytest_asyncio
 
 from tests.service.support import CLUSTER_ID
-from tests.storage.making import entry
+from tests.storage.logs import entry
 from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcome, Post, Register, Unfollow, Write
 from tinysns.service import audience, fanout

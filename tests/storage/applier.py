@@ -5,7 +5,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.storage.making import CLUSTER, Entry, entry
+from tests.storage.logs import CLUSTER, Entry, entry
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
 from tinysns.storage.state import StateMachine
 

@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.making import CLUSTER, Log
+from tests.storage.logs import CLUSTER, Log
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.making import CLUSTER, Log, digest, entry, outcomes, post
+from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post, Register, Unfollow, Write
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine

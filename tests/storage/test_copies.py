@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.storage.applier import ENTRIES, long_log
-from tests.storage.making import CLUSTER, Log, digest, entry, stage
+from tests.storage.logs import CLUSTER, Log, digest, entry, stage
 from tinysns.domain.writes import Command, Login, Outcome
 from tinysns.storage.reader import Reader
 from tinysns.storage.snapshots import BadCopy

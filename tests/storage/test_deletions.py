@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.making import digest, entry
+from tests.storage.logs import digest, entry
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Deletion, Login, Post
 from tinysns.storage.entries import encode_deletion

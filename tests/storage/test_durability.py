@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.storage.applier import ENTRIES, long_log
-from tests.storage.making import CLUSTER, Log, digest, lose_first_page
+from tests.storage.logs import CLUSTER, Log, digest, lose_first_page
 from tinysns.storage import disk, state
 from tinysns.storage.reader import Reader
 from tinysns.storage.schema import ForeignState, StateError, UnknownSchema

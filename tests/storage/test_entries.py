@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.storage.making import entry
+from tests.storage.logs import entry
 from tests.test_codec import COMMANDS
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Login

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.storage.making import CLUSTER, Log, entry
+from tests.storage.logs import CLUSTER, Log, entry
 from tests.storage.test_model import empty_state
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post, Register, Unfollow
 from tinysns.storage import facts

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.replication.cluster import running, until
-from tests.storage.making import CLUSTER, Log
+from tests.storage.logs import CLUSTER, Log
 from tinysns.domain.writes import Login, Outcome
 from tinysns.replication.interface import NotServing
 from tinysns.storage import state

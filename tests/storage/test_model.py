@@ -9,7 +9,7 @@ from pathlib import Path
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.storage.making import CLUSTER, Entry, digest, entry
+from tests.storage.logs import CLUSTER, Entry, digest, entry
 from tinysns.domain.writes import (
     SESSION_LIFETIME_ENTRIES,
     SESSION_WINDOW,

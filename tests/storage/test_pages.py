@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from tests.storage.making import Log, entry
+from tests.storage.logs import Log, entry
 from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.making import Log, entry
+from tests.storage.logs import Log, entry
 from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.positions import end_of

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.storage import releases
-from tests.storage.making import digest
+from tests.storage.logs import digest
 from tinysns.storage.state import StateMachine
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.storage.making import CLUSTER, Log, digest, entry, expiry_entry
+from tests.storage.logs import CLUSTER, Log, digest, entry, expiry_entry
 from tests.storage.test_model import empty_state
 from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage.reader import Reader

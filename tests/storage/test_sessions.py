@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.storage.making import CLUSTER, Entry, digest, entry, post
+from tests.storage.logs import CLUSTER, Entry, digest, entry, post
 from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, Command, Login, Outcome
 from tinysns.storage.ledger import Changes, Ledger
 from tinysns.storage.state import StateMachine

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.making import CLUSTER, Log, digest, entry, outcomes, post
+from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
 from tinysns.domain.positions import MAX_NUMBER, position_at
 from tinysns.domain.writes import (
     SESSION_LIFETIME_ENTRIES,

@@ -1,4 +1,4 @@
-"""What clients see of some users on every master, against a model of what they must see."""
+"""Compare what every master serves with a model, and the masters with each other."""
 
 import asyncio
 
@@ -12,8 +12,8 @@ from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import master_pb2
 
 
-async def judge(service: LocalCluster, model: Model, tag: str) -> None:
-    """`tag`: what the names of the model's users begin with, and no others. Nothing is read from any file."""
+async def check_masters(service: LocalCluster, model: Model, tag: str) -> None:
+    """Check timelines and lists through the API. Only the names of the model's users begin with `tag`."""
     await service.leader()
     users = sorted(model.users)
     async with Client([service.router], limits=HOWEVER_SLOW) as client:
@@ -24,7 +24,7 @@ async def judge(service: LocalCluster, model: Model, tag: str) -> None:
                 assert positions == sorted(set(positions))
                 expected = [post.text for post in model.timeline(user, 0, 1 << 30)]
                 assert [post.text for post in history] == expected, f"the timeline of {user} at {address}"
-            await _judge_follows(address, model, users, tag)
+            await _check_follows(address, model, users, tag)
     await digests_agree(service)
 
 
@@ -44,7 +44,7 @@ async def digests_agree(cluster: LocalCluster) -> None:
     assert len(found) == 1, f"the masters differ at one position: {found}"
 
 
-async def _judge_follows(address: str, model: Model, users: list[str], tag: str) -> None:
+async def _check_follows(address: str, model: Model, users: list[str], tag: str) -> None:
     async with grpc.aio.insecure_channel(address) as channel:
         stub = sns_pb2_grpc.SNSServiceStub(channel)
         info = (await stub.GetFollowerInfo(sns_pb2.Request(), timeout=60)).info

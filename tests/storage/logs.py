@@ -1,4 +1,4 @@
-"""Short ways to write logs down in tests."""
+"""Build log entries and states for tests."""
 
 import contextlib
 import sqlite3

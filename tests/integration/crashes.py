@@ -1,4 +1,4 @@
-"""Services whose masters die when a test says so, and the proof that one died there and nowhere else."""
+"""Crash a leader at a chosen point of a write, and prove that it crashed there and nowhere else."""
 
 import json
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ UNDISTURBED = {"disk_stall_ms": 5000, "election_ms": 1500}
 Leadership then moves by itself."""
 
 
-def mortal_cluster(**slave_settings: float) -> dict[str, Any]:
+def crashable_cluster(**slave_settings: float) -> dict[str, Any]:
     """Return options for a LocalCluster with masters of faulty_master.py. Its leader leads until it dies."""
     run_master = (str(Path(__file__).with_name("faulty_master.py")),)
     settings = {"master": {"consensus": UNDISTURBED}, "slave": slave_settings}
@@ -30,15 +30,15 @@ class Death:
     texts: tuple[str, ...]
 
 
-class Doom:
-    """The next death of the master of one host, a leader: at `point`, in the entry that holds `write`."""
+class PlannedCrash:
+    """The next crash of the leader on `host`: at `point`, in the entry that holds `write`."""
 
     def __init__(self, service: LocalCluster, host: str, point: str, write: Write) -> None:
         self._service, self._host = service, host
         self._die_at, self._died_at = service.folder / host / DIE_AT, service.folder / host / DIED_AT
         self._wanted = {"point": point, "kind": type(write).__name__, "marker": _marker(write)}
 
-    async def __aenter__(self) -> "Doom":
+    async def __aenter__(self) -> "PlannedCrash":
         self._before = await self._service.master_status(self._host)
         assert self._before is not None
         self._died_at.unlink(missing_ok=True)
@@ -50,8 +50,8 @@ class Doom:
     async def __aexit__(self, *_: object) -> None:
         self._die_at.unlink(missing_ok=True)
 
-    async def came(self) -> Death:
-        """What the dead master said with its last breath, once the next one of that host serves."""
+    async def wait(self) -> Death:
+        """Wait until the next master of the host serves, and return what the crashed one recorded."""
 
         async def died() -> bool:
             return self._died_at.exists()
@@ -73,7 +73,7 @@ class Doom:
 
 
 def _marker(write: Write) -> str:
-    """What no other write of this kind holds, as these tests choose their names and texts."""
+    """Return a name or text that no other write of this kind has in these tests."""
     match write:
         case Login(user) | Follow(user, _) | Unfollow(user, _):
             return user
