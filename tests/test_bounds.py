@@ -33,7 +33,7 @@ def shown(name: str, value: float) -> str:
     return f"{value:g} s" if name.endswith("_SECONDS") else f"{int(value):,}"
 
 
-def test_each_bound_is_what_the_table_says() -> None:
+def test_each_bound_has_the_value_in_the_table() -> None:
     table = listed()
     assert table == {name: shown(name, value_of(name)) for name in table}
 

@@ -32,7 +32,7 @@ def test_a_command_comes_back_from_the_wire_as_it_was(command: Command) -> None:
     assert command_from_wire(command_to_wire(command)) == command
 
 
-def test_servers_take_the_largest_batch_that_may_be() -> None:
+def test_servers_accept_the_largest_batch() -> None:
     text = "x" * (MAX_BATCH_BYTES // MAX_BATCH_POSTS)
     largest = Post("a" * MAX_NAME_CHARACTERS, (text,) * MAX_BATCH_POSTS)
     message = command_to_wire(Command((1 << 64) - 1, (1 << 64) - 1, largest, since=1 << 47, proof=bytes(32)))
@@ -40,7 +40,7 @@ def test_servers_take_the_largest_batch_that_may_be() -> None:
     assert message.ByteSize() <= MAX_RECEIVED_BYTES
 
 
-def test_how_many_posts_are_kept_is_not_for_clients_to_say() -> None:
+def test_a_client_cannot_set_how_many_posts_are_kept() -> None:
     message = command_to_wire(Command(1, 1, Login("ann"), keep_posts=1))
     assert command_from_wire(message) == Command(1, 1, Login("ann"))
 
@@ -60,6 +60,6 @@ def test_how_many_posts_are_kept_is_not_for_clients_to_say() -> None:
         (sns_pb2.Command(session=1, number=1, register=sns_pb2.Register(user="a", token_sha256=b"x")), "32 bytes"),
     ],
 )
-def test_what_must_not_enter_the_log_is_refused_at_the_door(message: sns_pb2.Command, why: str) -> None:
+def test_invalid_commands_are_refused_before_the_log(message: sns_pb2.Command, why: str) -> None:
     with pytest.raises(Refused, match=why):
         command_from_wire(message)

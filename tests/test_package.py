@@ -120,7 +120,7 @@ def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(playground:
     assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
 
 
-def test_a_command_that_needs_more_than_the_client_says_what_is_missing(client: Path) -> None:
+def test_a_command_that_needs_more_than_the_client_names_what_is_missing(client: Path) -> None:
     like_windows = (client / "bin/python", ROOT / "tests/like_windows.py")
     for command, status, missing in (
         ((client / "bin/sns", "play"), 2, "needs the servers"),
@@ -161,7 +161,7 @@ assert state() == before
 
 
 @pytest.mark.parametrize("program", ["tinysns.cli", "tinysns.master", "tinysns.router", "tinysns.slave", "chaos"])
-def test_our_own_programs_set_the_variables_of_grpc_before_they_import_it(program: str) -> None:
+def test_the_programs_set_the_variables_of_grpc_before_they_import_it(program: str) -> None:
     module = "chaos.cli" if program == "chaos" else f"{program}.__main__"
     imports = run(sys.executable, "-X", "importtime", "-c", f"import {module}, grpc")
     assert re.findall(r"(?m) (grpc|tinysns\.runtime\.grpc_defaults)$", imports)[0] != "grpc"

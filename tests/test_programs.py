@@ -18,12 +18,12 @@ NOT_ALL_ANSWER = 3  # of `lab/hosts status`
 PROGRAMS = sorted(path for path in TESTS.rglob("*.py") if '__name__ == "__main__"' in path.read_text())
 
 
-def test_there_are_some() -> None:
+def test_the_search_for_programs_finds_a_known_one() -> None:
     assert TESTS / "lab" / "crowd.py" in PROGRAMS
 
 
 @pytest.mark.parametrize("path", PROGRAMS, ids=lambda path: str(path.relative_to(TESTS)))
-def test_what_a_program_imports_of_this_project_exists(path: Path) -> None:
+def test_the_imports_of_test_programs_exist(path: Path) -> None:
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.ImportFrom) and (node.module or "").split(".")[0] in ("chaos", "tests", "tinysns"):
             module = importlib.import_module(str(node.module))
@@ -43,7 +43,7 @@ def test_what_a_program_imports_of_this_project_exists(path: Path) -> None:
     ],
     ids=("sns", "sns-chaos", "lab"),
 )
-def test_a_reader_that_has_seen_enough_is_no_error(words: tuple[str, ...]) -> None:
+def test_a_closed_pipe_is_no_error(words: tuple[str, ...]) -> None:
     reader, writer = os.pipe()
     os.close(reader)
     try:

@@ -20,7 +20,7 @@ from tinysns.domain.writes import Follow, Login
 FRIENDS = (Login("ada"), Login("bob"), Follow("bob", "ada"))
 
 
-def test_login_follow_post_and_read(service: Service, sns: Sns) -> None:
+def test_a_follower_reads_the_post_of_an_author(service: Service, sns: Sns) -> None:
     assert sns("login", "ada").output == "Login Successful!\n"
     assert sns("login", "ada").output == "Welcome Back ada\n"
     assert sns("login", "bob").exit_code == 0
@@ -136,7 +136,7 @@ def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
     ],
     ids=["no text", "too long", "far too long"],
 )
-def test_failed_input_says_with_which_line_to_go_on(service: Service, sns: Sns, bad: bytes, sentence: str) -> None:
+def test_failed_input_names_the_line_to_continue_with(service: Service, sns: Sns, bad: bytes, sentence: str) -> None:
     service.write(Login("ada"))
     result = sns("post", "ada", "-", input=b"good\n\ngood\ngood\n" + bad)
     assert result.exit_code == 1
@@ -175,7 +175,7 @@ def test_settings_come_from_the_file_last(service: Service, sns: Sns, monkeypatc
     ],
     ids=("closed", "full"),
 )
-def test_a_post_is_made_whether_or_not_the_answer_finds_a_place(
+def test_a_post_is_stored_even_if_the_output_cannot_be_written(
     service: Service, sns: Sns, streams: str, status: int, said: str
 ) -> None:
     """Status 1 would say that it had no effect, and a script would post it twice."""
@@ -194,7 +194,7 @@ def test_printable_text_is_shown_unchanged(text: str) -> None:
 
 
 @pytest.mark.parametrize("character", ["\x1b", "\r", "\x9b", "\u2028", "\u202e", "\u2066"])
-def test_no_post_plays_with_the_terminal(character: str) -> None:
+def test_control_characters_in_posts_are_escaped(character: str) -> None:
     assert printable(f"a{character}b\tc\n") == "a\N{REPLACEMENT CHARACTER}b c"
 
 

@@ -20,7 +20,7 @@ def test_the_members_are_shown(service: Service, sns: Sns) -> None:
     assert found == {**group, "hosts": hosts, "down": [], "readers": [], "next_node": 8}
 
 
-def test_one_is_dismissed_and_one_admitted(service: Service, sns: Sns) -> None:
+def test_a_member_is_removed_and_another_added(service: Service, sns: Sns) -> None:
     service.cluster.voters = {1, 2, 7}
     result = sns("members", "--dismiss", "7", "--admit", "3", "--json")
     assert result.exit_code == 0, result.stderr

@@ -12,7 +12,7 @@ from tinysns.client import Client
 from tinysns.domain.writes import SESSION_WINDOW
 
 
-async def test_with_a_full_window_it_is_still_known_which_line_was_posted_last(
+async def test_the_last_posted_line_is_known_even_with_a_full_window(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     full = asyncio.Event()

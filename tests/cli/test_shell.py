@@ -79,7 +79,7 @@ def test_session_prints_what_the_course_client_prints(sns: Sns, friends: Service
     ],
     ids=lambda value: value[:12],
 )
-def test_command_that_cannot_be_is_answered_and_explained(
+def test_an_invalid_command_is_answered_and_explained(
     sns: Sns, service: Service, line: str, answer: str, explanation: str
 ) -> None:
     result = sns("shell", "bob", input=f"{line}\nlist\n".encode("latin-1"))
@@ -107,7 +107,7 @@ def test_many_posts_are_acknowledged_before_the_end(sns: Sns, service: Service) 
     assert service.cluster.posted == lines
 
 
-def test_post_that_cannot_be_is_refused_and_the_others_are_not(service: Service) -> None:
+def test_an_invalid_post_is_refused_and_the_others_are_posted(service: Service) -> None:
     with piped("shell", "bob") as shell:  # a pipe delivers the long line in pieces
         shell.stdin.buffer.write(b"TIMELINE\none\nb\xffd\n" + b"x" * 65537 + b"\ntwo\n")
         _, said = shell.communicate(timeout=60)
@@ -138,19 +138,19 @@ def test_posts_of_others_appear_while_input_is_open(friends: Service) -> None:
         assert shell.wait(60) == 0
 
 
-def test_name_that_cannot_be_ends_it_before_the_title(sns: Sns, service: Service) -> None:
+def test_an_invalid_name_ends_the_shell_before_the_title(sns: Sns, service: Service) -> None:
     result = sns("shell", "no spaces", input=b"LIST\n")
     assert (result.exit_code, result.stdout) == (1, "")
     assert errors(result.stderr).startswith("sns: a user name has 1 to 64 of")
 
 
-def test_service_that_is_away_ends_it_with_a_sentence(sns: Sns) -> None:
+def test_an_unreachable_service_ends_the_shell_with_a_sentence(sns: Sns) -> None:
     result = sns("shell", "bob", "--router", NOWHERE, input=b"LIST\n")
     assert (result.exit_code, result.stdout) == (3, "")
     assert f"no router answers (tried {NOWHERE}" in errors(result.stderr)
 
 
-def test_interrupted_input_says_how_far_it_came(service: Service) -> None:
+def test_interrupted_input_reports_its_progress(service: Service) -> None:
     service.write(Login("ann"))
     with piped("post", "ann", "-") as poster:
         poster.stdin.write("one\n\ntwo\n")
@@ -164,7 +164,7 @@ def test_interrupted_input_says_how_far_it_came(service: Service) -> None:
         assert poster.wait(60) == 130
 
 
-def test_help_does_not_wait_for_what_only_the_shell_needs() -> None:
+def test_help_does_not_import_the_libraries_of_the_shell() -> None:
     program = "import sys, tinysns.cli.__main__; print(*({'prompt_toolkit', 'grpc', 'rich'} & set(sys.modules)))"
     done = subprocess.run([sys.executable, "-c", program], stdout=subprocess.PIPE, check=True, env=environment({}))
     assert done.stdout == b"\n"

@@ -12,7 +12,7 @@ from tinysns.client import calls, status
 from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
 
 
-def test_healthy_service(service: Service, sns: Sns) -> None:
+def test_a_healthy_service_is_reported_as_healthy(service: Service, sns: Sns) -> None:
     sns("login", "ada")
     result = sns("status")
     assert (result.exit_code, result.stderr) == (0, "")
@@ -153,7 +153,7 @@ EXPECTED = {
 EXPECTED |= {"troubles": EXPECTED["problems"], "deputies": []}
 
 
-def test_programs_find_each_field_under_its_name_and_in_its_place(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_json_fields_keep_their_names_and_places(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:
     replies = {
         calls.known_masters: full(router_pb2.Masters()),
         calls.master_status: full(master_pb2.MasterStatus()),

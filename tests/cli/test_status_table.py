@@ -48,7 +48,7 @@ def slave_lines(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> li
     return [" ".join(row[3:-1]) for row in rows if row[1] == "slave"]
 
 
-def test_a_backup_router_is_a_word_beside_its_slave(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_backup_router_is_shown_beside_its_slave(capsys: pytest.CaptureFixture[str]) -> None:
     assert slave_lines(healthy(), capsys) == ["up", "up, backup router", "up, backup router"]
     assert healthy().problems() == ()
 

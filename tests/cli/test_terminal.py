@@ -82,7 +82,7 @@ def test_posts_appear_above_the_line_being_typed(service: Service, tmp_path: Pat
     assert "look" not in written
 
 
-def test_pasted_lines_are_posts_and_what_is_no_text_is_refused(service: Service, bob: Callable[[], Terminal]) -> None:
+def test_pasted_lines_are_posted_and_invalid_text_is_refused(service: Service, bob: Callable[[], Terminal]) -> None:
     terminal = bob()
     terminal.type("timeline\r")
     terminal.sees("> ")
@@ -94,7 +94,7 @@ def test_pasted_lines_are_posts_and_what_is_no_text_is_refused(service: Service,
     assert service.cluster.posted == ["one", "two", "three"]
 
 
-def test_interrupt_drops_the_line_and_then_ends_it(bob: Callable[[], Terminal]) -> None:
+def test_an_interrupt_drops_the_line_and_then_ends_the_shell(bob: Callable[[], Terminal]) -> None:
     terminal = bob()
     terminal.type("exit now\x03")
     terminal.sees("exit now")
@@ -114,7 +114,7 @@ def test_interrupt_ends_waiting_for_an_answer(service: Service, bob: Callable[[]
     service.cluster.faults = {}
 
 
-def test_state_that_cannot_be_written_is_done_without(service: Service, tmp_path: Path) -> None:
+def test_the_shell_works_without_a_writable_state_folder(service: Service, tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with Terminal("shell", "bob", XDG_STATE_HOME=str(tmp_path / "file")) as terminal:
         terminal.sees("Cmd> ")

@@ -45,14 +45,14 @@ def said(host: Known) -> dict[str, str]:
     return {name: sentence for name, sentence in lines(host)}
 
 
-def test_it_shows_the_leader_with_time_and_reason() -> None:
+def test_the_leader_is_shown_with_time_and_reason() -> None:
     found = said(known())
     assert found["leads"].startswith("h3 since ")
     assert found["leads"].endswith(" (1m00s), term 7")
     assert found["because"] == ELECTED.reason
 
 
-def test_it_shows_lines_that_an_earlier_release_logged() -> None:
+def test_lines_that_an_earlier_release_logged_are_shown() -> None:
     story = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
     ended = "the master (pid 40) has ended: killed by SIGKILL; starting the next one"
     elected = Entry(NOW - 60, "master", 41, "INFO", story, "h3", 7)
@@ -62,7 +62,7 @@ def test_it_shows_lines_that_an_earlier_release_logged() -> None:
     assert found["matters"].endswith(f"slave: {ended}")
 
 
-def test_it_says_what_happened_here_last() -> None:
+def test_the_last_events_of_this_host_are_shown() -> None:
     found = said(known())
     assert "pid 41" in found["master"]
     assert found["master"].endswith(": killed by SIGKILL")
@@ -70,7 +70,7 @@ def test_it_says_what_happened_here_last() -> None:
     assert found["log"] == "h1 90 (10 behind, not connected), h2 100, h3 100"
 
 
-def test_with_all_processes_dead_it_still_answers() -> None:
+def test_why_answers_while_all_processes_are_dead() -> None:
     dead = "nothing listens there"
     host = known(slave=SlaveState("b:2", dead), master=MasterState("b:1", dead), router=RouterState("b:0", dead))
     found = said(host)
@@ -81,7 +81,7 @@ def test_with_all_processes_dead_it_still_answers() -> None:
 
 
 @pytest.mark.parametrize("tries_again", [False, True])
-def test_a_master_that_cannot_start_says_why_once(tries_again: bool) -> None:
+def test_the_cause_of_a_failed_start_is_shown_once(tries_again: bool) -> None:
     why = "cannot access /data/log: Permission denied; run `chown -R tinysns: /data/log`"
     ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=why))
     slave = replace(known().slave, state="backing-off", master_problem="starting" if tries_again else why)
@@ -143,7 +143,7 @@ def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
 
 
 @pytest.mark.parametrize("log", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])
-def test_nothing_has_happened_yet(log: tuple[Entry, ...]) -> None:
+def test_why_works_on_a_host_without_events(log: tuple[Entry, ...]) -> None:
     found = said(known(log=log))
     assert found["leads"].startswith("unknown")
     assert found["matters"].startswith("no warnings")
@@ -166,7 +166,7 @@ def test_after_a_reboot_the_last_crashes_come_from_the_journal(tmp_path: Path, m
     assert found["slave"].endswith(": killed by SIGABRT")
 
 
-def test_it_shows_that_posts_are_refused_and_does_not_deny_the_warning() -> None:
+def test_refused_posts_are_shown_without_contradicting_the_warning() -> None:
     host, why = known(), "the disks are nearly full"
     slave, master = replace(host.slave, master_problem=why), replace(host.master, problem=why)
     found = said(known(slave=slave, master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))

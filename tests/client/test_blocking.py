@@ -24,7 +24,7 @@ def _cluster() -> Iterator[Cluster]:
     service.stop()
 
 
-def test_a_script_from_login_to_timeline(cluster: Cluster) -> None:
+def test_a_script_logs_in_posts_and_reads_a_timeline(cluster: Cluster) -> None:
     with BlockingClient(cluster.router_addresses) as client:
         client.login("ada")
         client.login("bob")
@@ -43,7 +43,7 @@ def test_a_script_from_login_to_timeline(cluster: Cluster) -> None:
             client.unfollow("ada", "bob")
 
 
-def test_any_number_of_posts_in_one_call(cluster: Cluster) -> None:
+def test_one_call_takes_any_number_of_posts(cluster: Cluster) -> None:
     with BlockingClient(cluster.router_addresses) as client:
         client.login("ada")
         assert client.post_all("ada", (str(n) for n in range(5000))) == 5000
@@ -77,7 +77,7 @@ def _begun(client: BlockingClient) -> Iterator[TimelinePost]:
     return posts
 
 
-def test_a_timeline_that_outlives_its_client_ends_without_noise(cluster: Cluster) -> None:
+def test_a_timeline_that_outlives_its_client_ends_without_warnings(cluster: Cluster) -> None:
     with BlockingClient(cluster.router_addresses) as client:
         posts = _begun(client)
     del posts
@@ -105,7 +105,7 @@ for _ in range(10):
 """
 
 
-def test_one_client_after_the_other_makes_no_noise(cluster: Cluster) -> None:
+def test_clients_in_sequence_cause_no_warnings(cluster: Cluster) -> None:
     command = (sys.executable, "-c", _MANY, *cluster.router_addresses)
     ran = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert (ran.returncode, ran.stderr) == (0, "")
@@ -124,7 +124,7 @@ with BlockingClient(sys.argv[1:]) as client:
 """
 
 
-def test_behind_a_fork_one_sentence_says_what_to_do_and_the_parent_goes_on(cluster: Cluster) -> None:
+def test_use_after_a_fork_names_the_remedy_and_the_parent_continues(cluster: Cluster) -> None:
     command = (sys.executable, "-c", _FORKS, *cluster.router_addresses)
     ran = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert "RuntimeError: a BlockingClient does not survive os.fork: create one in each process" in ran.stderr
@@ -132,7 +132,7 @@ def test_behind_a_fork_one_sentence_says_what_to_do_and_the_parent_goes_on(clust
     assert set(cluster.model.users) == {"ada", "cid"}
 
 
-def test_without_its_context_one_sentence_says_what_to_do() -> None:
+def test_use_before_connecting_names_the_remedy() -> None:
     client = BlockingClient([NOWHERE])
     for call in (lambda: client.login("ada"), lambda: client.list("ada"), lambda: next(client.timeline("ada"))):
         with pytest.raises(RuntimeError, match="is not connected; use: with"):
@@ -150,7 +150,7 @@ def test_masters_that_cannot_be_reached_are_named(cluster: Cluster, monkeypatch:
                 call()
 
 
-def test_without_a_service_it_gives_up_after_the_limit_that_it_was_given(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_a_service_the_client_gives_up_after_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     asked, find = list[float](), Routes.find
 
     async def watched(self: Routes, deadline_seconds: float) -> None:

@@ -67,12 +67,12 @@ async def test_an_unknown_host_name_is_named(names: dict[str, list[str]]) -> Non
 
 
 @pytest.mark.parametrize("address", ["localhost", "3010", "::1:3010", "10.0.0.256:3010", "a b:3010", "h1:0", "a..b:1"])
-def test_what_is_no_address_is_refused_without_a_look_up(address: str) -> None:
+def test_an_invalid_address_is_refused_without_a_look_up(address: str) -> None:
     with pytest.raises(BadAddress, match="localhost:3010"):
         Client(address)
 
 
-async def test_without_an_address_it_finds_the_cluster_as_sns_does(
+async def test_without_an_address_the_client_finds_the_cluster_as_sns_does(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("SNS_ROUTERS", "SNS_CA"):
@@ -169,7 +169,7 @@ print(next(posts).text)
 
 
 @pytest.mark.parametrize("program", [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT], ids=["asyncio", "blocking"])
-async def test_a_program_that_forgets_to_close_ends_without_warnings(
+async def test_a_program_that_does_not_close_its_client_ends_without_warnings(
     cluster: Cluster, program: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("GRPC_VERBOSITY", "GRPC_ENABLE_FORK_SUPPORT"):

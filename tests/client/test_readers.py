@@ -77,7 +77,7 @@ def test_a_client_drops_masters_that_are_long_gone() -> None:
     assert len(choice.order) == MAX_KNOWN_MASTERS > len(choice.former_readers)
 
 
-async def test_a_client_connects_to_two_readers_once_it_reads_and_to_two_voters_once_it_writes(
+async def test_a_client_connects_to_readers_for_reads_and_to_voters_for_writes(
     cluster: Cluster,
 ) -> None:
     readers = {(await cluster.add_reader()).address for _ in range(5)}

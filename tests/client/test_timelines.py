@@ -28,7 +28,7 @@ async def session(session: Session) -> Session:
     return session
 
 
-async def test_resumes_behind_a_position(cluster: Cluster, client: Client, session: Session) -> None:
+async def test_a_timeline_resumes_after_a_position(cluster: Cluster, client: Client, session: Session) -> None:
     first = await session.post("ada", ["1", "2", "3"])
     assert [p.text for p in await client.history("bob", first)] == ["2", "3"]
     assert [p.text for p in await client.history("bob", only=[cluster.masters[2].address])] == ["1", "2", "3"]
@@ -56,7 +56,7 @@ async def test_a_master_that_is_full_is_left_for_another(cluster: Cluster, clien
 
 
 @pytest.mark.parametrize("how", ["kill", "hang", "refuse"])
-async def test_goes_on_elsewhere(how: str) -> None:
+async def test_a_timeline_continues_on_another_master(how: str) -> None:
     limits, heartbeat_ms = (Limits(), 200) if how == "hang" else (PATIENT, 120_000)  # of a hung one silence is all
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
         session = client.session()

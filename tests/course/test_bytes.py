@@ -172,7 +172,7 @@ METHODS = {
 
 
 @pytest.mark.parametrize(("message", "name", "recorded"), RECORDED)
-def test_a_message_is_these_bytes_and_they_are_the_message(message: Message, name: str, recorded: str) -> None:
+def test_each_message_matches_its_recorded_bytes(message: Message, name: str, recorded: str) -> None:
     assert message.DESCRIPTOR.full_name == name
     assert message.SerializeToString().hex(" ") == bytes.fromhex(recorded).hex(" ")
     assert type(message).FromString(bytes.fromhex(recorded)) == message
@@ -226,7 +226,7 @@ HI, HI_NEWLINE = "12 02 68 69", "12 03 68 69 0a"
         ("csce438.SNSService", "Follow", "Unfollow", "Timeline", f"{EVERYBODY} 12 03 62 6f 62", HI_NEWLINE),
     ],
 )
-async def test_a_conversation_in_bytes(
+async def test_a_conversation_matches_its_recorded_bytes(
     port: Port, service: str, follow: str, unfollow: str, timeline: str, lists_of_bob: str, line: str
 ) -> None:
     async def call(method: str, request: str) -> str:
@@ -256,7 +256,7 @@ async def test_a_conversation_in_bytes(
     ann.cancel()
 
 
-async def test_follower_info_in_bytes(master: Member, port: Port) -> None:
+async def test_follower_info_matches_its_recorded_bytes(master: Member, port: Port) -> None:
     await master.login("ann")
     answer = await port.channel.unary_unary("/csce438.SNSService/GetFollowerInfo")(b"", timeout=60)
     assert answer.hex(" ") == bytes.fromhex(FOLLOWER_INFO).hex(" ")

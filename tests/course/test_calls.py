@@ -27,7 +27,9 @@ ROOMS = "hw2.MessengerServer/List"
         ("hw4.MessengerServer", JOIN, "hw2", {}),
     ],
 )
-async def test_replies(master: Member, port: Port, service: str, names: dict[str, str], dialect: str) -> None:
+async def test_each_call_has_the_reply_of_its_dialect(
+    master: Member, port: Port, service: str, names: dict[str, str], dialect: str
+) -> None:
     """The configured dialect counts for csce438 only."""
     for number, case in enumerate(CASES):
         await master.login(f"{number}ann", f"{number}bob", f"{number}cem")
@@ -38,7 +40,7 @@ async def test_replies(master: Member, port: Port, service: str, names: dict[str
 
 
 @pytest.mark.parametrize("settings", [{"dialect": name} for name in DIALECTS])
-async def test_unfollow_in_another_spelling_has_its_own_words(port: Port, friends: None) -> None:
+async def test_unfollow_in_another_spelling_has_its_own_replies(port: Port, friends: None) -> None:
     for target, reply in (("ann", "unfollowed"), ("ann", "unfollow not followed"), ("cem", "unfollow unknown")):
         assert await port.ask("Unfollow", "reader", target) == UNFOLLOW[reply]
 
@@ -130,7 +132,7 @@ async def test_a_reply_that_fits_into_no_message_is_an_error(
         assert await fails(call, "RESOURCE_EXHAUSTED", "64 bytes") == ("TOO_LONG", True)
 
 
-async def test_lists_that_fit_into_no_message_are_not_even_read(
+async def test_lists_that_exceed_a_message_are_not_read(
     master: Member, port: Port, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await master.login("ann", "bob")

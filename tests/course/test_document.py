@@ -32,7 +32,7 @@ def cell(dialect: Dialect, field: str) -> str:
     return getattr(dialect, field) if dialect is not UNFOLLOW or field.startswith("unfollow") else ""
 
 
-def test_the_words() -> None:
+def test_the_page_has_the_replies_of_every_dialect() -> None:
     dialects = (*DIALECTS.values(), EDITION2026, UNFOLLOW)
     table = [row("", *(f"`{dialect.name}`" for dialect in dialects)), "|---" * (len(dialects) + 1) + "|"]
     table += [row(what, *(cell(dialect, field) for dialect in dialects)) for what, field in ROWS.items()]
@@ -47,7 +47,7 @@ def test_each_recommended_dialect_sends_the_text_that_the_client_looks_for() -> 
         assert [dialect.name for dialect in DIALECTS.values() if text in astuple(dialect)] == [name]
 
 
-def test_the_routing_calls() -> None:
+def test_the_page_lists_every_routing_call() -> None:
     listed = [
         line.split("`")[1] for line in DOCUMENT.splitlines() if line.startswith("| `") and "/" in line.split("`")[1]
     ]

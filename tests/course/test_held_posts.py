@@ -122,7 +122,7 @@ async def test_no_post_after_a_refused_one_is_stored(service: Service, shared: R
     assert shared.held_bytes == 0
 
 
-async def test_posts_go_on_after_one_of_which_nobody_knows_what_became(
+async def test_posts_continue_after_one_with_an_unknown_outcome(
     service: Service, shared: Room, caplog: pytest.LogCaptureFixture
 ) -> None:
     service.error = CallFailed(denied("ann").code, "GONE", "the session is forgotten", definite=False)

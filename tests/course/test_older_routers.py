@@ -29,7 +29,7 @@ async def test_a_retry_at_another_master_gets_the_first_answer(tmp_path: Path) -
         assert await two.course.ask("Follow", "ann", "bob", metadata=name(7, 4)) == "Follow Successful"
 
 
-async def test_both_interfaces_and_one_session(master: Member) -> None:
+async def test_a_session_works_across_both_interfaces(master: Member) -> None:
     await master.login("ann", "bob")
     for method, number, text in (("Join", 1, "Join Successful"), ("Leave", 2, "Leave Successful")):
         for _ in range(2):
@@ -52,6 +52,6 @@ async def test_a_wrong_id_writes_nothing(master: Member, metadata: Name, code: s
     assert (await master.course.call("List", "ann")).all_users == ["ann"]
 
 
-async def test_a_call_that_is_refused_at_the_door_uses_no_number_up(master: Member) -> None:
+async def test_a_call_with_an_invalid_name_uses_no_number(master: Member) -> None:
     assert await master.course.ask("Login", "no spaces", metadata=name(7, 1)) == "Invalid Username"
     assert await master.course.ask("Login", "ann", metadata=name(7, 1)) == "Login Successful!"

@@ -16,7 +16,7 @@ from tinysns.service import fanout
 from tinysns.service.course_backend import LocalSession
 
 
-async def test_a_master_that_does_not_serve_says_why(master: Member) -> None:
+async def test_a_master_that_does_not_serve_reports_why(master: Member) -> None:
     assert await master.course.ask("Ping") == ""
     master.submitter.refuse("the disk is full")
     for method in ("Ping", "List", "Login"):
@@ -25,7 +25,7 @@ async def test_a_master_that_does_not_serve_says_why(master: Member) -> None:
         assert await call.details() == "the disk is full"
 
 
-async def test_reads_wait_until_this_master_has_what_was_answered_elsewhere(tmp_path: Path) -> None:
+async def test_reads_wait_for_writes_that_another_master_has_answered(tmp_path: Path) -> None:
     async with members(tmp_path, 2) as (one, two):
         await one.login("ann", "bob")
         two.submitter.stop_applying()
@@ -61,7 +61,7 @@ async def test_the_hold_time_ends_an_opening_but_no_open_timeline_or_post(master
         assert await reader.read(2) == ["held\n", "live\n"]
 
 
-async def test_an_overload_fails_a_call_for_certain_and_harms_no_other_one(master: Member) -> None:
+async def test_an_overload_fails_one_call_definitely_and_no_other(master: Member) -> None:
     master.submitter.stop_applying()
     calls = [master.course.call("Login", "one")]
     await until(lambda: master.submitter.waits == 1)
@@ -148,20 +148,20 @@ async def test_writes_are_numbered_and_keep_their_numbers_until_they_are_answere
 
 
 @pytest.mark.parametrize("refusal", [REFUSED, FULL])
-async def test_a_caller_who_can_go_elsewhere_is_told_at_once(refusal: Exception) -> None:
+async def test_a_caller_that_can_use_another_master_is_refused_at_once(refusal: Exception) -> None:
     with pytest.raises(CallFailed, match=str(refusal)) as failed:
         await write(Submitter(refusal), seconds=60.0)
     assert failed.value.definite is isinstance(refusal, Overloaded)
 
 
 @pytest.mark.parametrize("outcome", [Outcome.SESSION_EXPIRED, Outcome.GAP, Outcome.INVALID])
-async def test_what_was_not_executed_is_written_in_a_new_session(outcome: Outcome) -> None:
+async def test_a_write_that_was_not_executed_is_repeated_in_a_new_session(outcome: Outcome) -> None:
     submitter = Submitter(DONE, Answer(outcome), DONE)
     await write(submitter, 2)
     assert submitter.names == [(100, 1), (100, 2), (200, 1)]
 
 
-async def test_what_may_have_been_executed_before_its_session_was_forgotten_is_not_written_again() -> None:
+async def test_a_write_that_may_have_run_is_not_repeated_after_its_session_expires() -> None:
     with pytest.raises(CallFailed, match="outcome of this write is unknown") as failed:
         await write(Submitter(REFUSED, EXPIRED))
     assert failed.value.definite is False

@@ -113,7 +113,7 @@ async def test_a_call_goes_on_when_its_master_dies(cluster: Cluster, client: Cou
 
 
 @impatient
-async def test_a_master_that_hangs_costs_a_try_and_no_call(cluster: Cluster, client: CourseClient) -> None:
+async def test_a_call_is_retried_when_its_master_hangs(cluster: Cluster, client: CourseClient) -> None:
     cluster.masters[0].hang()
     assert await client.ask("Login", "new") == NEW
     await client.call("List", "ann")
@@ -142,7 +142,7 @@ async def test_a_call_waits_for_a_master_that_comes_back(cluster: Cluster, clien
     assert await calling == NEW
 
 
-async def test_a_forgotten_session_costs_no_call(cluster: Cluster, client: CourseClient) -> None:
+async def test_a_call_succeeds_although_its_session_has_expired(cluster: Cluster, client: CourseClient) -> None:
     for user in ("one", "two"):
         assert await client.ask("Login", user) == NEW
         cluster.forgotten.update(cluster.model.sessions)
@@ -151,7 +151,7 @@ async def test_a_forgotten_session_costs_no_call(cluster: Cluster, client: Cours
 @pytest.mark.parametrize(
     ("method", "sent", "had_no_effect"), [("List", True, True), ("Login", True, False), ("Login", False, True)]
 )
-async def test_a_call_without_a_deadline_ends_after_the_hold_time_and_says_whether_it_may_have_had_an_effect(
+async def test_a_call_without_a_deadline_times_out_and_reports_if_it_is_definite(
     cluster: Cluster, client: CourseClient, method: str, sent: bool, had_no_effect: bool
 ) -> None:
     for master in cluster.masters:
@@ -166,7 +166,9 @@ async def test_a_call_without_a_deadline_ends_after_the_hold_time_and_says_wheth
     assert asyncio.get_running_loop().time() - begin >= HOLD_SECONDS - 0.1
 
 
-async def test_nothing_goes_on_for_a_call_that_is_over(cluster: Cluster, router: Router, client: CourseClient) -> None:
+async def test_a_call_that_has_ended_leaves_no_work_running(
+    cluster: Cluster, router: Router, client: CourseClient
+) -> None:
     cluster.hang_masters()
     calling = client.call("Login", "new")
     await until(lambda: cluster.masters[0].streams)
@@ -209,7 +211,7 @@ async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_
         assert cluster.posted == texts
 
 
-async def test_a_timeline_goes_on_behind_its_backlog_when_nothing_was_read_since(
+async def test_a_timeline_resumes_after_its_backlog_if_nothing_was_read_since(
     cluster: Cluster, client: CourseClient
 ) -> None:
     cluster.write(Login("left"), Follow("reader", "left"), Post("ann", ("old\n",)))
@@ -221,7 +223,7 @@ async def test_a_timeline_goes_on_behind_its_backlog_when_nothing_was_read_since
         assert await reader.read(1) == ["new\n"]
 
 
-async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_words(
+async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_message(
     cluster: Cluster, client: CourseClient
 ) -> None:
     cluster.invalid_text = "bad\n"
@@ -244,9 +246,7 @@ async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stre
             await until(lambda text=text: cluster.posted[-1:] == [text])
 
 
-async def test_a_client_that_does_not_read_stops_its_master_and_nobody_else(
-    cluster: Cluster, client: CourseClient
-) -> None:
+async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: Cluster, client: CourseClient) -> None:
     async with client.timeline("reader") as slow, client.timeline("reader") as other:
         texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]
         for text in texts:
@@ -318,7 +318,7 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     assert not waits._long
 
 
-async def test_a_stream_that_is_not_used_costs_no_stream_of_writes(
+async def test_an_idle_timeline_opens_no_write_stream(
     cluster: Cluster, router: Router, client: CourseClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sessions = list[Session]()
@@ -343,7 +343,7 @@ async def test_a_stream_that_is_not_used_costs_no_stream_of_writes(
 
 
 @impatient
-async def test_a_session_that_is_forgotten_loses_no_post(cluster: Cluster, client: CourseClient) -> None:
+async def test_an_expired_session_loses_no_post(cluster: Cluster, client: CourseClient) -> None:
     async with client.timeline("ann") as ann:
         for n in range(6):
             cluster.forgotten.update(cluster.model.sessions)

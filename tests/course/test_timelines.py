@@ -263,7 +263,7 @@ async def test_a_stopping_server_opens_no_timeline(master: Member, port: Port) -
     assert await refusal(master, port, "ann", "Timeline", "UNAVAILABLE", "stopping") == ("STOPPING", True)
 
 
-async def test_the_deadline_of_a_stream_holds(port: Port) -> None:
+async def test_a_stream_ends_at_its_deadline(port: Port) -> None:
     opening = Message(username="reader", msg="Set Stream").SerializeToString()  # a later write could be too late
     await fails(port.channel.unary_stream("/csce438.SNSService/Timeline")(opening, timeout=0.2), "DEADLINE_EXCEEDED")
 

@@ -149,7 +149,7 @@ def test_a_failure_that_needs_an_operator_is_retried_with_back_off() -> None:
     assert waited == pytest.approx([*OPERATOR_BACK_OFF_SECONDS, longest, longest])
 
 
-def test_silence_kills_and_the_kill_starts_the_next_one() -> None:
+def test_a_silent_master_is_killed_and_replaced() -> None:
     story = Story().serving().pass_time(20)
     last_heard = story.now
     story.pass_time(10, heartbeats=False)
@@ -160,7 +160,7 @@ def test_silence_kills_and_the_kill_starts_the_next_one() -> None:
     assert story.does(Start)
 
 
-def test_a_master_that_has_not_spoken_yet_gets_its_time_to_replay_a_log() -> None:
+def test_a_master_has_time_to_replay_its_log_before_its_first_heartbeat() -> None:
     story = Story().started().pass_time(59.0)
     assert not story.actions
     story.pass_time(2.0)
@@ -195,7 +195,7 @@ def test_a_suspended_slave_does_not_kill_for_missed_heartbeats() -> None:
     assert story.does(Kill)
 
 
-def test_a_master_in_disk_wait_is_not_replaced_before_it_has_gone() -> None:
+def test_a_master_in_disk_wait_is_not_replaced_before_it_has_ended() -> None:
     story = Story().serving().pass_time(20).pass_time(10, heartbeats=False)
     assert story.does(Kill)
     story.pass_time(10)
@@ -207,7 +207,7 @@ def test_a_master_in_disk_wait_is_not_replaced_before_it_has_gone() -> None:
     assert story.does(Start)
 
 
-def test_an_adopted_master_that_has_lived_long_is_soon_missed_and_settled() -> None:
+def test_an_adopted_old_master_is_replaced_soon_and_without_back_off() -> None:
     story = Story()
     story.feed(Tick(story.now)).feed(Adopted(story.now, 7, age_seconds=500.0))
     story.pass_time(2.9)
@@ -234,7 +234,7 @@ def test_a_command_that_cannot_be_executed_is_tried_again_later() -> None:
     assert story.does(Start)
 
 
-def test_an_orderly_stop_is_term_then_kill_then_the_end() -> None:
+def test_an_orderly_stop_sends_sigterm_and_then_sigkill() -> None:
     story = Story().serving()
     story.feed(StopRequested(story.now))
     assert story.actions == [Terminate(1)]

@@ -23,7 +23,7 @@ async def everybody_names(service: LocalCluster, routers: Iterable[str], leader:
     await until(agreed, f"the routers {', '.join(routers)} send clients to {leader}")
 
 
-async def test_every_router_says_the_same_and_knows_the_others(service: LocalCluster) -> None:
+async def test_all_routers_give_the_same_route_and_know_each_other(service: LocalCluster) -> None:
     async def agreed() -> bool:
         routes = [await service.route(router) for router in service.routers]
         return all(r is not None and r == routes[0] and tuple(r.routers) == service.routers for r in routes)
@@ -31,7 +31,7 @@ async def test_every_router_says_the_same_and_knows_the_others(service: LocalClu
     await until(agreed, "every router has heard the same")  # one hears news at once, the others a moment later
 
 
-async def test_new_clients_get_in_through_backup_routers_while_connected_ones_notice_nothing(
+async def test_backup_routers_admit_new_clients_and_connected_ones_are_unaffected(
     service: LocalCluster,
 ) -> None:
     async with Traffic(service) as traffic:
@@ -76,7 +76,7 @@ async def test_status_needs_one_router_to_find_all(service: LocalCluster) -> Non
     assert not [d for d in status.backup_routers if d.unreachable]
 
 
-async def test_a_taken_port_is_said_once_and_costs_the_master_nothing(
+async def test_a_taken_port_is_reported_once_and_does_not_affect_the_master(
     make_service: Callable[..., LocalCluster],
 ) -> None:
     service = make_service(3)

@@ -27,12 +27,12 @@ def assert_one_sentence(done: subprocess.CompletedProcess[str], *words: str) -> 
 
 
 @pytest.mark.parametrize("process", ["master", "slave", "router"])
-def test_a_missing_settings_file(process: str, tmp_path: Path) -> None:
+def test_a_missing_settings_file_is_reported(process: str, tmp_path: Path) -> None:
     assert_one_sentence(run(f"tinysns.{process}", str(tmp_path / "none.toml")), "none.toml", "deploy.yml")
 
 
 @pytest.mark.parametrize("process", ["master", "slave", "router"])
-def test_a_misspelt_setting(process: str, make_service: Callable[..., LocalCluster]) -> None:
+def test_a_misspelt_setting_is_reported(process: str, make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3)
     path = service.folder / ("router.toml" if process == "router" else f"h1/{process}.toml")
     path.write_text("lisen = 1\n" + path.read_text())
@@ -47,38 +47,38 @@ def created(make_service: Callable[..., LocalCluster]) -> Path:
     return service.folder
 
 
-def test_a_master_that_was_never_founded(created: Path) -> None:
+def test_a_master_without_a_created_cluster_is_reported(created: Path) -> None:
     shutil.rmtree(created / "h1/data")
     (created / "h1/data").mkdir()
     assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "no member", "deploy.yml")
 
 
-def test_a_data_folder_that_is_not_there(created: Path) -> None:
+def test_a_missing_data_folder_is_reported(created: Path) -> None:
     shutil.rmtree(created / "h1/data")
     assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "h1/data is missing", "mount")
 
 
-def test_a_second_master_on_the_same_host(service: LocalCluster) -> None:
+def test_a_second_master_on_the_same_host_is_refused(service: LocalCluster) -> None:
     second = run("tinysns.master", str(service.folder / "h1/master.toml"))
     assert_one_sentence(second, "another master runs", str(service.master_pid("h1")))
 
 
-def test_a_port_that_is_in_use(service: LocalCluster) -> None:
+def test_a_port_in_use_is_reported(service: LocalCluster) -> None:
     assert_one_sentence(run("tinysns.router", str(service.folder / "router.toml")), service.router, "uses that port")
 
 
-def test_data_of_another_member(created: Path) -> None:
+def test_data_of_another_member_is_refused(created: Path) -> None:
     (created / "h1/data").rename(created / "h1/kept")
     (created / "h2/data").rename(created / "h1/data")
     assert_one_sentence(run("tinysns.master", str(created / "h1/master.toml")), "node 2", "node 1")
 
 
-def test_a_founded_member_is_not_founded_again_by_an_invitation(created: Path) -> None:
+def test_an_invitation_does_not_create_an_existing_member_again(created: Path) -> None:
     done = run("tinysns.master", "found", "--invite", "another", str(created / "h1/master.toml"))
     assert_one_sentence(done, "founded already", "local")
 
 
-async def test_bad_messages_are_refused_in_words_and_the_next_call_works(service: LocalCluster) -> None:
+async def test_bad_messages_are_refused_with_a_reason_and_the_next_call_works(service: LocalCluster) -> None:
     leader = service.masters[await service.leader()]
     async with grpc.aio.insecure_channel(leader) as channel:
         course = sns_pb2_grpc.SNSServiceStub(channel)

@@ -111,26 +111,26 @@ async def assert_balanced(service: LocalCluster) -> None:
     assert all(FEWEST <= n <= MOST for n in found.values()), found
 
 
-async def test_one_after_the_other(balanced: LocalCluster) -> None:
+async def test_clients_that_arrive_in_sequence_are_balanced(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         for _ in range(TIMELINES):
             await clients.open_by(balanced.router)
         await assert_balanced(balanced)
 
 
-async def test_all_at_once(balanced: LocalCluster) -> None:
+async def test_clients_that_arrive_at_once_are_balanced(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         await asyncio.gather(*(clients.open_by(balanced.router) for _ in range(TIMELINES)))
         await assert_balanced(balanced)
 
 
-async def test_at_once_by_all_routers(balanced: LocalCluster) -> None:
+async def test_clients_that_arrive_at_once_at_all_routers_are_balanced(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         await asyncio.gather(*(clients.open_by(balanced.routers[i % 4]) for i in range(TIMELINES)))
         await assert_balanced(balanced)
 
 
-async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: LocalCluster) -> None:
+async def test_clients_that_take_the_first_answer_of_all_routers_are_balanced(balanced: LocalCluster) -> None:
     async with raw_clients(balanced) as clients:
         for _ in range(TIMELINES):
             await clients.open_by_any_of_all()
@@ -138,7 +138,9 @@ async def test_one_after_the_other_by_any_answer_of_all_routers(balanced: LocalC
 
 
 @pytest.mark.parametrize("clients", [1, 20])
-async def test_clients_of_ours_at_once(balanced: LocalCluster, monkeypatch: pytest.MonkeyPatch, clients: int) -> None:
+async def test_library_clients_that_arrive_at_once_are_balanced(
+    balanced: LocalCluster, monkeypatch: pytest.MonkeyPatch, clients: int
+) -> None:
     # A busy machine connects to one master long before the others; then a client would begin with what it has.
     monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)
     patient = Limits(deadline_seconds=120.0, connect_seconds=120.0, try_seconds=60.0)
@@ -159,7 +161,7 @@ async def test_clients_of_ours_at_once(balanced: LocalCluster, monkeypatch: pyte
             await asyncio.gather(*reading, return_exceptions=True)
 
 
-async def test_relayed_timelines(balanced: LocalCluster) -> None:
+async def test_relayed_timelines_are_balanced(balanced: LocalCluster) -> None:
     """By one router: what four do that ask for themselves, the others show."""
     async with raw_clients(balanced), AsyncExitStack() as stack:
         for _ in range(RELAYED):

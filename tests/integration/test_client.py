@@ -73,7 +73,7 @@ async def test_a_timeline_goes_on_when_its_master_stops(service: LocalCluster) -
                 assert (await asyncio.wait_for(anext(posts), 60)).text == "after"
 
 
-async def test_a_stopped_router_is_left_for_one_that_tells_of_changes(service: LocalCluster) -> None:
+async def test_a_client_leaves_a_stopped_router_for_one_that_sends_changes(service: LocalCluster) -> None:
     async with service.client() as client:
         with stopped(service.pid("router")):
             leader = await service.leader()
@@ -97,7 +97,7 @@ async def test_new_clients_do_not_wait_for_a_router_that_is_down(
         assert client.route.routers == service.client_routers
 
 
-async def test_after_the_cluster_was_founded_again_clients_need_no_restart(service: LocalCluster) -> None:
+async def test_clients_need_no_restart_after_the_cluster_was_created_again(service: LocalCluster) -> None:
     async with service.client() as client:
         session = client.session()
         await session.login("ann")

@@ -65,7 +65,9 @@ FAMILIES = (
 
 @pytest.mark.parametrize("where", ["router", "backup router"])
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
-async def test_from_the_routing_call_to_a_timeline(service: LocalCluster, family: Family, where: str) -> None:
+async def test_each_family_gets_from_its_routing_call_to_a_timeline(
+    service: LocalCluster, family: Family, where: str
+) -> None:
     asked = service.router if where == "router" else next(iter(service.backup_routers.values()))
     address = await routed(family, asked)
     assert address in service.routers, "a router that proxies"
@@ -85,7 +87,7 @@ async def test_from_the_routing_call_to_a_timeline(service: LocalCluster, family
         assert await reader.unfollow(ann) == words["unfollow not followed"]
 
 
-async def test_timelines_of_all_families_survive_the_death_of_the_available_master(service: LocalCluster) -> None:
+async def test_timelines_of_all_families_survive_the_death_of_the_leader(service: LocalCluster) -> None:
     async with AsyncExitStack() as stack:
         open_timelines = []
         for number, family in enumerate(FAMILIES):
@@ -123,7 +125,7 @@ async def test_users_of_all_families_see_each_other(service: LocalCluster) -> No
             assert await reading.read(1) == [(author.name, "to all")]
 
 
-async def test_who_is_in_a_timeline_over_one_router_cannot_log_in_over_another(service: LocalCluster) -> None:
+async def test_a_user_with_a_timeline_on_one_router_cannot_log_in_on_another(service: LocalCluster) -> None:
     others = (*service.backup_routers.values(), service.masters[await service.leader()])
     async with users(SNS, service.router, "once") as (first,), AsyncExitStack() as stack:
         async with first.timeline():

@@ -103,7 +103,9 @@ async def test_a_first_line_that_was_cut_is_not_mistaken_for_a_greeting(address:
 
 
 @pytest.mark.parametrize(("interface", "dialect"), [(SNS, "spring2019"), (MESSENGER, "hw2"), (EDITION2026, "2026")])
-async def test_half_a_letter_is_replaced_in_every_field(address: str, interface: Interface, dialect: str) -> None:
+async def test_a_truncated_character_is_replaced_in_every_field(
+    address: str, interface: Interface, dialect: str
+) -> None:
     cut = f"café caf{HALF_LETTER}"
     async with friends(address, interface) as (ann, bob), bob.timeline() as reading:
         writing = ann.stream()

@@ -37,7 +37,9 @@ async def addresses(service: LocalCluster) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(("interface", "where"), DOORS, ids=str)
-async def test_the_reply_table(service: LocalCluster, interface: Interface, where: str, tag: str) -> None:
+async def test_every_port_gives_the_replies_of_the_table(
+    service: LocalCluster, interface: Interface, where: str, tag: str
+) -> None:
     dialect = dict(INTERFACES)[interface]
     await course_scenarios.reply_table(interface, dialect, (await addresses(service))[where], tag)
 
@@ -53,7 +55,9 @@ async def test_the_reply_table(service: LocalCluster, interface: Interface, wher
     ],
     ids=lambda scenario: scenario.__name__,
 )
-async def test_scenario(service: LocalCluster, scenario: Callable, interface: Interface, where: str, tag: str) -> None:
+async def test_each_scenario_passes_on_every_port(
+    service: LocalCluster, scenario: Callable, interface: Interface, where: str, tag: str
+) -> None:
     await scenario(interface, (await addresses(service))[where], tag)
 
 
@@ -77,7 +81,7 @@ async def test_follower_info_is_the_same_everywhere(service: LocalCluster, tag: 
     await course_scenarios.follower_info(tuple((await addresses(service)).values()), tag)
 
 
-async def test_the_texts_of_fall2022(make_service: Callable[..., LocalCluster]) -> None:
+async def test_the_dialect_fall2022_gives_its_replies(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(3, settings={kind: {"dialect": "fall2022"} for kind in ("master", "router")})
     service.start()
     await service.ready()
@@ -88,7 +92,7 @@ async def test_the_texts_of_fall2022(make_service: Callable[..., LocalCluster]) 
 
 
 @pytest.mark.parametrize("how", ["in order", "killed"])
-async def test_everything_restarted_in_between(service: LocalCluster, how: str, tag: str) -> None:
+async def test_users_and_posts_survive_a_restart_of_all_processes(service: LocalCluster, how: str, tag: str) -> None:
     for where, address in (await addresses(service)).items():
         for interface, dialect in INTERFACES:
             await course_scenarios.before_a_restart(interface, address, f"{tag}{dialect}.{where}.")

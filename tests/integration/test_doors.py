@@ -104,7 +104,7 @@ def listening(pid: int) -> set[str]:
     return {f"127.0.0.1:{port}" for port in ports}
 
 
-async def test_no_port_is_left_out_here(service: LocalCluster) -> None:
+async def test_the_tests_cover_every_listening_port(service: LocalCluster) -> None:
     pids = [service.pid("router"), *map(service.pid, service.names), *map(service.master_pid, service.names)]
     for_anybody = {*service.routers, *service.masters.values(), *service.slaves.values()}
     over_tls = {*service.client_routers, *service.client_masters.values()}
@@ -117,7 +117,7 @@ async def test_no_port_is_left_out_here(service: LocalCluster) -> None:
     assert set[str]().union(*map(listening, pids)) == for_anybody | over_tls | inner | frames | figures
 
 
-async def test_who_shows_no_certificate_gets_what_is_for_anybody(service: LocalCluster) -> None:
+async def test_a_caller_without_a_certificate_gets_only_public_methods(service: LocalCluster) -> None:
     served = set[str]()
     for address in (service.router, service.backup_routers["h2"], service.masters["h1"], service.slaves["h1"]):
         found = await answers(open_channel(address))
@@ -126,7 +126,7 @@ async def test_who_shows_no_certificate_gets_what_is_for_anybody(service: LocalC
     assert served >= CALLERS.keys(), "there is nothing in the table that nobody serves"
 
 
-async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(service: LocalCluster) -> None:
+async def test_a_certificate_gives_no_more_rights_on_client_ports(service: LocalCluster) -> None:
     for callee, address in (("router", service.client_routers[1]), ("master", service.client_masters["h1"])):
         for channel in (
             opener_for_clients(service.ca, callee)(address),
@@ -137,7 +137,7 @@ async def test_on_ports_for_clients_over_tls_a_certificate_opens_nothing_more(se
             assert "/tinysns.v1.Sns/Write" in found or callee == "router"
 
 
-async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(service: LocalCluster) -> None:
+async def test_a_tls_client_is_routed_only_to_tls_ports(service: LocalCluster) -> None:
     async with service.client() as client:
         told = client.route
         assert {*told.order, told.leader} == set(service.client_masters.values())
@@ -151,7 +151,7 @@ async def test_who_comes_over_tls_is_sent_to_ports_for_tls_only(service: LocalCl
 
 
 @pytest.mark.parametrize("role", ROLES)
-async def test_who_shows_a_certificate_gets_what_is_for_its_role(service: LocalCluster, role: str) -> None:
+async def test_a_certificate_gives_the_methods_of_its_role(service: LocalCluster, role: str) -> None:
     inner = {
         "master": [service.hosts["h1"].inner_master],
         "router": [host.inner_router for host in service.hosts.values()],
@@ -162,7 +162,7 @@ async def test_who_shows_a_certificate_gets_what_is_for_its_role(service: LocalC
             assert found == right(found, role)
 
 
-async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner_ports(service: LocalCluster) -> None:
+async def test_inner_ports_refuse_callers_without_a_certificate_of_this_cluster(service: LocalCluster) -> None:
     certificates.make(service.folder / "other", "h1.master")
     (service.folder / "other/ca.pem").write_bytes((service.folder / "pki/ca.pem").read_bytes())  # it believes us
     for callee, address in (("master", service.hosts["h1"].inner_master), ("router", service.hosts["h1"].inner_router)):
@@ -173,7 +173,7 @@ async def test_who_has_no_certificate_of_this_cluster_is_not_even_heard_on_inner
                 assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
-async def test_a_host_speaks_of_itself_only(service: LocalCluster) -> None:
+async def test_a_host_cannot_report_for_another_host(service: LocalCluster) -> None:
     state = router_pb2.MasterState(name="h1", incarnation=1 << 40, serving=False)
     async with certified(service, "h2.master", "router")(service.hosts["h1"].inner_router) as channel:
         call = router_pb2_grpc.RouterStub(channel).DualPing()
@@ -257,7 +257,7 @@ async def test_a_registered_user_reads_from_a_master_that_ignores_tokens_in_requ
         assert (await anext(reader.timeline())).text == "hello"
 
 
-async def test_clients_of_the_course_are_refused_a_registered_name_in_their_words(service: LocalCluster) -> None:
+async def test_course_clients_are_refused_a_registered_name_in_their_dialect(service: LocalCluster) -> None:
     async with service.client() as client:
         await client.session().register("kim", "token")
         await client.session().login("leo")
@@ -273,7 +273,7 @@ async def test_clients_of_the_course_are_refused_a_registered_name_in_their_word
             assert "'kim' is registered" in await timeline.details()
 
 
-async def test_a_token_without_tls_is_refused_and_said_to_be_known(service: LocalCluster) -> None:
+async def test_a_token_without_tls_is_refused_with_a_warning(service: LocalCluster) -> None:
     async with open_channel(service.masters["h1"]) as channel:
         call = sns_pb2_grpc.SnsStub(channel).List(
             sns_pb2.ListRequest(user="kim"), metadata=(("authorization", "Bearer token"),), timeout=60
@@ -282,7 +282,7 @@ async def test_a_token_without_tls_is_refused_and_said_to_be_known(service: Loca
         assert "others may have read it" in await call.details()
 
 
-async def test_a_proof_that_a_client_brings_along_is_none(service: LocalCluster) -> None:
+async def test_a_proof_sent_by_a_client_is_ignored(service: LocalCluster) -> None:
     async with service.client() as client, open_channel(service.masters["h2"]) as channel:
         await client.session().register("nat", "token")
         call = sns_pb2_grpc.SnsStub(channel).Write(timeout=60)
@@ -291,7 +291,7 @@ async def test_a_proof_that_a_client_brings_along_is_none(service: LocalCluster)
         assert [answer.outcome for answer in (await call.read()).answers] == [sns_pb2.DENIED]
 
 
-async def test_the_command_keeps_tokens_where_only_their_owner_reads(
+async def test_sns_stores_tokens_readable_only_by_their_owner(
     service: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv("SNS_ROUTERS", ",".join(service.client_routers))
@@ -348,7 +348,7 @@ async def methods_to_try(door: Callable[[], grpc.aio.Channel]) -> list[str]:
     return [*served, next(method for method in METHODS if method not in served)]
 
 
-def test_no_bytes_do_any_harm(service: LocalCluster) -> None:
+def test_random_messages_cause_no_crash_and_no_memory_growth(service: LocalCluster) -> None:
     """Of strangers, and of a master that has gone mad."""
     with asyncio.Runner() as runner:
         processes = ("router", *service.names)

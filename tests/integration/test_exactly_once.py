@@ -44,7 +44,7 @@ CLUSTER = crashable_cluster()
 
 
 @pytest.mark.parametrize(("through", "point", "kind"), CASES)
-async def test_the_leader_dies_in_the_middle_of_a_full_pipeline(
+async def test_writes_take_effect_once_when_the_leader_dies_with_a_full_pipeline(
     service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
     leader = await service.leader()

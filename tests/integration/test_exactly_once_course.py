@@ -51,7 +51,7 @@ async def user_at(address: str, name: str) -> AsyncIterator[User]:
         ("backup", "proposed", Unfollow),
     ],
 )
-async def test_unary_calls_are_answered_as_if_nobody_had_died(
+async def test_unary_calls_get_their_replies_although_the_leader_dies(
     service: LocalCluster, tag: str, through: str, point: str, kind: type[Write]
 ) -> None:
     """Eight users at once, each with one call after the other; the leader dies with a call of one of them."""

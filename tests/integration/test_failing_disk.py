@@ -13,7 +13,7 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, slave_pb2, slave_pb2_grpc
 
 
-async def test_the_leader_ends_the_others_go_on_and_it_comes_back_with_everything(
+async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(
     tmp_path: Path, make_service: Callable[..., LocalCluster]
 ) -> None:
     service = make_service(3, run_slave=FORGIVING)  # until the disk is healed it is started again and again

@@ -52,7 +52,7 @@ async def test_a_reader_that_is_down_blocks_no_deletion_and_applies_it_later(ser
         assert [post.text for post in await client.history("di", only=[service.client_masters["h5"]])] == ["a post"]
 
 
-async def test_five_voters_lose_two_for_good_shrink_to_one_and_grow_again(service: LocalCluster) -> None:
+async def test_five_voters_survive_losing_two_then_shrink_to_one_and_grow_again(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         await change(service, members.admit, 4)
         assert await change(service, members.admit, 5) == ((1, 2, 3, 4, 5), ())

@@ -91,7 +91,7 @@ def test_all_metrics_are_documented_and_named_by_the_conventions(told: dict[str,
         subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=text, text=True, check=True)
 
 
-def test_alerts_fire_when_they_should_and_say_what_to_do() -> None:
+def test_alerts_fire_when_they_should_and_name_a_remedy() -> None:
     subprocess.run([PROGRAMS / "promtool", "test", "rules", MONITORING / "alerts.test.yml"], check=True)
     (group,) = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"]
     assert group["interval"] == "5s", "by default Prometheus would look once a minute"
@@ -106,7 +106,7 @@ def logs(service: LocalCluster, *arguments: str) -> "subprocess.CompletedProcess
     return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
 
-def test_one_host_tells_what_all_of_them_said_and_who_is_missing(service: LocalCluster) -> None:
+def test_one_host_shows_the_logs_of_all_and_names_missing_hosts(service: LocalCluster) -> None:
     lines = [json.loads(line) for line in logs(service).stdout.splitlines()]
     assert {(line["host"], line["kind"]) for line in lines} == {(h, k) for h in service.names for k in recent_log.KINDS}
     assert [line["at"] for line in lines] == sorted(line["at"] for line in lines)

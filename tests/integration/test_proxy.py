@@ -65,7 +65,7 @@ async def all_of(stream: Stream, author: User, lines: list[str]) -> None:
 
 @pytest.mark.parametrize("where", ["router", "backup"])
 @pytest.mark.parametrize("what", ["available", "standby", "slave of available", "router"])
-async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
+async def test_users_see_each_line_once_and_in_order_through_any_kill(
     service: LocalCluster, tag: str, where: str, what: str
 ) -> None:
     spared = "" if where == "router" else "h2"
@@ -86,9 +86,7 @@ async def test_users_see_each_line_once_and_in_order_whatever_is_killed(
             await all_of(reading, author, [f"{tag}last"])
 
 
-async def test_a_burst_of_a_client_that_never_looks_is_stored_once_and_in_order_through_two_kills(
-    service: LocalCluster, tag: str
-) -> None:
+async def test_a_burst_of_posts_is_stored_once_and_in_order_through_two_kills(service: LocalCluster, tag: str) -> None:
     lines = [f"{tag}{n}" for n in range(BURST)]
     async with author_and_reader(service.router, service.backup_routers["h2"], tag) as (author, reader):
         async with author.timeline() as typing, reader.timeline() as reading:
@@ -161,9 +159,7 @@ class Writers:
                 await asyncio.sleep(0.003)
 
 
-async def test_unary_calls_go_on_through_kills_of_the_available_master_and_take_effect_once(
-    service: LocalCluster, tag: str
-) -> None:
+async def test_unary_calls_take_effect_once_through_kills_of_the_leader(service: LocalCluster, tag: str) -> None:
     async with Writers(service, tag) as writers:
         await writers.goes_on()
         for _ in range(3):
@@ -173,7 +169,7 @@ async def test_unary_calls_go_on_through_kills_of_the_available_master_and_take_
     await digests_agree(service)
 
 
-async def test_unary_calls_and_timelines_go_on_when_the_available_master_hangs(service: LocalCluster, tag: str) -> None:
+async def test_unary_calls_and_timelines_continue_when_the_leader_hangs(service: LocalCluster, tag: str) -> None:
     async with (
         Writers(service, tag) as writers,
         author_and_reader(service.router, service.router, tag) as (author, reader),

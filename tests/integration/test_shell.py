@@ -58,7 +58,7 @@ async def sees(terminal: Terminal, text: str) -> str:
     return await asyncio.to_thread(terminal.sees, text)
 
 
-async def test_failover_shows_as_nothing_in_the_timeline(friends: Friends, bob: Terminal) -> None:
+async def test_a_failover_is_invisible_in_the_timeline(friends: Friends, bob: Terminal) -> None:
     bob.type("list\rtimeline\r")
     assert f"{friends.ann}, {friends.bob}, \n" in await sees(bob, f"Followers: {friends.ann}, {friends.bob}, \n")
     await sees(bob, "Now you are in the timeline\n")
@@ -81,7 +81,7 @@ async def test_failover_shows_as_nothing_in_the_timeline(friends: Friends, bob: 
         assert "(no answer for" not in shown
 
 
-async def test_outage_is_one_quiet_line(friends: Friends, bob: Terminal) -> None:
+async def test_an_outage_prints_one_line(friends: Friends, bob: Terminal) -> None:
     bob.type("timeline\r")
     await sees(bob, "Now you are in the timeline\n")
     masters = [friends.service.master_pid(name) for name in friends.service.names]

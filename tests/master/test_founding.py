@@ -34,7 +34,7 @@ def interrupt(*_: object, **__: object) -> None:
     raise Interrupted
 
 
-def test_a_host_is_empty_then_invited_then_founded(tmp_path: Path) -> None:
+def test_a_host_is_empty_then_invited_then_a_member(tmp_path: Path) -> None:
     host = settings(tmp_path)
     assert founding.status(host) == ("empty", "")
     founding.invite(host, "c1")
@@ -131,7 +131,7 @@ def test_an_older_copy_of_the_data_does_not_start_again(tmp_path: Path) -> None:
         founding.membership(host)
 
 
-def test_damage_that_a_write_has_found_in_the_state_is_explained_by_each_start_behind_it(tmp_path: Path) -> None:
+def test_every_start_reports_damage_that_a_write_found_in_the_state(tmp_path: Path) -> None:
     host = settings(tmp_path)
     founding.join(host, "c1")
     (database,) = (host.data / "state").glob("*/sns.db")

@@ -28,7 +28,7 @@ class Leader:
 
 
 @pytest.mark.parametrize("objection", ["NOT_LEADER", "MISSING"])
-async def test_a_change_that_was_proposed_may_come_later(objection: str) -> None:
+async def test_a_proposed_change_may_still_take_effect_after_an_error(objection: str) -> None:
     leader = Leader("BUSY", "", objection)
     changing = Members(leader, leader)  # type: ignore[arg-type]
     with pytest.raises(TimeoutError):

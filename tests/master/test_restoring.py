@@ -83,7 +83,7 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
     assert posts(host) == ["hello"]
 
 
-def test_only_what_is_named_or_empty_is_replaced_and_then_it_is_kept(tmp_path: Path, backup: Path) -> None:
+def test_a_restore_replaces_only_named_or_empty_hosts_and_keeps_old_data(tmp_path: Path, backup: Path) -> None:
     host = host_with_posts(tmp_path / "other")
     for named in ("", "another"):
         with pytest.raises(CannotStart, match=f"holds the data of cluster {OLD}; confirm with restore_replaces"):

@@ -204,7 +204,7 @@ def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_pat
         ("c1", Standing(free_bytes=64 << 20), "no room for a snapshot"),  # as many are to be kept
     ],
 )
-async def test_a_copy_is_refused(
+async def test_a_snapshot_request_that_cannot_be_served_is_refused_with_the_reason(
     tmp_path: Path, state: StateMachine, cluster_id: str, replica: Standing, sentence: str
 ) -> None:
     request = pb.FetchStateRequest(cluster_id=cluster_id, at_least_index=7)

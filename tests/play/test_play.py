@@ -15,7 +15,7 @@ from tinysns.runtime import discovery
 from tinysns.runtime.process import CannotStart
 
 
-def test_nothing_is_left_if_it_is_killed() -> None:
+def test_a_killed_playground_leaves_nothing_running() -> None:
     with Playground("--hosts", "1") as running:
         assert "1 host is running" in running.output
         assert running.left()
@@ -23,7 +23,7 @@ def test_nothing_is_left_if_it_is_killed() -> None:
         running.wait_until_nothing_is_left()
 
 
-def test_the_usual_ports_are_taken_only_if_no_server_and_no_other_playground_has_them() -> None:
+def test_the_usual_ports_are_taken_only_if_they_are_free() -> None:
     router, master = free_ports(2)
     with socket.create_server(("127.0.0.1", master)), playground._claim((router, master)) as beside_a_server:
         assert beside_a_server is None

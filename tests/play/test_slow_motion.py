@@ -35,7 +35,7 @@ def rows(found: Failover | None) -> list[str]:
     ]
 
 
-def test_a_kill_is_told_in_order_with_one_step_for_all_who_lose_the_leader() -> None:
+def test_a_kill_is_replayed_in_order_with_one_step_for_all_losses_of_the_leader() -> None:
     assert replay(LOGS, KILL, WRITES) == [
         "0 L.. led h1",
         "0 x.. killed h1",
@@ -59,12 +59,12 @@ def test_a_master_that_asks_for_votes_at_once_has_lost_the_leader_first() -> Non
     assert replay({**LOGS, "h2": [BEFORE, won]}, KILL, WRITES)[2:4] == ["1 x?? lost h2 h3", "1 x!? asked h2"]
 
 
-def test_there_is_none_without_an_answer_or_after_a_harmless_fault() -> None:
+def test_there_is_no_replay_without_an_answer_or_after_a_harmless_fault() -> None:
     assert replay(LOGS, KILL, WRITES[:1]) == []
     assert replay(LOGS, [Moment(99.8, What.KILLED, "h3")], WRITES) == []
 
 
-def test_it_ends_at_the_next_fault() -> None:
+def test_a_replay_ends_at_the_next_fault() -> None:
     assert replay(LOGS, [*KILL, Moment(100.5, What.PAUSED, "h3")], WRITES)[-1] == "100 ^L. started h1"
 
 
@@ -91,7 +91,7 @@ def test_a_paused_leader_may_acknowledge_one_more_write() -> None:
     assert replay(LOGS, [Moment(99.89, What.PAUSED, "h1")], WRITES)[1] == "0 x.. paused h1"
 
 
-def test_the_logs_alone_begin_with_the_first_loss_and_show_no_role_for_a_host_without_one() -> None:
+def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:
     found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
     assert (found[:2], found[-1]) == (["0 L..- led h1", "0 -..- failed h1"], "14 -L.- followed h3")
     assert logged_failover({"h1": [BEFORE], "h2": []}) is None

@@ -56,14 +56,14 @@ async def test_hosts_of_the_cluster_and_this_one_are_answered(peer: str) -> None
 
 
 @pytest.mark.parametrize("peer", ["ipv4:10.67.0.1:40312", "ipv6:%5Bfd00::3%5D:40312"])
-async def test_a_stranger_is_told_to_ask_from_one_of_them(peer: str) -> None:
+async def test_a_stranger_is_refused_with_the_remedy(peer: str) -> None:
     assert await answered("/tinysns.v1.Master/GetStatus", peer) == "answered"
     with pytest.raises(Ended, match="hosts of the cluster only") as ended:
         await answered("/tinysns.v1.Master/FetchState", peer)
     assert ended.value.args[0] is grpc.StatusCode.PERMISSION_DENIED
 
 
-def test_what_moves_the_cluster_or_takes_all_of_its_data_is_not_for_anybody() -> None:
+def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> None:
     """Whatever else the table comes to say: tests/integration/test_doors.py holds the processes to it."""
     router, master = "/tinysns.v1.Router", "/tinysns.v1.Master"
     assert {method: caller for method, caller in CALLERS.items() if caller != ANYBODY} == {
@@ -77,19 +77,19 @@ def test_what_moves_the_cluster_or_takes_all_of_its_data_is_not_for_anybody() ->
     }
 
 
-async def test_what_the_table_does_not_know_is_for_nobody() -> None:
+async def test_a_method_that_the_table_lacks_is_refused() -> None:
     with pytest.raises(Ended, match="is not available"):
         await answered("/tinysns.v1.Master/Forgotten", "ipv4:127.0.0.1:40312")
 
 
-async def test_what_a_stream_was_opened_with_is_short() -> None:
+async def test_the_request_of_a_stream_has_a_size_limit() -> None:
     for method in ("/tinysns.v1.Sns/Timeline", "/grpc.health.v1.Health/Watch"):
         assert await answered(method, "ipv4:192.0.2.1:40312", bytes(MAX_REQUEST_BYTES)) == "answered"
         with pytest.raises(Ended, match="longer than 1024 bytes"):
             await answered(method, "ipv4:192.0.2.1:40312", bytes(MAX_REQUEST_BYTES + 1))
 
 
-async def test_what_answers_a_stream_is_no_generator() -> None:
+async def test_a_stream_handler_must_not_be_a_generator() -> None:
     """One that waits for its next answer when its call is dropped cannot be closed: "already running"."""
 
     async def serve(_request: object, _context: Call) -> AsyncIterator[str]:

@@ -101,7 +101,7 @@ class Watcher:
         self.read.append(response.status)
 
 
-async def test_a_stopped_client_that_watches_health_keeps_changes_from_nobody() -> None:
+async def test_a_stopped_health_watcher_does_not_block_the_others() -> None:
     serves, pauses = health_pb2.HealthCheckResponse.SERVING, health_pb2.HealthCheckResponse.NOT_SERVING
     request, server, stopped, other = health_pb2.HealthCheckRequest(), Server(), Watcher(), Watcher()
     stopped.runs.clear()
@@ -153,7 +153,7 @@ async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch:
         assert [await call for call in calls if call is not refused] == [b"done"] * 3
 
 
-async def test_a_message_that_is_longer_than_any_of_ours_ends_its_call() -> None:
+async def test_an_oversized_message_ends_its_call() -> None:
     async def size(message: bytes, _: grpc.aio.ServicerContext) -> bytes:
         return str(len(message)).encode()
 
@@ -190,7 +190,7 @@ async def test_connections_beyond_the_limit_of_a_port_end_at_once(monkeypatch: p
     await server.stop(0)
 
 
-async def test_what_a_server_does_not_read_stays_with_its_client() -> None:
+async def test_a_server_does_not_buffer_messages_that_it_has_not_read() -> None:
     """Also when the stream was fast before: gRPC would have made room for many MiB by then."""
     read, stops = 0, asyncio.Event()
 

@@ -13,7 +13,7 @@ from tinysns.rpc.tls import MASTER, opener_for_clients, server_credentials
 from tinysns.runtime.settings import Tls
 
 
-async def test_a_client_outlives_the_authority_that_it_began_with(tmp_path: Path) -> None:
+async def test_a_client_keeps_working_after_the_ca_is_replaced(tmp_path: Path) -> None:
     ca, open_to_master = tmp_path / "ca.pem", None
     for folder in (tmp_path / "old", tmp_path / "new"):
         certificates.make(folder, "h1.master")
@@ -29,7 +29,7 @@ async def test_a_client_outlives_the_authority_that_it_began_with(tmp_path: Path
         await server.stop(None)
 
 
-async def test_a_process_without_an_inner_port_listens_on_the_others_only(tmp_path: Path) -> None:
+async def test_a_process_without_an_inner_port_listens_only_on_its_client_port(tmp_path: Path) -> None:
     certificates.make(tmp_path, "h1.master")
     own, (port,) = tmp_path / "h1.master.pem", free_ports(1)
     server = Server(tls=Tls(ca=tmp_path / "ca.pem", certificate=own, key=own, listen=""))

@@ -19,7 +19,7 @@ from tinysns.runtime.access import no_access
         (errno.EIO, "Input/output error", "check that disk"),
     ],
 )
-def test_it_names_path_reason_and_remedy(tmp_path: Path, number: int, reason: str, remedy: str) -> None:
+def test_the_message_names_path_reason_and_remedy(tmp_path: Path, number: int, reason: str, remedy: str) -> None:
     file = tmp_path / "cluster.json"
     assert no_access(OSError(number, "", str(file))).startswith(f"cannot access {file}: {reason}; {remedy}")
 
@@ -33,5 +33,5 @@ def test_the_commands_are_for_the_folder_of_the_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "error", [OSError("no file"), OSError(errno.EIO, "a socket"), FileNotFoundError(2, "", "gone")]
 )
-def test_other_errors_are_none_of_its_business(error: OSError) -> None:
+def test_other_errors_give_no_message(error: OSError) -> None:
     assert no_access(error) == ""

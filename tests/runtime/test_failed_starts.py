@@ -39,7 +39,9 @@ def test_without_a_service_manager_there_is_no_wait(
     assert (waits, capsys.readouterr().err) == ([], "router: the port is taken\n")
 
 
-def test_a_count_that_was_cut_off_is_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
+def test_an_empty_count_file_gives_the_shortest_wait(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]
+) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     (tmp_path / failed_starts.COUNT_NAME).touch()
     failed_starts.cannot_start("router", "the port is taken")

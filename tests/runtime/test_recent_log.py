@@ -36,12 +36,12 @@ def test_lines_come_back_in_the_order_of_their_times(folder: Path) -> None:
     assert (leader.event, leader.leader, leader.term, leader.pid) == (ELECTED, "h2", 3, os.getpid())
 
 
-def test_every_user_of_the_host_can_read_it(folder: Path) -> None:
+def test_every_user_of_the_host_can_read_the_log(folder: Path) -> None:
     log.info("hello")
     assert (folder / "master.diary").stat().st_mode & 0o777 == 0o644
 
 
-def test_it_stays_small_and_keeps_the_newest(folder: Path) -> None:
+def test_the_log_stays_small_and_keeps_the_newest_lines(folder: Path) -> None:
     for number in range(1000):
         log.info("%d %s", number, "x" * 400)
     found = recent_log.read(folder)

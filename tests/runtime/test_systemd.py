@@ -16,7 +16,7 @@ def test_systemd_receives_notifications(tmp_path: Path, monkeypatch: pytest.Monk
         assert manager.recv(100) == b"READY=1"
 
 
-def test_a_manager_that_has_gone_is_no_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_systemd_socket_is_no_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))
     systemd.notify("READY=1")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:

@@ -49,14 +49,14 @@ async def ask(address: str) -> pb.Masters:
                     return await router_pb2_grpc.RouterStub(channel).GetMasters(pb.MastersRequest(), timeout=1)
 
 
-async def test_it_answers_as_a_router_does() -> None:
+async def test_a_backup_router_answers_like_a_router() -> None:
     at = free_address()
     async with running(at):
         masters = await ask(at)
         assert (masters.router_name, list(masters.routers)) == ("h2", ["127.0.0.1:1", at])
 
 
-async def test_it_takes_its_port_once_that_is_free_and_has_complained_once(
+async def test_a_backup_router_reports_a_taken_port_once_and_binds_it_when_free(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     at, attempts, start = free_address(), list[str](), RoutingServer.start
@@ -76,7 +76,7 @@ async def test_it_takes_its_port_once_that_is_free_and_has_complained_once(
     assert complaints[0].startswith(f"there is no backup router on this host: cannot listen on {at}")
 
 
-async def test_a_bug_in_it_closes_it_and_opens_it_again(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_backup_router_restarts_after_a_crash(monkeypatch: pytest.MonkeyPatch) -> None:
     at, crashes, watch_silence = free_address(), list[str](), Routing.watch_silence
 
     async def watch_silence_once_badly(self: Routing) -> None:
@@ -92,7 +92,7 @@ async def test_a_bug_in_it_closes_it_and_opens_it_again(monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize("step", ["start", "stop"])
-async def test_a_bug_while_it_opens_or_closes_does_not_affect_the_slave(
+async def test_a_crash_while_it_opens_or_closes_does_not_affect_the_slave(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, step: str
 ) -> None:
     at, crashes, right = free_address(), list[str](), getattr(RoutingServer, step)

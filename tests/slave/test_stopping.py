@@ -9,7 +9,7 @@ from tinysns.domain.events import Ended
 from tinysns.runtime import recent_log
 
 
-async def test_an_orderly_stop_ends_both(host: Host) -> None:
+async def test_an_orderly_stop_ends_slave_and_master(host: Host) -> None:
     slave = host.start_slave()
     master = (await host.serving()).master_pid
     host.kill_slave(signal.SIGTERM)
@@ -18,7 +18,7 @@ async def test_an_orderly_stop_ends_both(host: Host) -> None:
     assert len(host.starts()) == 1
 
 
-async def test_a_master_that_does_not_listen_is_killed_in_the_end(host: Host) -> None:
+async def test_a_master_that_ignores_sigterm_is_killed(host: Host) -> None:
     host.write_config(stop_seconds=0.5)
     host.behave("ignore-term")
     slave = host.start_slave()
@@ -66,12 +66,12 @@ async def test_a_crash_of_the_slave_leaves_the_master_alone_but_an_early_stop_do
     assert not is_alive(master)
 
 
-def test_tidying_up_after_a_slave_that_ended_by_itself_is_no_stop(host: Host) -> None:
+def test_no_stop_is_announced_for_a_slave_that_ended_by_itself(host: Host) -> None:
     assert host.command("announce-stop", MAINPID="").returncode == 0
     assert not (host.folder / "stopping").exists()
 
 
-async def test_stop_master_kills_one_that_does_not_listen(host: Host) -> None:
+async def test_stop_master_kills_a_master_that_ignores_sigterm(host: Host) -> None:
     host.behave("ignore-term")
     master = (await host.start(stop_seconds=0.3)).master_pid
     host.kill_slave()
@@ -79,6 +79,6 @@ async def test_stop_master_kills_one_that_does_not_listen(host: Host) -> None:
     await until(lambda: not is_alive(master))
 
 
-async def test_nothing_runs_and_nothing_is_stopped(host: Host) -> None:
+async def test_stop_master_succeeds_without_a_master(host: Host) -> None:
     assert host.command("stop-master", EXIT_CODE="killed", EXIT_STATUS="TERM").returncode == 0
     assert not host.starts()

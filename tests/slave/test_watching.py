@@ -47,7 +47,7 @@ async def test_a_crash_loop_slows_down(host: Host) -> None:
     await host.serving()
 
 
-async def test_why_a_master_cannot_start_stands_in_the_status_until_one_serves(host: Host) -> None:
+async def test_the_status_shows_why_a_master_cannot_start_until_one_serves(host: Host) -> None:
     host.behave("cannot-start")
     host.start_slave()
     waiting = await host.until("told why", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
@@ -123,14 +123,14 @@ async def test_a_slave_that_was_stopped_itself_does_not_blame_its_master(host: H
     assert status.state == "serving"
 
 
-async def test_a_command_that_cannot_be_executed_leaves_a_slave_that_says_so(host: Host) -> None:
+async def test_the_slave_reports_a_command_that_cannot_be_executed(host: Host) -> None:
     host.write_config(master_command=["/nonexistent/python"])
     host.start_slave()
     status = await host.until("backing off", lambda s: s.state == "backing-off")
     assert "/nonexistent/python" in status.last_exit
 
 
-async def test_the_master_has_a_session_of_its_own_and_the_slaves_journal_but_not_its_systemd(host: Host) -> None:
+async def test_the_master_has_its_own_session_and_no_notify_socket(host: Host) -> None:
     path = host.folder / "notify"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(str(path))

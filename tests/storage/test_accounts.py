@@ -38,12 +38,12 @@ def test_writes_in_a_registered_name_need_its_token(owned: StateMachine, write: 
     assert digest(owned)[1] != before
 
 
-def test_all_other_names_are_anybodys_and_may_follow_it(owned: StateMachine) -> None:
+def test_unregistered_names_need_no_token_and_may_follow_a_registered_one(owned: StateMachine) -> None:
     assert told(owned, Follow("bob", "ann")) is Outcome.DONE
     assert told(owned, Post("bob", ("x",)), NEW) is Outcome.DONE
 
 
-def test_a_new_token_ends_the_old_one_from_its_place_in_the_log_on(owned: StateMachine) -> None:
+def test_a_new_token_replaces_the_old_one_at_its_position_in_the_log(owned: StateMachine) -> None:
     index = owned.applied_index + 1
     changed = Command(70, 1, Register("ann", NEW), index, OLD)
     before, after = (Command(session, 1, _ANN_POSTS, index, OLD) for session in (71, 72))
@@ -57,7 +57,7 @@ def test_a_registered_name_cannot_be_taken_but_its_owner_can_retry(owned: StateM
     assert told(owned, Register("ann", OLD)) is Outcome.DONE  # as it was
 
 
-def test_a_name_that_is_given_back_is_anybodys(owned: StateMachine, reader: Reader) -> None:
+def test_a_revoked_name_needs_no_token(owned: StateMachine, reader: Reader) -> None:
     assert reader.token_of("ann")[1] == OLD
     assert told(owned, Register("ann", b""), OLD) is Outcome.DONE
     assert told(owned, _ANN_POSTS) is Outcome.DONE
@@ -72,7 +72,7 @@ def test_a_session_belongs_to_the_token_of_its_first_write(owned: StateMachine) 
     assert outcomes(owned, [entry(index, own, stranger, again, next_one)]) == expected
 
 
-def test_all_this_outlives_a_restart(owned: StateMachine, tmp_path: Path) -> None:
+def test_accounts_survive_a_restart(owned: StateMachine, tmp_path: Path) -> None:
     assert told(owned, _ANN_POSTS, OLD) is Outcome.DONE
     session, before = owned.applied_index, digest(owned)
     owned.close()

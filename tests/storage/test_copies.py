@@ -34,7 +34,7 @@ def receiver(tmp_path: Path) -> Iterator[StateMachine]:
     receiver.close()
 
 
-def test_an_installed_copy_is_the_same_state_and_stays_it(
+def test_an_installed_snapshot_has_the_same_state_also_after_a_restart(
     source: StateMachine, receiver: StateMachine, tmp_path: Path
 ) -> None:
     assert source.copy_to(tmp_path / "copy") == 5
@@ -69,7 +69,7 @@ def test_readers_follow_to_the_installed_state(source: StateMachine, receiver: S
     reader.close()
 
 
-def test_a_replaced_state_takes_no_room_behind_its_last_reader(
+def test_a_replaced_state_is_deleted_after_its_last_reader(
     source: StateMachine, receiver: StateMachine, tmp_path: Path
 ) -> None:
     reader = Reader(receiver)
@@ -86,9 +86,7 @@ def test_a_replaced_state_takes_no_room_behind_its_last_reader(
     reader.close()
 
 
-def test_a_reader_never_answers_from_a_file_that_was_just_put_out_of_force(
-    source: StateMachine, receiver: StateMachine
-) -> None:
+def test_a_reader_never_answers_from_a_replaced_file(source: StateMachine, receiver: StateMachine) -> None:
     """The file may be half removed by then, and without its write-ahead log it shows an old state."""
 
     class Exchanged:
@@ -219,7 +217,7 @@ def test_a_copy_that_fails_leaves_nothing(source: StateMachine, tmp_path: Path) 
     assert not (tmp_path / "missing").exists()
 
 
-def test_discarded_is_gone(receiver: StateMachine, tmp_path: Path) -> None:
+def test_a_discarded_snapshot_leaves_no_file(receiver: StateMachine, tmp_path: Path) -> None:
     staging = receiver.stage()
     staging.write(b"x")
     staging.discard()

@@ -16,7 +16,7 @@ from tinysns.storage.schema import ForeignState, StateError, UnknownSchema
 from tinysns.storage.state import StateMachine
 
 
-def test_killed_at_any_moment_and_replayed_it_is_the_same_state(tmp_path: Path, machine: StateMachine) -> None:
+def test_a_replay_after_a_kill_at_any_moment_gives_the_same_state(tmp_path: Path, machine: StateMachine) -> None:
     folder = tmp_path / "killed"
     StateMachine.create(folder, CLUSTER).close()
     log = list(long_log())
@@ -84,7 +84,7 @@ def test_the_write_ahead_log_does_not_grow_for_ever(
     reader.close()
 
 
-def test_no_checkpoint_meets_a_log_that_is_all_copied(
+def test_no_checkpoint_runs_on_a_fully_copied_write_ahead_log(
     machine: StateMachine, log: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A commit at that moment could be lost (https://www.sqlite.org/wal.html#walresetbug)."""
@@ -112,7 +112,7 @@ def test_no_checkpoint_meets_a_log_that_is_all_copied(
     assert len(begun) == 2
 
 
-def test_a_founding_that_was_interrupted_is_done_again(tmp_path: Path) -> None:
+def test_an_interrupted_creation_is_repeated(tmp_path: Path) -> None:
     images = []
 
     def keep(step: str) -> None:
@@ -145,7 +145,7 @@ def test_a_state_of_another_cluster_is_refused(machine: StateMachine, tmp_path: 
 @pytest.mark.parametrize(
     ("pragma", "why"), [("user_version = 9", "schema version 9"), ("application_id = 1", "not a state of Tiny SNS")]
 )
-def test_a_schema_that_we_do_not_know_is_refused(machine: StateMachine, tmp_path: Path, pragma: str, why: str) -> None:
+def test_an_unknown_schema_is_refused(machine: StateMachine, tmp_path: Path, pragma: str, why: str) -> None:
     machine.close()
     with sqlite3.connect(machine.database()) as database:
         database.execute(f"PRAGMA {pragma}")
@@ -155,7 +155,7 @@ def test_a_schema_that_we_do_not_know_is_refused(machine: StateMachine, tmp_path
 
 
 @pytest.mark.parametrize("content", ["", "7\n", "../elsewhere\n"])
-def test_a_pointer_to_nothing_is_named_and_nothing_is_removed(
+def test_a_dangling_pointer_is_reported_and_nothing_is_removed(
     machine: StateMachine, tmp_path: Path, content: str
 ) -> None:
     machine.close()
@@ -166,7 +166,7 @@ def test_a_pointer_to_nothing_is_named_and_nothing_is_removed(
 
 
 @pytest.mark.parametrize("table", ["sqlite_schema", "users", "posts"])
-def test_a_damaged_file_is_named_together_with_what_to_do(log: Log, tmp_path: Path, table: str) -> None:
+def test_a_damaged_file_is_reported_with_the_remedy(log: Log, tmp_path: Path, table: str) -> None:
     log.login("ann")
     log.machine.close()
     lose_first_page(log.machine.database(), table)

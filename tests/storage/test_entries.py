@@ -41,7 +41,7 @@ def test_an_unreadable_command_does_not_affect_the_others(unreadable: bytes) -> 
 
 
 @given(st.binary(max_size=200))
-def test_any_bytes_are_an_entry(data: bytes) -> None:
+def test_any_bytes_decode_as_an_entry(data: bytes) -> None:
     decode_entry(data)
 
 

@@ -66,7 +66,7 @@ def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     StateMachine.open(folder, CLUSTER).close()
 
 
-async def test_a_master_whose_state_is_locked_says_so_and_goes_on_afterwards(tmp_path: Path) -> None:
+async def test_a_master_reports_a_locked_state_and_continues_afterwards(tmp_path: Path) -> None:
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))

@@ -46,7 +46,7 @@ def test_a_batch_larger_than_a_statement_is_stored_whole_and_in_order(users: Log
     assert texts(reader.timeline("ann", 0, 5000)) == batch
 
 
-def test_a_timeline_shows_what_was_posted_between_follow_and_unfollow(users: Log, reader: Reader) -> None:
+def test_a_timeline_shows_the_posts_between_follow_and_unfollow(users: Log, reader: Reader) -> None:
     users.post("bob", "before")
     users.follow("ann", "bob")
     users.post("bob", "first")
@@ -118,7 +118,7 @@ def test_one_loud_author_among_quiet_ones_is_read_to_the_end_of_the_page(users: 
     assert texts(reader.newest("ann", 205)) == (quiet + loud)[-205:]
 
 
-def test_a_page_of_long_posts_ends_early_and_says_so(users: Log, reader: Reader) -> None:
+def test_a_page_of_long_posts_ends_early_and_is_marked_so(users: Log, reader: Reader) -> None:
     users.follow("ann", "bob")
     for _ in range(3):
         users.post("bob", *("x" * MAX_TEXT_BYTES,) * 15)
@@ -152,7 +152,7 @@ def test_newest_starts_with_the_follow(users: Log, reader: Reader) -> None:
     assert texts(reader.newest("ann", 2)) == ["2", "3"]
 
 
-def test_a_page_says_how_far_it_goes_also_when_empty(users: Log, reader: Reader, machine: StateMachine) -> None:
+def test_even_an_empty_page_has_a_cursor(users: Log, reader: Reader, machine: StateMachine) -> None:
     assert reader.timeline("ann", 0, 10) == Page(machine.applied_index, ())
     assert reader.timeline("nobody", (1 << 64) - 1, 10) == Page(machine.applied_index, ())
 
@@ -231,7 +231,7 @@ def test_follows_that_ended_cost_the_reader_nothing(users: Log, reader: Reader) 
     assert steps.taken() < 1000, "each page reads the intervals that it shows"
 
 
-def test_a_reader_near_the_end_does_not_read_what_lies_behind_it(users: Log, reader: Reader) -> None:
+def test_a_reader_near_the_end_does_not_read_earlier_posts(users: Log, reader: Reader) -> None:
     users.follow("ann", "bob")
     for _ in range(20):
         end = users.post("bob", *("x" * 40,) * 4000)

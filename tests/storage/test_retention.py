@@ -55,7 +55,7 @@ def posts(batches: list[tuple[str, int]], keep: int) -> tuple[list[str], list[Co
 
 @settings(max_examples=40, deadline=None)
 @given(BATCHES, st.integers(1, 40), st.data())
-def test_the_newest_are_kept_by_all_alike(batches: list[tuple[str, int]], keep: int, data: st.DataObject) -> None:
+def test_all_members_keep_the_same_newest_posts(batches: list[tuple[str, int]], keep: int, data: st.DataObject) -> None:
     texts, commands = posts(batches, keep)
     with empty_state() as one, tempfile.TemporaryDirectory() as folder:
         state = Path(folder) / "state"

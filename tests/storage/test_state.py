@@ -96,7 +96,7 @@ def test_a_gap_is_not_executed_and_says_what_comes_next(machine: StateMachine, r
     assert filled.fresh
 
 
-def test_a_session_that_is_not_known_begins_with_one(machine: StateMachine) -> None:
+def test_an_unknown_session_must_begin_with_number_one(machine: StateMachine) -> None:
     commands = (Command(5, 2, Login("ann")), Command(5, 1, Login("ann")))
     assert outcomes(machine, [entry(1, *commands)]) == [Outcome.SESSION_EXPIRED, Outcome.DONE]
 
@@ -140,7 +140,7 @@ def test_users_are_counted_without_reading_the_file(machine: StateMachine, log: 
     assert machine.users == 2
 
 
-def test_expired_sessions_are_deleted_little_by_little_and_the_digest_does_not_show_when(
+def test_expired_sessions_are_deleted_gradually_without_changing_the_digest(
     machine: StateMachine, tmp_path: Path
 ) -> None:
     many = entry(1, *(Command(session, 1, Login("ann")) for session in range(1, 201)))
@@ -198,9 +198,7 @@ def test_nothing_that_can_be_decoded_stops_a_member(machine: StateMachine, comma
     assert machine.applied_index == 2
 
 
-def test_a_committed_entry_that_is_none_of_ours_stops_nothing(
-    machine: StateMachine, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_an_undecodable_entry_does_not_stop_a_member(machine: StateMachine, caplog: pytest.LogCaptureFixture) -> None:
     login, post = entry(1, Command(5, 1, Login("ann"))), entry(4, Command(5, 2, Post("ann", ("hello",))))
     assert outcomes(machine, [login, (2, b"\xff"), (3, b"\x01"), post]) == [Outcome.DONE, Outcome.DONE]
     assert machine.applied_index == 4
@@ -216,7 +214,7 @@ def test_entries_that_were_applied_are_skipped_without_effects(machine: StateMac
     assert machine.apply([first, second], 2) == []
 
 
-def test_the_applied_index_moves_over_entries_that_are_not_ours(machine: StateMachine, tmp_path: Path) -> None:
+def test_the_applied_index_advances_over_entries_without_commands(machine: StateMachine, tmp_path: Path) -> None:
     assert machine.apply([], 7) == []
     assert machine.applied_index == 7
     machine.apply([(8, b"")], 9)
