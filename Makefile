@@ -65,7 +65,7 @@ sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2
 
 fuzz: export FUZZ ?= 60
 fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as `make test`)
-	$(VENV)/pytest -q --timeout=0 tests/integration/test_doors.py -k harm
+	$(VENV)/pytest -q --timeout=0 tests/integration/test_fuzz.py
 
 setup:  ## install what a deploy needs
 	@scripts/setup run

@@ -1,4 +1,4 @@
-"""Who counts as a process of ours in a cluster without certificates. (With them: tests/integration/test_doors.py.)"""
+"""Who counts as a process of ours in a cluster without certificates. (With them: tests/integration/test_access.py.)"""
 
 from collections.abc import AsyncIterator, Callable
 from types import SimpleNamespace
@@ -64,7 +64,7 @@ async def test_a_stranger_is_refused_with_the_remedy(peer: str) -> None:
 
 
 def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> None:
-    """Whatever else the table comes to say: tests/integration/test_doors.py holds the processes to it."""
+    """Whatever else the table comes to say: tests/integration/test_access.py holds the processes to it."""
     router, master = "/tinysns.v1.Router", "/tinysns.v1.Master"
     assert {method: caller for method, caller in CALLERS.items() if caller != ANYBODY} == {
         f"{router}/AddMaster": MASTER,

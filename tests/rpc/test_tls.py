@@ -1,12 +1,14 @@
-"""Clients believe what their file of authorities says now."""
+"""Clients trust the current content of their CA file, and servers open only the configured ports."""
 
 import asyncio
+import os
 import shutil
 from pathlib import Path
 
 import grpc
 
 from tests import certificates
+from tests.sockets import listening
 from tinysns.local.ports import free_ports
 from tinysns.rpc.server import Server
 from tinysns.rpc.tls import MASTER, opener_for_clients, server_credentials
@@ -33,7 +35,9 @@ async def test_a_process_without_an_inner_port_listens_only_on_its_client_port(t
     certificates.make(tmp_path, "h1.master")
     own, (port,) = tmp_path / "h1.master.pem", free_ports(1)
     server = Server(tls=Tls(ca=tmp_path / "ca.pem", certificate=own, key=own, listen=""))
+    before = listening(os.getpid())
     await server.start([], [], f"127.0.0.1:{port}")
+    assert listening(os.getpid()) - before == {f"127.0.0.1:{port}"}
     async with opener_for_clients(tmp_path / "ca.pem", MASTER)(f"127.0.0.1:{port}") as channel:
         await asyncio.wait_for(channel.channel_ready(), 60)
     await server.stop(0)

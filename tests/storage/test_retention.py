@@ -87,9 +87,9 @@ def test_rows_of_posts_that_are_gone_are_removed_little_by_little() -> None:
         for index, command in enumerate(commands, machine.applied_index + 1):
             machine.apply([entry(index, command)], index)
         assert (len(seen(machine)), rows(machine) > 600) == (350, True)
-        while rows(machine) > 350:  # any write will do
-            index += 1
+        for index in range(machine.applied_index + 1, machine.applied_index + 1000):  # any write will do
             machine.apply([entry(index, Command(index, 1, Login("ann")))], index)
+        assert rows(machine) == 350
 
 
 def test_all_posts_are_kept_without_a_limit() -> None:

@@ -1,0 +1,161 @@
+"""A registered name is served only with its token."""
+
+import asyncio
+from contextlib import aclosing
+from hashlib import sha256
+from pathlib import Path
+
+import grpc
+import pytest
+from click.testing import CliRunner, Result
+
+from tests.integration.checks import digests_agree
+from tinysns.cli.__main__ import main
+from tinysns.client import Client, Definite
+from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.csce438 import sns_pb2 as course_pb2
+from tinysns.wire.csce438 import sns_pb2_grpc as course_pb2_grpc
+from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
+
+CLUSTER = {"hosts": 2}
+
+
+async def test_a_registered_name_is_served_only_with_its_token(service: LocalCluster) -> None:
+    def with_token(token: str) -> Client:
+        return Client(service.client_routers, ca=service.ca, token=token, limits=HOWEVER_SLOW)
+
+    async with service.client() as stranger, with_token("old") as owner:
+        await owner.session().register("ida", "old")
+        await owner.session().login("jon")
+        await owner.session().follow("ida", "jon")
+        for refused in (
+            stranger.session().post("ida", ["not she"]),
+            stranger.session().register("ida", "mine"),
+            stranger.history("ida"),
+            stranger.list("ida"),
+            stranger.timeline_page("ida"),
+            stranger.followers_page("ida"),
+            stranger.following_page("ida"),
+        ):
+            with pytest.raises(Definite, match="'ida' is registered"):
+                await refused
+        async with aclosing(owner.timeline("ida")) as timeline:
+            await stranger.session().post("jon", ["hello"])
+            assert (await anext(timeline)).text == "hello"
+            await owner.session().register("ida", "new")
+            with pytest.raises(Definite, match="'ida' is registered"):  # an open timeline ends, too
+                await anext(timeline)
+        async with with_token("new") as owner_now:
+            assert [post.text for post in await owner_now.history("ida")] == ["hello"]
+            assert [post.text for post in (await owner_now.timeline_page("ida")).posts] == ["hello"]
+            assert (await owner_now.following_page("ida")).users == ("jon",)
+            await owner_now.session().post("ida", ["for everyone"])
+        assert [post.text for post in (await stranger.author_page("ida")).posts] == ["for everyone"]
+    await digests_agree(service)
+
+
+async def test_one_client_serves_many_registered_users_on_one_stream(service: LocalCluster, tag: str) -> None:
+    async with service.client() as client:
+        author, users = client.user(f"{tag}author"), [client.user(f"{tag}{n}") for n in range(20)]
+        await author.login()
+        await asyncio.gather(*(user.register(f"token of {user.name}") for user in users))
+        await asyncio.gather(*(user.follow(author.name) for user in users))
+        timelines = [user.timeline() for user in users]
+        await author.post("hello")
+        assert {(await anext(timeline)).text for timeline in timelines} == {"hello"}
+        calls = [call for link in client._masters.connected() for call in link.calls]
+        assert sum(isinstance(call, SharedTimeline) for call in calls) == len(users)
+        assert (await users[0].following_page()).users == (author.name,)
+        assert await users[0].delete_post(await users[0].post("mine"))
+        for token in ("", f"token of {users[1].name}", "too long for a shared stream " * 50 + "!"):
+            other = client.user(users[0].name, token=token)
+            for refused in (other.post("not mine"), other.history(), other.timeline_page(), anext(other.timeline())):
+                with pytest.raises(Definite, match="is registered"):
+                    await refused
+        await author.post("again")
+        assert {(await anext(timeline)).text for timeline in timelines} == {"again"}
+
+
+async def test_a_registered_user_reads_from_a_master_that_ignores_tokens_in_requests(
+    service: LocalCluster, tag: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Release 0.2.0 does not know that field."""
+    open_shared = SharedTimelines.open
+
+    def without_token(stream: SharedTimelines, request: sns_pb2.TimelineRequest, idle: float | None) -> SharedTimeline:
+        return open_shared(stream, sns_pb2.TimelineRequest(user=request.user), idle)
+
+    monkeypatch.setattr(SharedTimelines, "open", without_token)
+    async with service.client() as client:
+        author, reader = client.user(f"{tag}author"), client.user(f"{tag}reader")
+        await author.login()
+        await reader.register("token")
+        await reader.follow(author.name)
+        await author.post("hello")
+        assert (await anext(reader.timeline())).text == "hello"
+
+
+async def test_course_clients_are_refused_a_registered_name_in_their_dialect(service: LocalCluster) -> None:
+    async with service.client() as client:
+        await client.session().register("kim", "token")
+        await client.session().login("leo")
+    for address in (service.router, service.masters["h2"]):
+        async with open_channel(address) as channel:
+            stub = course_pb2_grpc.SNSServiceStub(channel)
+            assert (await stub.Login(course_pb2.Request(username="kim"), timeout=60)).msg == "Invalid Username"
+            follow = course_pb2.Request(username="kim", arguments=["leo"])
+            assert (await stub.Follow(follow, timeout=60)).msg == "Follow Failed -- Invalid Username"
+            timeline = stub.Timeline(timeout=60)
+            await timeline.write(course_pb2.Message(username="kim", msg="Set Stream"))
+            assert await timeline.code() is grpc.StatusCode.PERMISSION_DENIED
+            assert "'kim' is registered" in await timeline.details()
+
+
+async def test_a_token_without_tls_is_refused_with_a_warning(service: LocalCluster) -> None:
+    async with open_channel(service.masters["h1"]) as channel:
+        call = sns_pb2_grpc.SnsStub(channel).List(
+            sns_pb2.ListRequest(user="kim"), metadata=(("authorization", "Bearer token"),), timeout=60
+        )
+        assert await call.code() is grpc.StatusCode.PERMISSION_DENIED
+        assert "others may have read it" in await call.details()
+
+
+async def test_a_proof_sent_by_a_client_is_ignored(service: LocalCluster) -> None:
+    async with service.client() as client, open_channel(service.masters["h2"]) as channel:
+        await client.session().register("nat", "token")
+        call = sns_pb2_grpc.SnsStub(channel).Write(timeout=60)
+        proof = sha256(b"token").digest()  # which masters know, and whoever reads a backup
+        await call.write(sns_pb2.Command(session=1, number=1, proof=proof, login=sns_pb2.Login(user="nat")))
+        assert [answer.outcome for answer in (await call.read()).answers] == [sns_pb2.DENIED]
+
+
+async def test_sns_stores_tokens_readable_only_by_their_owner(
+    service: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setenv("SNS_ROUTERS", ",".join(service.client_routers))
+    monkeypatch.setenv("SNS_CA", str(service.ca))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+
+    async def sns(*arguments: str) -> Result:
+        return await asyncio.to_thread(CliRunner().invoke, main, arguments)
+
+    file = tmp_path / "tinysns/tokens/mia.token"
+    tokens = []
+    for _ in range(2):  # the second time for a new one
+        said = await sns("register", "mia")
+        assert said.output == f"mia is registered; the token is in {file}\n"
+        assert file.stat().st_mode & 0o777 == 0o600
+        tokens.append(file.read_text())
+    assert tokens[0] != tokens[1]
+    assert (await sns("post", "mia", "hello")).exit_code == 0
+    token = file.rename(tmp_path / "elsewhere").read_text()
+    assert "is registered" in (await sns("post", "mia", "hello")).stderr
+    monkeypatch.setenv("SNS_TOKEN", token)
+    assert (await sns("revoke", "mia")).exit_code == 0
+    monkeypatch.delenv("SNS_TOKEN")
+    assert (await sns("post", "mia", "hello")).exit_code == 0
+    written = [file for file in service.folder.rglob("*") if file.is_file()]  # process logs, the Raft log, the state
+    assert written
+    assert not [file for file in written if any(token.encode() in file.read_bytes() for token in tokens)]
