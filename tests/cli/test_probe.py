@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 from pathlib import Path
+from typing import Any
 
 from tests.client.double import Cluster
 from tests.waiting import until
@@ -35,15 +36,22 @@ async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:
         assert (await client.list("ada")).users == ("ada",)
 
 
-async def test_it_goes_on_behind_an_outage_of_any_length(tmp_path: Path) -> None:
+async def test_an_outage_longer_than_the_deadline_of_a_write_is_one_pause(tmp_path: Path) -> None:
     file = tmp_path / "seen.json"
-    impatient = Limits(deadline_seconds=0.02)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=impatient) as client:
-        cluster.hang_masters()
+
+    def seen(name: str) -> Any:
+        return json.loads(file.read_text())[name] if file.exists() else 0
+
+    short = Limits(deadline_seconds=0.02)
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=short) as client:
         probing = asyncio.create_task(probe(client, file))
-        await until(lambda: probing.done() or (file.exists() and "not answered earlier writes" in file.read_text()))
+        await until(lambda: probing.done() or seen("answers") > 0)
+        cluster.hang_masters()
+        await until(lambda: probing.done() or "not answered earlier writes" in seen("failure"))
+        await until(lambda: probing.done() or seen("longest_pause_ms") > 1000)  # fifty deadlines
+        answers = seen("answers")
         cluster.resume_masters()
-        await until(lambda: probing.done() or json.loads(file.read_text())["answers"] > 0)
+        await until(lambda: probing.done() or seen("answers") > answers)
         assert not probing.done()
         probing.cancel()
         await asyncio.wait((probing,))

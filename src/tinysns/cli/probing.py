@@ -18,19 +18,20 @@ _NO_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")
 
 @dataclass(slots=True)
 class Pauses:
-    """The result. `longest_pause_ms`: between two answers. `paused_at`: Unix time at which that pause began."""
+    """The result. `longest_pause_ms`: the longest time without an answer, after the first. `paused_at`: its start."""
 
     answers: int = 0
     longest_pause_ms: float = 0.0
-    paused_at: float = 0.0
+    paused_at: float = 0.0  # Unix time
     failure: str = ""  # the last error: a write had no answer within `Limits.deadline_seconds`
 
 
 async def probe(client: Client, file: Path) -> None:
     """Probe until cancelled. Replace `file` atomically twice a second."""
     session, seen, written_at = client.session(), Pauses(), 0.0
-    last = time.monotonic()
+    answered_at: float | None = None
     while True:
+        answers = seen.answers
         try:
             await session.room()  # unanswered writes may fill the window
             await session.submit(_NO_EFFECT)
@@ -38,9 +39,10 @@ async def probe(client: Client, file: Path) -> None:
         except SnsError as e:
             seen.failure = str(e)
         now = time.monotonic()
-        if (pause_ms := (now - last) * 1000) > seen.longest_pause_ms and seen.answers > 1:
+        if answered_at is not None and (pause_ms := (now - answered_at) * 1000) > seen.longest_pause_ms:
             seen.longest_pause_ms, seen.paused_at = round(pause_ms, 1), time.time() - pause_ms / 1000
-        last = now
+        if seen.answers > answers:  # a failure does not end the pause
+            answered_at = now
         if now - written_at > 0.5:
             draft = file.with_name(file.name + ".new")
             draft.write_text(json.dumps(asdict(seen)) + "\n")
