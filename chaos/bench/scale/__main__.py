@@ -1,7 +1,6 @@
 """Runs the measurements, prints their tables, and writes build/bench/scale.json and scale.svg."""
 
 import json
-import re
 import resource
 import shutil
 import time
@@ -20,10 +19,6 @@ from chaos.bench.scale.quotas import find_quotas
 from chaos.bench.scale.results import Results, Served, draw, markdown
 from chaos.command import output_option, run_cli
 
-_PAGE = checkout.ROOT / "docs/scaling.md"
-_CHART = "![Deliveries and pages per second, by the number of readers](scaling.svg)"
-_MEASURED = re.compile(r"(?s)(?<=<!-- measured -->\n).*(?=<!-- end -->)")
-
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
@@ -36,9 +31,8 @@ _MEASURED = re.compile(r"(?s)(?<=<!-- measured -->\n).*(?=<!-- end -->)")
 )
 @click.option("--clients", type=click.IntRange(1), metavar="N", help=f"Connect N clients.  [default: {Plan().clients}]")
 @click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
-@click.option("--publish", is_flag=True, help="Also write the tables and the chart into docs/scaling.md.")
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
-def bench(quick: bool, cores: float, clients: int | None, no_cgroups: bool, publish: bool, output: Path) -> None:
+def bench(quick: bool, cores: float, clients: int | None, no_cgroups: bool, output: Path) -> None:
     """Measure what 1, 2 and 4 readers serve, and what 8 readers cost the leader, on 127.0.0.1.
 
     Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
@@ -67,9 +61,6 @@ def bench(quick: bool, cores: float, clients: int | None, no_cgroups: bool, publ
     (output / "scale.json").write_text(json.dumps(asdict(results), indent=1))
     draw(results, output / "scale.svg")
     click.echo(f"\n{markdown(results)}\n\nwritten: {output / 'scale.json'}, {output / 'scale.svg'}")
-    if publish:
-        shutil.copyfile(output / "scale.svg", _PAGE.with_suffix(".svg"))
-        _PAGE.write_text(_MEASURED.sub(f"\n{_CHART}\n\n{markdown(results)}\n\n", _PAGE.read_text()))
 
 
 if __name__ == "__main__":
