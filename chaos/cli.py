@@ -20,7 +20,7 @@ from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, output
 from chaos.faults import FAULTS
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
-from chaos.plan import Plan, make_plan, make_rounds, read_plan
+from chaos.plan import Plan, make_plan, make_rounds, read_plan, target_name
 from chaos.preflight import check_plan, read_budgets, read_faults, split_by_support
 from chaos.record import read_record
 from chaos.remotes import Remotes
@@ -172,13 +172,13 @@ def stop_command(inventory: Path, local: bool) -> None:
 
 @cli.command("faults")
 def faults_command() -> None:
-    """List all faults and their targets. The target `available` is the leader, `reader` a master without a vote."""
+    """List all faults and their targets. A `reader` is a master without a vote; `available` means `leader`."""
     table = Table(box=None)
     for heading in ("kind", "targets", "effect"):
         table.add_column(heading)
     for kind in dict.fromkeys(kind for kind, _ in FAULTS):
         faults = [fault for fault in FAULTS.values() if fault.kind == kind]
-        table.add_row(kind, " ".join(fault.target for fault in faults), type(faults[0]).__doc__)
+        table.add_row(kind, " ".join(target_name(fault.target) for fault in faults), type(faults[0]).__doc__)
     ReportConsole().print(table)
 
 

@@ -10,8 +10,8 @@ delivery.
 import json
 import struct
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import zip_longest
@@ -183,6 +183,9 @@ class CourseHistory:
     author: str
     timelines: tuple[CourseTimeline, ...]
     ended: bool
+    typed_ns: Mapping[int, int] = field(default_factory=dict)  # by the number of the post
+    follows: str = ""  # the author whose posts it records; empty: none
+    received_ns: Mapping[int, int] = field(default_factory=dict)  # by the number of that author's post, in order
 
     @property
     def typed(self) -> int:
@@ -363,7 +366,9 @@ def read_course(path: Path) -> CourseHistory:
             typed.append(text_of(client.run, client.author, line.number) + end_of_line)
         else:
             timelines[-1] = replace(timelines[-1], ended_ns=line.at_ns)
-    return CourseHistory(path.stem, client.author, tuple(timelines), file.ended)
+    typed_ns, received_ns = ({line.number: line.at_ns for line in file.all(event)} for event in ("typed", "got"))
+    follows = file.last("follow").author
+    return CourseHistory(path.stem, client.author, tuple(timelines), file.ended, typed_ns, follows, received_ns)
 
 
 def read_stopped_reader(path: Path) -> StoppedReaderHistory:

@@ -16,6 +16,16 @@ KILLS = tuple(("kill", target) for target in ("available", "standby", "available
 LASTS = 0.25
 
 
+def target_name(target: str) -> str:
+    """Return a target as people read it. Files and options also have the assignment's name for the leader."""
+    return "leader" if target == "available" else target
+
+
+def fault_name(kind: str, target: str) -> str:
+    """Return a fault as people read it, such as "kill of leader"."""
+    return f"{kind} of {target_name(target)}"
+
+
 @dataclass(frozen=True, slots=True)
 class Step:
     """The fault of one window. `offset`: the part of the window before it. `choice` (0 to 1) selects the target."""
@@ -27,7 +37,7 @@ class Step:
     lasts: float = LASTS  # the part of the window after which a lasting fault is undone
 
     def __str__(self) -> str:
-        return f"{self.kind} of {self.target}"
+        return fault_name(self.kind, self.target)
 
 
 @dataclass(frozen=True, slots=True)

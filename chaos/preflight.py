@@ -6,7 +6,7 @@ from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, Target
 from chaos.inventory import ANY, Inventory
-from chaos.plan import KILLS, Plan
+from chaos.plan import KILLS, Plan, fault_name, target_name
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, retry
 
@@ -33,7 +33,7 @@ def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
         else:
             names = [name for name in of_kind if has_readers or name[1] != Target.READER]
         if of_kind and not names:
-            targets = ", ".join(dict.fromkeys(target for _, target in of_kind))
+            targets = ", ".join(dict.fromkeys(target_name(target) for _, target in of_kind))
             raise CannotRun(f"there is no fault {word.strip()!r}; the targets of {kind} are: {targets}")
         if not names:
             known = ", ".join(dict.fromkeys(kind for kind, _ in FAULTS))
@@ -63,13 +63,13 @@ def split_by_support(remotes: Remotes, wanted: Sequence[Name]) -> tuple[tuple[Na
         raise CannotRun(f"{', '.join(of_hosts)}: only possible on real hosts; start some with `make demo`")
     reasons = {name: FAULTS[name].available(remotes) for name in dict.fromkeys(wanted)}
     possible = tuple(name for name in wanted if not reasons[name])
-    return possible, tuple(f"{kind} of {target}: {why}" for (kind, target), why in reasons.items() if why)
+    return possible, tuple(f"{fault_name(*name)}: {why}" for name, why in reasons.items() if why)
 
 
 def check_plan(remotes: Remotes, plan: Plan) -> None:
     """Raise CannotRun unless all faults of the plan are known, and the hosts support them."""
     names = [(step.kind, step.target) for step in plan.steps]
-    unknown = [f"{kind} of {target}" for kind, target in names if (kind, target) not in FAULTS]
+    unknown = [fault_name(*name) for name in names if name not in FAULTS]
     if unknown:
         raise CannotRun(f"the plan has unknown faults: {', '.join(unknown)}; see `sns-chaos faults`")
     _, impossible = split_by_support(remotes, names)

@@ -15,6 +15,7 @@ from chaos.cluster import ClusterView
 from chaos.faults import ProcessIdentity
 from chaos.history import Field, Recorder, Tail
 from chaos.journal import Journal, read_journal
+from chaos.plan import fault_name
 
 FILE = "run.jsonl"
 
@@ -40,6 +41,10 @@ class FaultRecord:
     others: str = ""  # other hosts with the same fault, separated by blanks
     bare_ms: float = 0.0  # the longest wait of the baseline's client in this time
     pace: float = 1.0  # of the machine, see Baseline.pace
+
+    @property
+    def label(self) -> str:
+        return fault_name(self.kind, self.target)
 
 
 @dataclass(frozen=True, slots=True)

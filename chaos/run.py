@@ -123,19 +123,23 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
         masters=" ".join(host.name for host in inventory.masters),
         doors=" ".join(f"{host.router}={host.name}" for host in (*inventory.routers, *inventory.backup_routers)),
         policy=complete(routing_policy(inventory)),
-        revision=_revision(),
+        revision=revision(),
         release=available.release if available else "",
         command=shlex.join(("sns-chaos", *sys.argv[1:])),
     )
 
 
-def _revision() -> str:
-    """Return the Git revision of this clone; empty outside of a clone."""
+def revision() -> str:
+    """Return the Git commit of this clone, with "-dirty" if more than docs have changed; empty without a clone."""
+
+    def git(*words: str) -> str:
+        return subprocess.run(("git", *words), capture_output=True, text=True).stdout.strip()
+
     try:
-        done = subprocess.run(("git", "describe", "--always", "--dirty"), capture_output=True, text=True)
+        changed = git("status", "--porcelain", "--untracked-files=no", "--", ":/", ":/!docs", ":/!*.md")
+        return git("rev-parse", "--short", "HEAD") + ("-dirty" if changed else "")
     except OSError:
         return ""  # no git; the id of the release still shows what was tested
-    return done.stdout.strip()
 
 
 def finish(inventory: Inventory, traffic: Traffic, recorder: RunRecorder, on_progress: OnProgress) -> None:

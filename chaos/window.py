@@ -172,7 +172,7 @@ class FaultWindow:
         return cluster
 
     def _line(self, fault: FaultRecord) -> str:
-        where = f"window {self.number} of {len(self.plan.steps)}: {fault.kind} of {fault.target}"
+        where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
         if not fault.asked_ns:
             return f"{where} was not injected: {fault.problem}"
         where += f" on {' and '.join((fault.host, *fault.others.split()))}"

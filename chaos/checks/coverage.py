@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from chaos.checks.agreement import compared
 from chaos.checks.downtime import acknowledged
 from chaos.history import Histories, Result
-from chaos.plan import Plan
+from chaos.plan import Plan, target_name
 from chaos.record import RunRecord, WindowRecord
 
 MIN_POSTS = 10  # in each second without downtime, at the full pace of the machine
@@ -23,7 +23,7 @@ def coverage_gaps(plan: Plan, record: RunRecord, seen: Histories, waits_ms: Mapp
 def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
     for fault in record.faults:
         if not fault.asked_ns:
-            yield f"window {fault.window}: {fault.kind} of {fault.target} was not injected: {fault.problem}"
+            yield f"window {fault.window}: {fault.label} was not injected: {fault.problem}"
     seen = {fault.window for fault in record.faults}
     missing = [n for n in range(1, len(plan.steps) + 1) if n not in seen]
     if missing:
@@ -32,7 +32,8 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
         yield "the plan has no faults"
     for fault in record.faults:
         if fault.asked_ns and not fault.recovered_ns and not fault.problem:
-            yield f"window {fault.window}: the run ended before {fault.target} on {fault.host} had recovered"
+            target = f"the {target_name(fault.target)} on {fault.host}"
+            yield f"window {fault.window}: the run ended before {target} had recovered"
 
 
 def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> Iterator[str]:

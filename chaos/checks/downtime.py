@@ -9,7 +9,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from chaos.history import ReaderHistory, VisitorHistory, WriterHistory
+from chaos.history import CourseHistory, ReaderHistory, VisitorHistory, WriterHistory
 
 _NS_PER_MS = 1e6
 
@@ -38,6 +38,20 @@ def timeline_downtime_ms(
         longest_ns(reader.received_ns, fault_ns, end_ns, within=answered_ns) for reader in readers if reader.live
     ]
     return max(spans_ns, default=0) / _NS_PER_MS
+
+
+def course_downtime(clients: Sequence[CourseHistory], fault_ns: int, end_ns: int) -> tuple[float | None, bool]:
+    """Return the longest time between two new posts at the course client that follows another one; None: none does.
+
+    Also return whether the timeline of one of the two ended in this time.
+    """
+    follower = next((client for client in clients if client.follows), None)
+    if follower is None:
+        return None, False
+    begin, end = longest_span(list(follower.received_ns.values()), fault_ns, end_ns)
+    both = (client for client in clients if client.author in (follower.author, follower.follows))
+    ends_ns = (timeline.ended_ns for client in both for timeline in client.timelines if timeline.ended_ns)
+    return (end - begin) / _NS_PER_MS, any(min(begin, fault_ns) <= at <= max(end, end_ns) for at in ends_ns)
 
 
 def reads_downtime_ms(visitors: Sequence[VisitorHistory], fault_ns: int, end_ns: int) -> float:

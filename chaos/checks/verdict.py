@@ -6,7 +6,8 @@
     no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
 
-The last posts of a course client may be lost if a fault affects its router.
+The last posts of a course client may be lost if a fault affects its router. The downtime of course clients is
+reported, but counts against no budget: they cannot leave a router that fails, so no failover can shorten their wait.
 """
 
 from collections.abc import Sequence
@@ -22,6 +23,7 @@ from chaos.checks.downtime import (
     acknowledged,
     arrivals_downtime_ms,
     calm_ms,
+    course_downtime,
     reads_downtime_ms,
     timeline_downtime_ms,
     writes_downtime_ms,
@@ -55,10 +57,12 @@ class CheckedFault:
     phases: Phases | None  # of the writers' wait, if a leader was elected in it
     crowd_ms: CrowdWait | None  # None: no post was on its way to a crowd
     calm_crowd_ms: CrowdWait | None  # in this window before the fault
+    course_ms: float | None  # None: no course client followed another one
+    course_disconnected: bool  # their timeline ended, so `course_ms` includes their restart by the runner
 
     @property
     def longest_ms(self) -> float:
-        """The longest wait of any client."""
+        """The longest wait of any client of the library."""
         crowd_ms = self.crowd_ms.last if self.crowd_ms else 0
         return max(self.writes_ms, self.timeline_ms, self.reads_ms, self.arrivals_ms, crowd_ms)
 
@@ -108,6 +112,7 @@ def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories, crowd: 
         last = max((w.answered_ns for w in seen.acknowledged), default=fault.done_ns)
         window = WindowRecord(fault.window, fault.asked_ns, max(last, fault.done_ns))
     end_ns = fault.recovered_ns or window.end_ns
+    course_ms, course_disconnected = course_downtime(seen.courses, fault.asked_ns, end_ns)
     return CheckedFault(
         fault=fault,
         window=window,
@@ -120,6 +125,8 @@ def _check_fault(fault: FaultRecord, record: RunRecord, seen: Histories, crowd: 
         phases=phases(record.journal, seen.writers, fault.asked_ns, end_ns),
         crowd_ms=crowd.during(fault.asked_ns, end_ns),
         calm_crowd_ms=crowd.before(window.begin_ns, fault.asked_ns),
+        course_ms=course_ms,
+        course_disconnected=course_disconnected,
     )
 
 
@@ -134,7 +141,7 @@ def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
 
 def _not_recovered(record: RunRecord) -> list[str]:
     return [
-        f"window {fault.window}, {fault.kind} of {fault.target} on {fault.host}: {fault.problem}"
+        f"window {fault.window}, {fault.label} on {fault.host}: {fault.problem}"
         for fault in record.faults
         if fault.asked_ns and fault.problem
     ]
@@ -143,7 +150,7 @@ def _not_recovered(record: RunRecord) -> list[str]:
 def _over_budget(plan: Plan, faults: Sequence[CheckedFault]) -> list[str]:
     """Return a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
     return [
-        f"window {checked.fault.window}, {checked.fault.kind} of {checked.fault.target}: clients waited for"
+        f"window {checked.fault.window}, {checked.fault.label}: clients waited for"
         f" {checked.longest_ms:.0f} ms, the budget is {budget_ms:.0f} ms"
         for checked in faults
         if (budget_ms := plan.budgets_ms.get(checked.fault.kind, 0))

@@ -1,18 +1,23 @@
-"""Course clients, written from the proto files alone. They ignore all results and status codes."""
+"""Course clients, written from the proto files alone. They ignore all results and status codes.
+
+`CourseUser` has their calls. The others use it, and so do the benchmarks.
+"""
 
 import asyncio
 import contextlib
 import itertools
 from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypeAlias
 
 import grpc
 
 from chaos.history import text_of
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages
-from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
+
+Stream: TypeAlias = "grpc.aio.StreamStreamCall[Message, Message]"
 
 
 class Family(NamedTuple):
@@ -30,7 +35,8 @@ FAMILIES = {
     "hw2": Family("hw2.MessengerServer", "Login", "Chat"),
     "hw4": Family("hw4.MessengerServer", "Login", "Chat"),
 }
-_EVERY_SECONDS = 0.2  # faster than people type
+EVERY_MS = 200.0  # faster than people type
+MEASURED_EVERY_MS = 20.0  # of the author whose follower measures downtime; also the resolution of that downtime
 _PROBE_SECONDS = 3.0
 _CALL_SECONDS = 30.0
 _AGAIN_SECONDS = 0.2
@@ -49,21 +55,72 @@ def is_served(family: str, router: str) -> bool:
     return True
 
 
+@dataclass(frozen=True, slots=True)
+class CourseUser:
+    """The calls of one user at a router or a master. They raise grpc.aio.AioRpcError."""
+
+    channel: grpc.aio.Channel
+    name: str
+    family: str = "csce438"  # the interface, as in FAMILIES
+
+    async def log_in(self, *, wait_for_ready: bool = False) -> Reply:
+        names = FAMILIES[self.family]
+        return await self._call(f"/{names.service}/{names.login}", Request(username=self.name), wait_for_ready)
+
+    async def follow(self, author: str) -> None:
+        """Follow an author, always through csce438: all interfaces have the same users."""
+        await self._call("/csce438.SNSService/Follow", Request(username=self.name, arguments=[author]))
+
+    def timeline(self) -> Stream:
+        """Start the call of a timeline. Its first message must be `greet`."""
+        names = FAMILIES[self.family]
+        path = f"/{names.service}/{names.timeline}"
+        return self.channel.stream_stream(path, Message.SerializeToString, Message.FromString)()
+
+    async def greet(self, stream: Stream) -> None:
+        await self.post(stream, "Set Stream")
+
+    async def post(self, stream: Stream, text: str) -> None:
+        await stream.write(Message(username=self.name, msg=text))
+
+    async def open_timeline(self) -> Stream:
+        """Return a timeline, once the server has accepted it."""
+        stream = self.timeline()
+        await self.greet(stream)
+        await stream.initial_metadata()
+        return stream
+
+    async def _call(self, path: str, request: Request, wait_for_ready: bool = False) -> Reply:
+        call: grpc.aio.UnaryUnaryMultiCallable[Request, Reply] = self.channel.unary_unary(
+            path, Request.SerializeToString, Reply.FromString
+        )
+        return await call(request, timeout=_CALL_SECONDS, wait_for_ready=wait_for_ready)
+
+
 @dataclass
 class CourseClient(RecordedClient):
-    """Posts until `stop`. When its timeline ends, it opens another one at the next router.
+    """Posts until `stop`. When its timeline ends, it opens another one, as if a person had restarted it.
 
     The timeline stays open until `finish`, because closing it could discard posts in flight.
     """
 
     family: str  # the interface, as in FAMILIES
+    every_ms: float = EVERY_MS
+    changes_router: bool = True  # False: it waits until the first router is back
+    _followed: str = ""
+    _newest: int = 0  # the number of the followed author's newest post that it has received
 
     async def prepare(self) -> None:
         self.record("course", run=self.run, author=self.user, family=self.family)
-        self._names, self._numbers = FAMILIES[self.family], itertools.count(1)
-        self._in_turn, self._leaving = deque(self.routers), asyncio.Event()
-        while not await self._log_in():
-            await self._change_router()
+        self._numbers, self._leaving = itertools.count(1), asyncio.Event()
+        self._in_turn = deque(self.routers if self.changes_router else self.routers[:1])
+        await self._until_answered(CourseUser.log_in)
+
+    async def follow(self, author: str) -> None:
+        """Follow an author, and record each new post of it. Call this before `start`."""
+        await self._until_answered(lambda user: user.follow(author))
+        self._followed = author
+        self.record("follow", author=author)
 
     async def work(self) -> None:
         staying = asyncio.create_task(self._keep_timeline())
@@ -74,45 +131,55 @@ class CourseClient(RecordedClient):
         self._leaving.set()
         await super().finish()
 
+    @contextlib.asynccontextmanager
+    async def _connection(self) -> AsyncIterator[CourseUser]:
+        """Connect to a router. If a call fails, end the block."""
+        async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
+            with contextlib.suppress(grpc.aio.AioRpcError):
+                yield CourseUser(channel, self.user, self.family)
+
     async def _change_router(self) -> None:
         await asyncio.sleep(_AGAIN_SECONDS)
         self._in_turn.rotate(-1)
 
-    async def _log_in(self) -> bool:
-        async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
-            login: grpc.aio.UnaryUnaryMultiCallable[Request, Reply] = channel.unary_unary(
-                f"/{self._names.service}/{self._names.login}", Request.SerializeToString, Reply.FromString
-            )
-            try:
-                await login(Request(username=self.user), timeout=_CALL_SECONDS)
-            except grpc.aio.AioRpcError:
-                return False
-            return True
+    async def _until_answered(self, call: Callable[[CourseUser], Awaitable[object]]) -> None:
+        while True:
+            async with self._connection() as user:
+                await call(user)
+                return
+            await self._change_router()
 
     async def _keep_timeline(self) -> None:
-        path = f"/{self._names.service}/{self._names.timeline}"
         while not self.stopped.done():
-            async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
+            async with self._connection() as user:
                 self.record("enter", door=self._in_turn[0])
-                stream = channel.stream_stream(path, Message.SerializeToString, Message.FromString)()
-                typing = asyncio.create_task(self._type(stream))
+                stream = user.timeline()
+                typing = asyncio.create_task(self._type(user, stream))
                 try:
-                    with contextlib.suppress(grpc.aio.AioRpcError):
-                        async for _ in stream:
-                            pass
-                    self.record("thrown out")
+                    async for message in stream:
+                        self._receive(message)
                 finally:
                     typing.cancel()
                     await asyncio.gather(typing, return_exceptions=True)  # a write to the ended stream fails
+            self.record("thrown out")
             await self._change_router()
 
-    async def _type(self, stream: "grpc.aio.StreamStreamCall[Any, Message]") -> None:
-        await stream.write(Message(username=self.user, msg="Set Stream"))
+    def _receive(self, message: Message) -> None:
+        """Record a post, unless it is older than one before: a new timeline repeats the newest posts."""
+        if message.username == self._followed and (number := _number_of(message)) > self._newest:
+            self._newest = number
+            self.record("got", n=number)
+
+    async def _type(self, user: CourseUser, stream: Stream) -> None:
+        await user.greet(stream)
+        loop = asyncio.get_running_loop()
+        due = loop.time()
         while not self.stopped.done():
             number = next(self._numbers)
             self.record("typed", n=number)
-            await stream.write(Message(username=self.user, msg=text_of(self.run, self.user, number)))
-            await asyncio.sleep(_EVERY_SECONDS)  # keeps the pace
+            await user.post(stream, text_of(self.run, self.user, number))
+            due = max(due + self.every_ms / 1000, loop.time())
+            await asyncio.sleep(due - loop.time())  # keeps the pace
 
 
 @dataclass
@@ -124,14 +191,12 @@ class StoppedReader(RecordedClient):
 
     async def prepare(self) -> None:
         channel = await self.connections.enter_async_context(grpc.aio.insecure_channel(self.router, _SMALL_BUFFER))
-        service, login = SNSServiceStub(channel), Request(username=self.user)
-        await service.Login(login, timeout=_CALL_SECONDS, wait_for_ready=True)
-        await service.Follow(Request(username=self.user, arguments=[self.author]), timeout=_CALL_SECONDS)
-        welcome = await service.Login(login, timeout=_CALL_SECONDS)
-        self._stream = service.Timeline()
-        await self._stream.write(Message(username=self.user, msg="Set Stream"))
-        await self._stream.initial_metadata()
-        self._single_login = await service.Login(login, timeout=_CALL_SECONDS) != welcome
+        user = CourseUser(channel, self.user)
+        await user.log_in(wait_for_ready=True)
+        await user.follow(self.author)
+        welcome = await user.log_in()
+        self._stream = await user.open_timeline()
+        self._single_login = await user.log_in() != welcome
         if not self._single_login:
             self.record("enter", door=self.router, author=self.author)
 
@@ -148,8 +213,11 @@ class StoppedReader(RecordedClient):
             async with asyncio.timeout(_CALL_SECONDS) as silence:
                 async for message in self._stream:
                     silence.reschedule(asyncio.get_running_loop().time() + _CALL_SECONDS)
-                    number = int(message.msg.rpartition("/")[2])
-                    self.record("got", n=number)
+                    self.record("got", n=(number := _number_of(message)))
                     if number >= self._last_number:
                         return
         self.record("thrown out")
+
+
+def _number_of(post: Message) -> int:
+    return int(post.msg.rpartition("/")[2])

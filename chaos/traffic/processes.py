@@ -12,7 +12,7 @@ from typing import Self, TypeVar
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.history import history_files, read_writer
-from chaos.traffic.course_clients import CourseClient, StoppedReader
+from chaos.traffic.course_clients import EVERY_MS, MEASURED_EVERY_MS, CourseClient, StoppedReader
 from chaos.traffic.crowd import AUTHOR_PACE, READERS_PER_PROCESS, CrowdAuthor, CrowdReaders
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
 from chaos.traffic.recorded_client import RecordedClient
@@ -30,7 +30,8 @@ class Load:
     pace: Pace = field(default_factory=Pace)
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
-    course_families: tuple[str, ...] = ()  # one course client for each
+    course_families: tuple[str, ...] = ()  # one course client for each; the second follows the first, which is fast
+    course_changes_router: bool = True  # False: course clients know only the first router
     readers: int = 0  # the crowd
 
     def __str__(self) -> str:
@@ -63,8 +64,13 @@ class Traffic:
         """Start all processes: authors log in, followers follow them, and the crowd reads. Raises CannotRun."""
         load = self.load
         self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
-        self._course = [self._add("course", CourseClient, family) for family in load.course_families]
+        self._course = [
+            self._add("course", CourseClient, family, EVERY_MS if n else MEASURED_EVERY_MS, load.course_changes_router)
+            for n, family in enumerate(load.course_families)
+        ]
         _call_all((*self._writers, *self._course), RecordedClient.prepare)
+        for follower in self._course[1:2]:
+            follower.call(CourseClient.follow, self._users["course"][0])
         mixers = [self._add("mixer", Mixer, self._users["writer"], self.masters) for _ in range(load.mixers)]
         visitors = [self._add("visitor", Visitor) for _ in range(load.visitors)]
         self._others: list[Helper[RecordedClient]] = [*mixers, *visitors]

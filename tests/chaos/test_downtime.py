@@ -10,13 +10,14 @@ from chaos.checks.downtime import (
     acknowledged,
     arrivals_downtime_ms,
     calm_ms,
+    course_downtime,
     longest_ns,
     reads_downtime_ms,
     timeline_downtime_ms,
     writes_downtime_ms,
 )
 from chaos.checks.percentiles import Summary, summarise
-from chaos.history import ReaderHistory, VisitorHistory
+from chaos.history import CourseHistory, CourseTimeline, ReaderHistory, VisitorHistory
 from tests.chaos.factories import MS, READERS, WRITERS, S, silent, with_deliveries
 
 
@@ -74,6 +75,18 @@ def test_who_reads_and_who_comes_anew_is_down_until_they_have_an_answer() -> Non
     assert reads_downtime_ms((visitor,), 300 * MS, 320 * MS) == pytest.approx(680)
     assert arrivals_downtime_ms((visitor,), 300 * MS, 900 * MS) == pytest.approx(50)
     assert arrivals_downtime_ms((visitor,), 300 * MS, 1050 * MS) == pytest.approx(100)
+
+
+@pytest.mark.parametrize(("ended_ms", "disconnected"), [(0, False), (100, False), (310, True), (1500, False)])
+def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
+    ended_ms: int, disconnected: bool
+) -> None:
+    author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), ended_ms * MS),), ended=True)
+    received_ns = {n: n * 20 * MS for n in range(100) if not 15 < n < 25}
+    follower = CourseHistory("course-2", "b", (), ended=True, follows="a", received_ns=received_ns)
+    other = CourseHistory("course-3", "c", (CourseTimeline("h2:3010", (), 310 * MS),), ended=True)
+    assert course_downtime((author, follower, other), 305 * MS, S) == (200, disconnected)
+    assert course_downtime((author, other), 305 * MS, S) == (None, False)
 
 
 def test_fresh_reads_have_no_downtime() -> None:
