@@ -20,7 +20,7 @@ endif
 
 .PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-chaos setup-lab setup-test \
   lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench bench-loopback \
-  bench-crowd bench-scale test-old-hosts animation lint format clean
+  bench-crowd bench-scale bench-peers setup-peers test-old-hosts animation lint format clean
 
 help:  ## list the targets and the playbooks
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -72,6 +72,9 @@ setup:  ## install what a deploy needs
 
 setup-chaos:  ## install what a deploy and sns-chaos need
 	@scripts/setup chaos
+
+setup-peers:  ## install what bench-peers needs; etcd is only unpacked into build/etcd, and no service starts
+	@scripts/setup peers
 
 setup-lab:  ## install what a deploy, sns-chaos and the lab need
 	@scripts/setup lab
@@ -127,6 +130,9 @@ bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a
 
 bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
 	$(VENV)/python -m chaos.bench.scale $(BENCH)
+
+bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
+	$(VENV)/python -m chaos.bench.peers $(BENCH)
 
 animation: setup-test  ## record docs/failover.gif from the page of a playground
 	scripts/record_failover
