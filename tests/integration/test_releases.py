@@ -26,7 +26,8 @@ async def check_that_only_its_token_opens(name: str, user: releases.User, servic
 async def test_data_of_an_earlier_release_is_served_whole(
     release: str, make_service: Callable[..., LocalCluster]
 ) -> None:
-    service = make_service(len(releases.HOSTS))
+    readers = releases.READERS.get(release, 0)
+    service = make_service(len(releases.HOSTS) - readers, readers=readers)
     releases.unpack(release, service.folder)
     service.start()
     await service.ready()

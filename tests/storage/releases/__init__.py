@@ -1,8 +1,10 @@
-"""Data of earlier releases: folders of four masters, and what the service answered from them.
+"""Data of each release: folders of four masters, and what the service answered from them.
 
 data-RELEASE.tar.xz holds one folder, with HOST/data of the hosts h1 to h4. answers-RELEASE.json.xz holds the list (all
 users, followers, following) and the timeline (position, author, text, time) of each user. Registered names are under
 the key `registered`, with their tokens.
+
+The data of 0.3.0 also has a reader (h4), deleted posts, and an expiry after a new limit on posts.
 """
 
 import json
@@ -13,9 +15,9 @@ from pathlib import Path
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0")
+RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0")
+READERS = {"0.3.0": 1}  # so many of the last hosts have no vote
 HOSTS = ("h1", "h2", "h3", "h4")
-CLUSTER = "bench"
 _HERE = Path(__file__).parent
 
 
@@ -28,7 +30,7 @@ class User:
 
 
 def unpack(release: str, folder: Path) -> None:
-    """Writes HOST/data for each host into this folder."""
+    """Write HOST/data for each host into this folder."""
     with tarfile.open(_HERE / f"data-{release}.tar.xz") as archive:
         for member in archive:
             if (file := archive.extractfile(member)) is not None:
