@@ -203,6 +203,8 @@ def _together(values: Values) -> Iterator[str]:
             f"master_heartbeat_ms is {heartbeat_ms:g}; it must be at most a third of master_election_ms, which is"
             f" {election_ms:g}."
         )
+    if (suspect_ms := float(str(values.get("master_suspect_ms", 0)))) > election_ms:
+        yield f"master_suspect_ms is {suspect_ms:g}; it must be at most master_election_ms, which is {election_ms:g}."
     yield from _folders({name: str(values[name]) for name in (*FOLDERS, "tinysns_python")})
 
 

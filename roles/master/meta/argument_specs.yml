@@ -36,8 +36,16 @@ argument_specs:
         example: 3000
       master_election_ms:
         type: float
-        description: Milliseconds without a message from the leader until an election; 400 by default (150 to 60000)
+        description: >-
+          Milliseconds without a message from the leader until each voter asks for an election; 400 by default
+          (150 to 60000)
         example: 500
+      master_suspect_ms:
+        type: float
+        description: >-
+          Milliseconds of silence after which the voters replace the leader together; 80 by default, or
+          `master_election_ms` if you raise that. It grows on busy hosts, up to `master_election_ms` (20 to 60000)
+        example: 90
       master_heartbeat_ms:
         type: float
         description: >-
