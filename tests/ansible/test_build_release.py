@@ -57,7 +57,7 @@ def test_an_unchanged_tree_builds_nothing(tmp_path: Path) -> None:
     assert tar.read_bytes() == b"", "what is there is not even opened"
 
 
-def test_whatever_a_host_gets_is_in_the_id(checkout: Path) -> None:
+def test_the_release_id_covers_every_file_that_a_host_gets(checkout: Path) -> None:
     ids = [archive.release_id(HERE), archive.release_id(archive.Hosts("3.99", HERE.machine))]
     release_id = f"archive.release_id(archive.{HERE})"
     (checkout / "src/tinysns/__pycache__").mkdir()
@@ -105,7 +105,7 @@ def test_hosts_for_which_nothing_can_be_built_are_refused(tmp_path: Path) -> Non
     assert not list(tmp_path.rglob("*.tar"))
 
 
-def test_a_wheel_for_another_machine_type_must_have_the_same_sources_and_be_for_hosts(tmp_path: Path) -> None:
+def test_a_wheel_for_another_machine_type_needs_the_same_sources_and_a_host_tag(tmp_path: Path) -> None:
     def add_wheel(version: str, compiled: bytes) -> None:
         with zipfile.ZipFile(tmp_path / f"tinysns-{version}-cp311-abi3-linux_riscv64.whl", "w") as wheel:
             wheel.writestr("raftnode.abi3.so", compiled)

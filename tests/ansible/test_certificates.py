@@ -11,7 +11,7 @@ def contents(folder: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in folder.iterdir()}
 
 
-def test_what_is_there_stays_and_what_is_missing_is_made(tmp_path: Path) -> None:
+def test_existing_certificates_stay_and_missing_ones_are_created(tmp_path: Path) -> None:
     certificates.make(tmp_path / "pki", "h1.master", "h2.master")
     before = contents(tmp_path / "pki")
     certificates.make(tmp_path / "pki", "h1.master", "h2.master", "h3.master")
@@ -26,7 +26,7 @@ def test_only_its_owner_can_read_the_folder(tmp_path: Path) -> None:
     assert all(path.stat().st_mode & 0o077 == 0 for path in (tmp_path / "pki").iterdir())
 
 
-def test_a_new_authority_makes_all_certificates_anew(tmp_path: Path) -> None:
+def test_a_new_ca_replaces_all_certificates(tmp_path: Path) -> None:
     certificates.make(tmp_path, "h1.master")
     (tmp_path / "ca.pem").unlink()
     certificates.make(tmp_path, "h1.master")
@@ -38,7 +38,7 @@ def test_a_new_authority_makes_all_certificates_anew(tmp_path: Path) -> None:
     assert names.get_values_for_type(x509.DNSName) == ["h1.master.tinysns", "master.tinysns"]
 
 
-def test_everything_is_replaced_in_steps_between_which_all_believe_each_other(tmp_path: Path) -> None:
+def test_all_hosts_trust_each_other_at_every_step_of_a_ca_rotation(tmp_path: Path) -> None:
     """Whoever has taken a step and whoever has not; and each step can be repeated, as after an interruption."""
 
     def take(*step: str) -> tuple[list[x509.Certificate], x509.Certificate]:

@@ -53,7 +53,7 @@ def test_ansible_doc_describes_every_plugin(project: Path, kind: str, folder: st
     assert not [name for name, summary in described.items() if "UNDOCUMENTED" in summary]
 
 
-def test_the_ca_is_beside_the_inventory_and_not_in_a_folder_that_ansible_reads_as_one(project: Path) -> None:
+def test_the_ca_is_beside_the_inventory_where_ansible_does_not_read_it(project: Path) -> None:
     (project / "sites/live").mkdir(parents=True)
     (project / "sites/live/hosts.ini").write_text("[router]\na\n[masters]\na\n[slaves]\na\n")
     tasks = [{"import_role": {"name": "tinysns.cluster.pki", "tasks_from": "make.yml"}}]

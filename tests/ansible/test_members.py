@@ -162,7 +162,7 @@ def steps(plan: Plan) -> list[str]:
         ),
     ],
 )
-def test_steps(cluster: Cluster, wanted: Wish, expected: list[str]) -> None:
+def test_a_plan_has_the_expected_steps(cluster: Cluster, wanted: Wish, expected: list[str]) -> None:
     assert steps(cluster.plan(wanted)) == expected
     cluster.deploy(wanted)
 
@@ -225,7 +225,7 @@ def test_a_reader_that_has_missed_new_voters_gets_no_vote() -> None:
         cluster.plan(wish("abcdr", move="r"))
 
 
-def test_the_sentences_follow_the_order_of_the_deploy() -> None:
+def test_a_plan_is_described_in_the_order_of_its_steps() -> None:
     first, second, restart, last, warning = Cluster.of("abc").plan(wish("a", "bd", move="b", remove="c")).sentences()
     assert (first, second) == ("remove c (node 3) from the cluster, and delete its data", "make b (node 2) a reader")
     assert "writes wait" in restart

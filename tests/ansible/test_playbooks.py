@@ -62,7 +62,7 @@ def preflight(path: Path, *arguments: str, **more: object) -> Outcome:
     return play(str(REPOSITORY / "playbooks" / "preflight.yml"), "-i", str(path), *arguments, **more)  # type: ignore[arg-type]
 
 
-def test_a_mistake_is_told_before_any_host_is_asked(tmp_path: Path) -> None:
+def test_a_wrong_setting_is_reported_before_any_host_is_contacted(tmp_path: Path) -> None:
     outcome = preflight(inventory(tmp_path, router_policy="random", slave_por=4012))
     assert outcome.status != 0
     assert "router_policy is 'random'; it must be available or balanced." in outcome.prose
@@ -71,7 +71,7 @@ def test_a_mistake_is_told_before_any_host_is_asked(tmp_path: Path) -> None:
     assert outcome.hosts == {"localhost"}
 
 
-def test_it_works_from_another_folder_without_its_configuration(tmp_path: Path) -> None:
+def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path) -> None:
     """As Ansible ignores ansible.cfg in a folder that everybody may write to. And a limit does not spare the check."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
     outcome = preflight(inventory(tmp_path, slave_port=3011), "--limit", "b", folder=tmp_path, environment=environment)
@@ -145,7 +145,7 @@ def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path) -> None:
     assert re.findall(r"turn of (\w)", outcome.output) == [*"acb", *"cba"], outcome.output
 
 
-def test_what_is_not_well_is_said_also_while_the_first_host_is_away(tmp_path: Path) -> None:
+def test_problems_are_reported_even_while_the_first_host_is_down(tmp_path: Path) -> None:
     """By one that answers, though a play before has lost the first one, and though that has no journal to show."""
     masters = [{"name": name, "serving": name in "bc"} for name in "abcd"]
     found = json.dumps({"leader": "b", "masters": masters, "backup_routers": []})

@@ -63,7 +63,7 @@ def preflight(
         ({"slaves": "abc"}, "must hold the same hosts, since every master has a slave; these are in one only: d."),
     ],
 )  # fmt: skip
-def test_wrong_groups(groups: dict[str, str], sentence: str) -> None:
+def test_wrong_groups_are_refused(groups: dict[str, str], sentence: str) -> None:
     assert sentence in preflight(groups)
 
 
@@ -107,7 +107,7 @@ def test_readers_fill_up_to_twelve_hosts_whether_or_not_the_slaves_list_them(mas
         ({"service_ip": "192.0.2.1"}, "Two hosts of the inventory have the same service_ip"),
     ],
 )  # fmt: skip
-def test_settings_that_cannot_work(settings: dict[str, object], sentence: str) -> None:
+def test_invalid_settings_are_refused(settings: dict[str, object], sentence: str) -> None:
     assert sentence in preflight(settings=settings)
 
 
@@ -146,7 +146,7 @@ def test_the_longest_accepted_host_name_gets_certificates(tmp_path: Path) -> Non
         assert "host names of at most 55 ASCII characters; use a short name" in found(name)[0]
 
 
-def test_all_mistakes_are_told_at_once() -> None:
+def test_all_mistakes_are_reported_at_once() -> None:
     assert len(preflight(settings={"router_policy": "none", "slave_port": 1}).splitlines()) == 2
 
 
@@ -161,7 +161,7 @@ def test_every_default_and_every_example_is_accepted() -> None:
 
 
 @pytest.mark.parametrize("look", [FINE, FOUNDED], ids=["fresh", "deployed"])
-def test_good_hosts(look: Facts) -> None:
+def test_suitable_hosts_are_accepted(look: Facts) -> None:
     assert preflight(looks=dict.fromkeys(ALL, look)) == ""
 
 
@@ -191,11 +191,11 @@ def test_good_hosts(look: Facts) -> None:
         ({"owner": "root"}, "b: the data in /srv/data/tinysns belongs to root, and tinysns_user is tinysns"),
     ],
 )  # fmt: skip
-def test_hosts_that_cannot_be_used(seen: Facts, sentence: str) -> None:
+def test_unsuitable_hosts_are_refused(seen: Facts, sentence: str) -> None:
     assert sentence in preflight(looks=dict.fromkeys(ALL, FOUNDED) | {"b": FOUNDED | seen})
 
 
-def test_a_host_that_would_listen_elsewhere_is_stopped_first() -> None:
+def test_a_running_host_must_be_stopped_before_its_address_changes() -> None:
     ports = {"address": 3011, "slave": 3012, "peers": 3013, "tls": 3017}
     members = {host: {name: f"{ADDRESSES[host]}:{port}" for name, port in ports.items()} for host in ALL}
     looks = dict.fromkeys(ALL, FOUNDED | {"runs": True, "members": members})
@@ -213,7 +213,7 @@ def test_a_host_that_would_listen_elsewhere_is_stopped_first() -> None:
     assert preflight(settings={"master_port": 4011}, looks=stopped) == ""
 
 
-def test_a_release_that_does_not_speak_with_the_one_that_runs_is_not_rolled_out() -> None:
+def test_a_release_that_is_incompatible_with_the_running_one_is_refused() -> None:
     now = schema_version()
     old = FOUNDED | {"runs": True, "schema": now - 1, "members": {"b": {"address": "192.0.2.9:1"}}}
     said = preflight(looks=dict.fromkeys(ALL, old))
@@ -285,7 +285,7 @@ def test_destroy_checks_the_settings_that_name_folders(name: str, value: str) ->
     assert preflight(settings={name: value}, purpose="destroy").startswith(f"{name} is")
 
 
-def test_destroy_accepts_what_only_an_earlier_release_would_deploy() -> None:
+def test_destroy_accepts_settings_that_only_an_earlier_release_allowed() -> None:
     settings = {"tinysns_data": "/data", "base_url": "x", "slave_stuck_seconds": 1}
     assert preflight(settings=settings, looks={"b": FOUNDED | {"glibc": "2.17"}}, purpose="destroy") == ""
 

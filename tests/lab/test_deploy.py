@@ -181,9 +181,7 @@ def moved(tmp_path: Path) -> Iterator[Path]:
     on_host("h4", f"sudo ip address del {address}/24 dev eth1")
 
 
-def test_a_lost_disk_is_not_founded_again_and_its_host_is_replaced_and_moves_under_load(
-    lost_disk: str, moved: Path
-) -> None:
+def test_a_host_with_a_lost_disk_is_refused_then_replaced_and_moved_under_load(lost_disk: str, moved: Path) -> None:
     before = main_pids("tinysns-slave", "123")
     outcome = deploy()
     assert outcome.status != 0
@@ -243,7 +241,7 @@ def interrupted_upgrade() -> Iterator[None]:
         on_host(host, f"sudo rm -r {RELEASES}/kept {RELEASES}/notes {CONFIG}/previous.tar")
 
 
-def test_an_edit_by_hand_is_repaired_what_was_interrupted_is_finished_and_nothing_else_changes(
+def test_a_deploy_repairs_edits_finishes_interrupted_work_and_changes_no_more(
     unit_as_deployed: str, interrupted_upgrade: None
 ) -> None:
     before = main_pids("tinysns-slave")
@@ -259,7 +257,7 @@ def test_an_edit_by_hand_is_repaired_what_was_interrupted_is_finished_and_nothin
         on_host(host, f"test -e {RELEASES}/kept && test -e {RELEASES}/notes/mine")
 
 
-def test_a_kept_release_is_not_gone_back_to_if_it_does_not_speak_with_this_one(interrupted_upgrade: None) -> None:
+def test_a_rollback_to_an_incompatible_release_is_refused(interrupted_upgrade: None) -> None:
     refused = play("playbooks/rollback.yml")
     assert "h1 has nothing to go back to, and nothing was changed" in refused.prose
     assert refused.changed == {}

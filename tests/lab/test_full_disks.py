@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from tests.ansible.playbook import play
-from tests.lab import second
+from tests.lab import own_lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(1800)]
 
-ENVIRONMENT = second.environment("labfull", LAB_DATA_MB="300")
+ENVIRONMENT = own_lab.environment("labfull", LAB_DATA_MB="300")
 # Random letters, because the log compresses its entries.
 FLOOD = "base64 -w 60000 /dev/urandom | head -n 5000 | sns post ann -"
 COURSE_CLIENT = """
@@ -25,7 +25,7 @@ print(*service.List(sns_pb2.Request(username="bob"), timeout=60).all_users)
 print(next(service.Timeline(iter([sns_pb2.Message(username="bob", msg="Set Stream")]), timeout=60)).username)
 """
 
-good = partial(second.good, ENVIRONMENT)
+lab = partial(own_lab.checked, ENVIRONMENT)
 
 
 def run(playbook: str, *arguments: str) -> str:
@@ -34,33 +34,33 @@ def run(playbook: str, *arguments: str) -> str:
 
 def on_h1(command: str) -> str:
     """The output and the exit status."""
-    return good("ssh", "h1", f"{{ {command}; }} 2>&1; echo status $?")
+    return lab("ssh", "h1", f"{{ {command}; }} 2>&1; echo status $?")
 
 
 @pytest.fixture(autouse=True)
 def _deployed() -> Iterator[None]:
-    second.hosts(ENVIRONMENT, "purge")  # of a run that was killed
+    own_lab.hosts(ENVIRONMENT, "purge")  # of a run that was killed
     try:
-        good("up", "--hosts", "3")
+        lab("up", "--hosts", "3")
         run("deploy.yml")
         yield
     finally:
-        good("purge")
+        lab("purge")
 
 
 def test_a_cluster_that_posts_have_filled_is_read_backed_up_and_freed(tmp_path: Path) -> None:
-    good("ssh", "h1", "sns login ann && sns login bob && sns follow bob ann")
+    lab("ssh", "h1", "sns login ann && sns login bob && sns follow bob ann")
     on_h1(f"while sleep 3; sns post ann probe; do {FLOOD}; done")  # the masters free some space in between
     assert re.search(r"no disk space for posts.*\nstatus 1\n", on_h1("sns post ann refused"))
     assert re.search(r"refuses posts.*Full disks.*status 3\n", " ".join(on_h1("sns status").split()) + "\n")
 
     assert on_h1("sns list bob").endswith("status 0\n")
-    course = good("exec", str(second.REPOSITORY / ".venv/bin/python"), "-c", COURSE_CLIENT)
+    course = lab("exec", str(own_lab.REPOSITORY / ".venv/bin/python"), "-c", COURSE_CLIENT)
     assert course.splitlines()[1:] == ["ann bob", "ann"]
 
     backup = run("playbooks/backup.yml", "-e", f"backup_folder={tmp_path}")
-    count = int(good("ssh", "h1", "sns-sql 'SELECT count(*) FROM posts'"))
+    count = int(lab("ssh", "h1", "sns-sql 'SELECT count(*) FROM posts'"))
     assert f"posts {count}" in backup
     run("deploy.yml", "-e", json.dumps({"master_retention_posts": count // 3}))
     assert on_h1("sns post ann accepted").endswith("status 0\n")
-    assert count // 3 < len(good("ssh", "h1", "sns timeline bob --json | cut -c 1-20").splitlines()) < count // 2
+    assert count // 3 < len(lab("ssh", "h1", "sns timeline bob --json | cut -c 1-20").splitlines()) < count // 2

@@ -18,28 +18,28 @@ from chaos.checks.delivery import check_delivery
 from chaos.checks.downtime import writes_downtime_ms
 from chaos.history import read_histories
 from tests.ansible.playbook import Outcome, play
-from tests.lab import second
+from tests.lab import own_lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(3600)]
 
-ENVIRONMENT = second.environment("labgrowth", LAB_DATA_MB="512")
+ENVIRONMENT = own_lab.environment("labgrowth", LAB_DATA_MB="512")
 
-good = partial(second.good, ENVIRONMENT)
+lab = partial(own_lab.checked, ENVIRONMENT)
 
 
 @pytest.fixture(autouse=True)
 def _six_hosts() -> Iterator[None]:
-    second.hosts(ENVIRONMENT, "purge")  # of a run that was killed
+    own_lab.hosts(ENVIRONMENT, "purge")  # of a run that was killed
     try:
-        good("up", "--hosts", "6")
+        lab("up", "--hosts", "6")
         yield
     finally:
-        good("purge")
+        lab("purge")
 
 
 def run(playbook: str, folder: Path, masters: str, readers: str, *arguments: str) -> Outcome:
     """Run a playbook on the hosts with these digits. The first master runs the router."""
-    content = yaml.safe_load((second.REPOSITORY / "inventory/lab-readers.yml").read_text())
+    content = yaml.safe_load((own_lab.REPOSITORY / "inventory/lab-readers.yml").read_text())
     for group, digits in (("router", masters[0]), ("masters", masters), ("readers", readers)):
         content["all"]["children"][group]["hosts"] = {f"h{digit}": {} for digit in digits}
     (folder / "hosts.yml").write_text(yaml.safe_dump(content))
@@ -47,7 +47,7 @@ def run(playbook: str, folder: Path, masters: str, readers: str, *arguments: str
 
 
 def members(host: str) -> tuple[list[int], list[int]]:
-    found = json.loads(good("ssh", host, "sns members --json"))
+    found = json.loads(lab("ssh", host, "sns members --json"))
     return found["voters"], found["readers"]
 
 
@@ -62,9 +62,9 @@ def test_a_cluster_grows_and_shrinks_under_load(
         spans_ns[name] = began_ns, time.monotonic_ns()
 
     assert "survives no failure" in run("deploy.yml", tmp_path, "1", "").succeeded().prose
-    command = (second.REPOSITORY / "lab/hosts", "exec", sys.executable, "-m", "tests.lab.steady_clients", tmp_path)
+    command = (own_lab.REPOSITORY / "lab/hosts", "exec", sys.executable, "-m", "tests.lab.steady_clients", tmp_path)
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, cwd=second.REPOSITORY, env=ENVIRONMENT, stdin=pipe, stdout=pipe) as clients:
+    with subprocess.Popen(command, cwd=own_lab.REPOSITORY, env=ENVIRONMENT, stdin=pipe, stdout=pipe) as clients:
         assert clients.stdout.readline() == b"started\n"
         change("1 to 3", "123", "")
         assert members("h3") == ([1, 2, 3], [])
@@ -80,7 +80,7 @@ def test_a_cluster_grows_and_shrinks_under_load(
         change("6 to 3", "245", "", "-e", "remove_hosts=h1,h3,h6")
         assert members("h2") == ([2, 4, 5], [])
         for host in ("h1", "h3", "h6"):
-            assert good("ssh", host, "ls /srv/data; ! pgrep -l tinysns") == "lost+found\n"
+            assert lab("ssh", host, "ls /srv/data; ! pgrep -l tinysns") == "lost+found\n"
         clients.communicate(b"10.67.0.12 10.67.0.14 10.67.0.15\n")
     assert clients.returncode == 0
 

@@ -1,6 +1,6 @@
 """The lab itself: it comes up, recovers from being killed, and its power cut loses exactly what was not fsynced.
 
-All of this happens in a second lab beside the usual one, with names, addresses and state of its own: see second.py.
+All of this happens in a second lab beside the usual one, with names, addresses and state of its own: see own_lab.py.
 A plain `sync` on a host would also write the disks of other labs, in which tests expect a loss.
 """
 
@@ -20,8 +20,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import second
-from tests.lab.second import REPOSITORY
+from tests.lab import own_lab
+from tests.lab.own_lab import REPOSITORY
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(1800)]
 
@@ -29,9 +29,9 @@ PREFIX = "labt"
 STATE = Path("/var/lib", PREFIX)
 SILENCE_SECONDS = 1.0
 SUBNETS = "10.76.0.0/24,10.77.0.0/24"
-ENVIRONMENT = second.environment(PREFIX, LAB_STATE=str(STATE), LAB_SUBNETS=SUBNETS, LAB_DATA_MB="64")
+ENVIRONMENT = own_lab.environment(PREFIX, LAB_STATE=str(STATE), LAB_SUBNETS=SUBNETS, LAB_DATA_MB="64")
 
-hosts, good = partial(second.hosts, ENVIRONMENT), partial(second.good, ENVIRONMENT)
+hosts, lab = partial(own_lab.hosts, ENVIRONMENT), partial(own_lab.checked, ENVIRONMENT)
 
 
 def background(*arguments: str) -> subprocess.Popen[str]:
@@ -46,7 +46,7 @@ def background(*arguments: str) -> subprocess.Popen[str]:
 
 
 def on_host(host: str, script: str) -> str:
-    return good("ssh", host, script).strip()
+    return lab("ssh", host, script).strip()
 
 
 def booted_at(host: str) -> str:
@@ -84,35 +84,35 @@ def _own_lab() -> Iterator[None]:
         pytest.fail("the lab's tests need root; run them with sudo")
     hosts("purge")  # of a run that was killed
     yield
-    good("purge")
+    lab("purge")
     assert not leftovers()
     assert not STATE.exists()
 
 
 @pytest.fixture
 def two_hosts() -> None:
-    good("up", "--hosts", "2")
+    lab("up", "--hosts", "2")
 
 
 class TestUpAndDown:
     def test_up_is_safe_to_repeat_and_keeps_running_hosts(self) -> None:
-        good("up", "--hosts", "3")
+        lab("up", "--hosts", "3")
         boot = booted_at("h1")
         on_host("h3", "echo kept | sudo tee /srv/data/file")
-        good("up", "--hosts", "3")
+        lab("up", "--hosts", "3")
         assert booted_at("h1") == boot
-        assert [line.split()[0] for line in good("status").splitlines()] == ["h1", "h2", "h3"]
+        assert [line.split()[0] for line in lab("status").splitlines()] == ["h1", "h2", "h3"]
 
-        good("up", "--hosts", "2")
-        assert [line.split()[0] for line in good("status").splitlines()] == ["h1", "h2"]
+        lab("up", "--hosts", "2")
+        assert [line.split()[0] for line in lab("status").splitlines()] == ["h1", "h2"]
         refused = hosts("ssh", "h3", "true")
         assert refused.returncode == 1
         assert "h3 is not part of the lab now; run `lab/hosts up --hosts 3`" in refused.stderr
 
-        good("up", "--hosts", "3")
+        lab("up", "--hosts", "3")
         assert on_host("h3", "cat /srv/data/file") == "kept"
 
-    def test_hosts_boot_without_a_failed_unit_and_hear_each_other(self, two_hosts: None) -> None:
+    def test_hosts_boot_without_a_failed_unit_and_reach_each_other(self, two_hosts: None) -> None:
         assert on_host("h1", "systemctl is-system-running --wait; systemctl --failed --no-legend") == "running"
         assert "0% packet loss" in on_host("h1", "ping -q -c 1 -W 30 h2")
         assert on_host("h1", "sudo id -un; mountpoint -q /srv/data && echo mounted") == "root\nmounted"
@@ -127,11 +127,11 @@ class TestUpAndDown:
         assert not is_shared("10.76.0.11"), "Ansible must get the settings that it gets for a user's hosts"
 
     def test_down_leaves_nothing_but_the_root_file_system(self, two_hosts: None) -> None:
-        good("down")
+        lab("down")
         assert not leftovers()
         assert hosts("status").returncode == 3
-        good("down")
-        good("up", "--hosts", "1")
+        lab("down")
+        lab("up", "--hosts", "1")
         assert on_host("h1", "ls -A /srv/data") == "lost+found"
 
     def test_any_clone_finds_the_running_lab(self, two_hosts: None, tmp_path: Path) -> None:
@@ -144,7 +144,7 @@ class TestUpAndDown:
         moments = random.Random(f"kill {verb}")
         longest = {"up": 1.0, "down": 0.4}[verb]
         for _ in range({"up": 6, "down": 3}[verb]):
-            good("down" if verb == "up" else "up", *([] if verb == "up" else ["--hosts", "2"]))
+            lab("down" if verb == "up" else "up", *([] if verb == "up" else ["--hosts", "2"]))
             process = background(verb, *(["--hosts", "2"] if verb == "up" else []))
             moment = moments.uniform(0.1, longest)
             time.sleep(moment)  # the moment is what this test varies; it waits for nothing
@@ -157,7 +157,7 @@ class TestUpAndDown:
 
 
 class TestPowerCut:
-    def test_what_was_fsynced_is_kept_and_the_rest_is_lost(self, two_hosts: None) -> None:
+    def test_a_power_cut_keeps_only_synced_data(self, two_hosts: None) -> None:
         # A file system writes by itself after some seconds, which a slow machine needs to cut the power.
         on_host("h1", "sudo mount -o remount,commit=600 /srv/data")
         on_host(
@@ -165,16 +165,16 @@ class TestPowerCut:
             """sudo sh -c 'cd /srv/data; rm -rf *; echo yes > kept; echo first > grown; sync --file-system .
             echo no > lost; echo second >> grown; mkdir folder; mv kept renamed'""",
         )
-        good("power-cut", "h1")
+        lab("power-cut", "h1")
         assert hosts("status").returncode == 3
         assert "h1 is off" in hosts("ssh", "h1", "true").stderr
         assert "h1 is off already" in hosts("power-cut", "h1").stderr
         assert on_host("h2", "echo alive") == "alive"
 
-        good("boot", "h1")
+        lab("boot", "h1")
         assert on_host("h1", "cd /srv/data; ls; cat kept grown") == "grown\nkept\nyes\nfirst"
 
-    def test_every_acknowledged_commit_survives_it_under_load(self, two_hosts: None, tmp_path: Path) -> None:
+    def test_every_acknowledged_commit_survives_a_power_cut_under_load(self, two_hosts: None, tmp_path: Path) -> None:
         """A SQLite database and an append-only log, fsynced as fast as they go; each number printed is acknowledged."""
         writer = textwrap.dedent("""\
             import os, sqlite3
@@ -193,7 +193,7 @@ class TestPowerCut:
         acknowledged = -1
         while acknowledged < 1000:
             acknowledged = int(load.stdout.readline())
-        good("power-cut", "h1")
+        lab("power-cut", "h1")
         rest, _ = load.communicate(timeout=120)
         acknowledged = max([acknowledged, *(int(line) for line in rest.splitlines() if line.isdigit())])
 
@@ -203,7 +203,7 @@ class TestPowerCut:
         clean = file_system_check(copy, "-n")
         assert clean.returncode == 0, clean.stdout
 
-        good("boot", "h1")
+        lab("boot", "h1")
         found = on_host(
             "h1",
             """cd /srv/data
@@ -216,7 +216,7 @@ class TestPowerCut:
         assert count == last + 1 > acknowledged
         assert int(lines) > acknowledged
 
-    def test_its_peers_hear_no_goodbye(self, two_hosts: None) -> None:
+    def test_a_power_cut_sends_nothing_to_peers(self, two_hosts: None) -> None:
         script = textwrap.dedent(f"""\
             import socket
             connection = socket.create_connection(("10.77.0.11", 22), 60)
@@ -233,9 +233,9 @@ class TestPowerCut:
         peer = background("exec", sys.executable, "-c", script)
         assert peer.stdout is not None
         assert "SSH-2.0-" in peer.stdout.readline()
-        good("power-cut", "h1")
+        lab("power-cut", "h1")
         assert peer.communicate("it is off\n", timeout=120)[0].strip() == "silence"
-        good("boot", "h1")
+        lab("boot", "h1")
 
     def test_a_host_with_a_frozen_disk_can_be_cut_too(self, two_hosts: None) -> None:
         on_host(
@@ -243,23 +243,23 @@ class TestPowerCut:
             "echo x | sudo tee /srv/data/x; sync --file-system /srv/data; sudo fsfreeze -f /srv/data;"
             " sudo systemd-run -q sh -c 'echo y > /srv/data/y'",
         )
-        good("power-cut", "h1")
-        good("boot", "h1")
+        lab("power-cut", "h1")
+        lab("boot", "h1")
         assert on_host("h1", "cat /srv/data/x; test ! -s /srv/data/y && echo lost") == "x\nlost"
 
-    def test_up_ends_what_a_killed_power_cut_left_running(self, two_hosts: None) -> None:
+    def test_up_ends_the_processes_that_an_interrupted_power_cut_left(self, two_hosts: None) -> None:
         """Killed between taking the disk away and ending the host, it would leave a host without a disk."""
         before = booted_at("h1")
         (STATE / "hosts/h1/ending").touch()
-        good("up", "--hosts", "2")
+        lab("up", "--hosts", "2")
         assert booted_at("h1") != before
         assert on_host("h1", "sudo touch /srv/data/x && echo writable") == "writable"
 
 
 class TestMessages:
     @pytest.mark.parametrize("command", ["ssh h1", "ssh --print h1", "exec true", "power-cut h1", "boot h1"])
-    def test_a_lab_that_is_not_up_is_said_in_one_sentence(self, command: str) -> None:
-        good("down")
+    def test_a_lab_that_is_down_is_reported_in_one_sentence(self, command: str) -> None:
+        lab("down")
         done = hosts(*command.split())
         assert (done.returncode, done.stdout, done.stderr) == (1, "", "lab: the lab is not up; run `lab/hosts up`\n")
 
@@ -274,7 +274,7 @@ class TestMessages:
 
     def test_hosts_that_run_with_another_state_folder_are_left_alone(self, two_hosts: None, tmp_path: Path) -> None:
         before = booted_at("h1")
-        done = second.hosts(ENVIRONMENT | {"LAB_STATE": str(tmp_path)}, "purge")
+        done = own_lab.hosts(ENVIRONMENT | {"LAB_STATE": str(tmp_path)}, "purge")
         said = f"lab: h1 runs with another LAB_STATE than {tmp_path}: set it as it was for `up`\n"
         assert (done.returncode, done.stdout, done.stderr) == (1, "", said)
         assert booted_at("h1") == before
@@ -294,7 +294,7 @@ class TestMessages:
         assert "iproute2" not in done.stderr
 
     def test_a_state_folder_that_cannot_hold_hosts_is_refused(self, tmp_path: Path) -> None:
-        good("down")
+        lab("down")
         script = """cd "$1" && mkdir lower upper work merged &&
             mount -t overlay test -o lowerdir=lower,upperdir=upper,workdir=work merged &&
             LAB_STATE="$1/merged" "$2" up"""
@@ -310,12 +310,12 @@ class TestMessages:
         assert "set LAB_STATE to a folder on ext4" in done.stderr
         assert not list((tmp_path / "upper").iterdir())
 
-    def test_a_state_folder_that_cannot_be_made_is_said(self) -> None:
-        done = second.hosts(ENVIRONMENT | {"LAB_STATE": "/proc/lab"}, "up")
+    def test_a_state_folder_that_cannot_be_created_is_reported(self) -> None:
+        done = own_lab.hosts(ENVIRONMENT | {"LAB_STATE": "/proc/lab"}, "up")
         assert done.returncode == 1
         assert done.stderr.startswith("lab: the lab cannot keep its state in /proc/lab")
 
     def test_a_command_inside_keeps_its_own_options_and_exit_code(self, two_hosts: None) -> None:
-        assert good("exec", "sh", "-c", 'echo "$@"', "sh", "--hosts", "-l") == "--hosts -l\n"
+        assert lab("exec", "sh", "-c", 'echo "$@"', "sh", "--hosts", "-l") == "--hosts -l\n"
         assert hosts("exec", "sh", "-c", "exit 7").returncode == 7
-        assert good("ssh", "--print", "h2") == f"ssh -F {STATE}/ssh_config h2\n"
+        assert lab("ssh", "--print", "h2") == f"ssh -F {STATE}/ssh_config h2\n"

@@ -41,7 +41,7 @@ def releases(service: Service) -> list[str]:
     return [service.on(host, command).strip() for host in HOSTS]
 
 
-def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service, upgrade: tuple[str, ...]) -> None:
+def test_an_upgrade_with_too_much_downtime_is_rolled_back(service: Service, upgrade: tuple[str, ...]) -> None:
     service.healthy()
     leader, before = service.leader(), releases(service)
     pid = service.look().slave(leader).pid
@@ -54,7 +54,7 @@ def test_an_upgrade_that_clients_notice_too_much_is_rolled_back(service: Service
     service.healthy()
 
 
-def test_an_upgrade_under_load_and_the_way_back(service: Service, upgrade: tuple[str, ...]) -> None:
+def test_an_upgrade_and_a_rollback_work_under_load(service: Service, upgrade: tuple[str, ...]) -> None:
     before = releases(service)
     with service.load(posts_per_second=FEW) as load:
         outcome = play(*upgrade, *PATIENT).succeeded()

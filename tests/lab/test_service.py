@@ -208,7 +208,7 @@ def test_connected_clients_do_not_notice_the_death_of_the_router(service: Servic
         service.on("h3", "sns login routed")  # whoever comes now is shown the way, too
 
 
-def test_without_a_router_for_long_new_clients_get_in_and_connected_ones_notice_nothing(service: Service) -> None:
+def test_a_long_router_outage_affects_neither_new_nor_connected_clients(service: Service) -> None:
     with service.load(posts_per_second=FEW) as load:
 
         def check() -> None:
@@ -249,7 +249,7 @@ def test_a_master_whose_disk_stalls_gives_way_and_comes_back(service: Service) -
         assert identity(back.master(leader)) == identity(before)
 
 
-def test_a_master_whose_disk_fills_up_gives_way_and_says_so(service: Service) -> None:
+def test_a_master_whose_disk_fills_up_gives_way_and_reports_it(service: Service) -> None:
     """Nearly full, it follows; quite full, it writes nothing at all; with room again it serves again."""
     with service.load() as load:
         leader = service.leader()
@@ -317,7 +317,7 @@ def cut_all_hosts(service: Service) -> None:
 # -- members that were away ------------------------------------------------------------------------------------------
 
 
-def test_a_master_that_was_away_for_too_long_gets_a_snapshot_and_its_readers_see_no_gap(service: Service) -> None:
+def test_a_master_far_behind_gets_a_snapshot_and_its_readers_see_no_gap(service: Service) -> None:
     away = "h4"
     with service.load(reads_from=away):
         service.on(away, f"sudo systemctl stop {SLAVE}")
@@ -356,7 +356,7 @@ def test_a_standby_that_a_client_reaches_serves_it(service: Service) -> None:
 # -- people ----------------------------------------------------------------------------------------------------------
 
 
-def test_a_person_can_look_into_it_over_ssh(service: Service) -> None:
+def test_an_operator_can_inspect_the_service_over_ssh(service: Service) -> None:
     master = service.look().master("h2")
     unit = service.on("h2", f"systemctl status {SLAVE}")
     assert "active (running)" in unit

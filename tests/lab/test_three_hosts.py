@@ -20,11 +20,11 @@ import yaml
 from chaos.record import read_record
 from tests.ansible.playbook import Outcome, play
 from tests.ansible.specs import SET_ALONE, specifications
-from tests.lab import census, second
+from tests.lab import census, own_lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(3600)]
 
-ENVIRONMENT = second.environment("labthree", LAB_DATA_MB="512")
+ENVIRONMENT = own_lab.environment("labthree", LAB_DATA_MB="512")
 HOSTS = ("h1", "h2", "h3")
 NOT_CHANGED = ("service_ip", "service_public_ip", "release_file", *SET_ALONE)  # their examples exist nowhere
 FAULTS = "kill:available,kill:slave,kill:router,pause:available,partition:available,disk-stall:available"
@@ -38,12 +38,12 @@ CACHE_TAG = "$(python3 -c 'import sys; print(sys.implementation.cache_tag)')"
 BYTE_CODE = f"/srv/releases/tinysns/*/site/tinysns/__pycache__/__init__.{CACHE_TAG}.pyc"
 ONLY_ROOT_READS = "echo 'Defaults umask_override, umask=0077' | sudo tee /etc/sudoers.d/umask"
 
-good = partial(second.good, ENVIRONMENT)
+lab = partial(own_lab.checked, ENVIRONMENT)
 
 
 def strange(inventory: str, folder: Path) -> str:
     """The same inventory with every setting changed, in a file in this folder."""
-    content = yaml.safe_load((second.REPOSITORY / inventory).read_text())
+    content = yaml.safe_load((own_lab.REPOSITORY / inventory).read_text())
     settings = specifications().items()
     content["all"]["vars"] |= {name: o["example"] for name, o in settings if name not in NOT_CHANGED}
     content["all"]["vars"]["pki_folder"] = str(folder / "authority")  # the only one on this machine
@@ -66,7 +66,7 @@ def kill_deploy_in(task: str, inventory: str) -> None:
     command = [Path(sys.executable).with_name("ansible-playbook"), "deploy.yml", "-i", inventory]
     environment = ENVIRONMENT | {"ANSIBLE_CONFIG": "ansible.cfg", "ANSIBLE_NOCOLOR": "1"}
     with subprocess.Popen(
-        command, cwd=second.REPOSITORY, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+        command, cwd=own_lab.REPOSITORY, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
         start_new_session=True,
     ) as playbook:  # fmt: skip
         assert playbook.stdout is not None
@@ -78,11 +78,11 @@ def kill_deploy_in(task: str, inventory: str) -> None:
 @pytest.fixture(scope="module", autouse=True)
 def _deployed(three: str) -> Iterator[None]:
     """On hosts on which nobody may read what root makes. The first deploys are killed."""
-    second.hosts(ENVIRONMENT, "purge")  # of a run that was killed
+    own_lab.hosts(ENVIRONMENT, "purge")  # of a run that was killed
     try:
-        good("up", "--hosts", "3", *second.suites())
+        lab("up", "--hosts", "3", *own_lab.suites())
         for host in HOSTS:
-            good("ssh", host, f"sudo mkdir -m 755 /home/sns && {ONLY_ROOT_READS}")
+            lab("ssh", host, f"sudo mkdir -m 755 /home/sns && {ONLY_ROOT_READS}")
         deploy(three, "--check", "--diff").succeeded()
         for task in ("Unpack the release", "Create the data of every master", "Enable and start the slave"):
             kill_deploy_in(task, three)
@@ -91,21 +91,21 @@ def _deployed(three: str) -> Iterator[None]:
         destroy = ("playbooks/destroy.yml", "-e", "destroy_confirm=yes", "-i", three)
         play(*destroy, environment=ENVIRONMENT).succeeded()
     finally:
-        good("purge")
+        lab("purge")
 
 
-def test_a_deploy_that_was_killed_thrice_ends_with_one_router_three_masters_and_three_slaves() -> None:
-    assert census.count_and_kill_the_leader(partial(good, "ssh"), HOSTS, "sns") == 7
-    status = json.loads(good("ssh", "h3", "sns status --json"))
+def test_a_deploy_that_was_killed_three_times_ends_with_all_processes_running() -> None:
+    assert census.count_and_kill_the_leader(partial(lab, "ssh"), HOSTS, "sns") == 7
+    status = json.loads(lab("ssh", "h3", "sns status --json"))
     assert [(master["name"], master["serving"]) for master in status["masters"]] == [(host, True) for host in HOSTS]
-    good("ssh", "h1", "systemd-analyze security --threshold=20 tinysns-slave tinysns-router")  # 2.0 of 10 at most
+    lab("ssh", "h1", "systemd-analyze security --threshold=20 tinysns-slave tinysns-router")  # 2.0 of 10 at most
 
 
-def test_every_setting_is_used_everywhere_whatever_the_umask(three: str) -> None:
-    assert good("ssh", "h3", "sns login deployed") == "Login Successful!\n"
-    good("ssh", "h2", f"sudo -u sns head -c 0 {BYTE_CODE}")  # of its own Python, whichever the control machine has
-    assert good("ssh", "h2", "sns-sql 'SELECT name FROM users'") == "deployed\n"
-    assert "tinysns_master_serving 1.0" in good("ssh", "h3", f"python3 -c '{METRICS}'")
+def test_every_setting_is_used_everywhere_with_any_umask(three: str) -> None:
+    assert lab("ssh", "h3", "sns login deployed") == "Login Successful!\n"
+    lab("ssh", "h2", f"sudo -u sns head -c 0 {BYTE_CODE}")  # of its own Python, whichever the control machine has
+    assert lab("ssh", "h2", "sns-sql 'SELECT name FROM users'") == "deployed\n"
+    assert "tinysns_master_serving 1.0" in lab("ssh", "h3", f"python3 -c '{METRICS}'")
     again = deploy(three, "--diff")
     assert (again.status, again.changed) == (0, {}), again.output
 
@@ -117,18 +117,16 @@ def assert_passed(runner: "subprocess.CompletedProcess[str]", folder: Path) -> N
     assert runner.returncode == (3 if reasons else 0), runner.stdout + runner.stderr
 
 
-def test_a_run_of_kills_and_of_faults_that_last_passes(three: str, tmp_path: Path) -> None:
+def test_a_run_with_kills_and_lasting_faults_passes(three: str, tmp_path: Path) -> None:
     words = ("exec", CHAOS, "run", "-i", three, *CHAOS_RUN, "-o", str(tmp_path))
-    done = second.hosts(ENVIRONMENT, *words, seconds=3000)
+    done = own_lab.hosts(ENVIRONMENT, *words, seconds=3000)
     assert_passed(done, tmp_path)
 
 
-def test_hosts_heal_by_themselves_when_the_runner_is_killed_and_its_report_can_be_made(
-    three: str, tmp_path: Path
-) -> None:
+def test_hosts_undo_their_faults_when_the_runner_is_killed(three: str, tmp_path: Path) -> None:
     words = ("run", "-i", three, "--faults", "partition:available", "--windows", "1", "--window-seconds", "16")
-    command = (second.REPOSITORY / "lab/hosts", "exec", CHAOS, *words, *PACE, "-o", str(tmp_path))
-    with subprocess.Popen(command, cwd=second.REPOSITORY, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as runner:
+    command = (own_lab.REPOSITORY / "lab/hosts", "exec", CHAOS, *words, *PACE, "-o", str(tmp_path))
+    with subprocess.Popen(command, cwd=own_lab.REPOSITORY, env=ENVIRONMENT, stdout=subprocess.DEVNULL) as runner:
         try:
             while not (faults := [fault for folder in tmp_path.iterdir() for fault in read_record(folder).faults]):
                 assert runner.poll() is None
@@ -136,7 +134,7 @@ def test_hosts_heal_by_themselves_when_the_runner_is_killed_and_its_report_can_b
         finally:
             runner.kill()
     cut_off = "sudo nft list tables | grep -q sns_chaos"  # by a rule of a chaos run
-    good("ssh", faults[0].host, f"{cut_off} && while {cut_off}; do sleep 0.5; done")  # the host's own timer ends it
+    lab("ssh", faults[0].host, f"{cut_off} && while {cut_off}; do sleep 0.5; done")  # the host's own timer ends it
     (folder,) = tmp_path.iterdir()
     done = subprocess.run((CHAOS, "report", str(folder)), capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (3, "")

@@ -94,7 +94,7 @@ def test_each_kind_of_process_was_killed_and_came_back(crowd: Crowd) -> None:
     assert crowd.killed[-1].open_streams > 0  # somebody was on that standby
 
 
-def test_clients_go_where_the_policy_says(crowd: Crowd) -> None:
+def test_clients_are_routed_by_the_policy(crowd: Crowd) -> None:
     streams = sorted(crowd.spread.values())
     if crowd.policy == "balanced":
         assert streams[0] > 0
@@ -103,12 +103,12 @@ def test_clients_go_where_the_policy_says(crowd: Crowd) -> None:
         assert streams[-1] > sum(streams) / 2
 
 
-def test_every_master_shows_the_same(crowd: Crowd) -> None:
+def test_every_master_has_the_same_data(crowd: Crowd) -> None:
     assert all(posts == crowd.all_posts for posts in crowd.truth.values())
     assert len({text for _, _, text in crowd.all_posts}) == len(crowd.all_posts)
 
 
-def test_every_post_of_ours_was_acknowledged_and_is_there_once_and_in_order(crowd: Crowd) -> None:
+def test_every_post_of_the_library_clients_is_stored_once_and_in_order(crowd: Crowd) -> None:
     acknowledged = sorted((position, author, text) for position, author, text, _ in crowd.acknowledged)
     assert len(acknowledged) == POSTS
     assert [post for post in crowd.all_posts if post[1] in crowd.ours] == acknowledged
@@ -117,7 +117,7 @@ def test_every_post_of_ours_was_acknowledged_and_is_there_once_and_in_order(crow
         assert written == sorted(written)
 
 
-def test_our_clients_see_every_post_once_and_in_order(crowd: Crowd) -> None:
+def test_library_clients_see_every_post_once_and_in_order(crowd: Crowd) -> None:
     for user, seen in crowd.ours.items():
         last = max(position for position, author, _, _ in crowd.acknowledged if author != user)
         expected = [post for post in crowd.all_posts if post[1] != user and post[0] <= last]
@@ -125,7 +125,7 @@ def test_our_clients_see_every_post_once_and_in_order(crowd: Crowd) -> None:
         assert seen[len(expected) :] == [p for p in crowd.all_posts if p[1] != user][len(expected) : len(seen)], user
 
 
-def test_raw_clients_are_welcome_again_and_again_at_every_door(crowd: Crowd) -> None:
+def test_raw_clients_log_in_repeatedly_at_every_host(crowd: Crowd) -> None:
     for user, entries in crowd.raw.seen.items():
         assert len(entries) >= 2
         assert all(entry.login == f"Welcome Back {user}" for entry in entries if entry.asked_ns)
@@ -134,7 +134,7 @@ def test_raw_clients_are_welcome_again_and_again_at_every_door(crowd: Crowd) -> 
     assert crowd.raw.imported == []  # they know nothing but the proto file
 
 
-def test_raw_clients_see_the_last_20_and_then_what_comes(crowd: Crowd) -> None:
+def test_raw_clients_see_the_last_20_posts_and_then_new_ones(crowd: Crowd) -> None:
     for user, entries in crowd.raw.seen.items():
         visible = crowd.visible_to(user)
         for entry in entries:

@@ -1,4 +1,4 @@
-"""A second lab beside the usual one, with a name and state of its own: nothing of the usual one is disturbed."""
+"""A lab for one test file, with its own name and state, so that it does not disturb the usual lab."""
 
 import os
 import subprocess
@@ -30,7 +30,7 @@ def suites() -> list[str]:
 def hosts(
     environment: dict[str, str], *arguments: str, repository: Path = REPOSITORY, seconds: float = _COMMAND_SECONDS
 ) -> subprocess.CompletedProcess[str]:
-    """Run lab/hosts without a terminal, whatever comes of it."""
+    """Run lab/hosts without a terminal. It may fail."""
     return subprocess.run(
         [repository / "lab/hosts", *arguments],
         cwd=repository,
@@ -43,7 +43,7 @@ def hosts(
     )
 
 
-def good(environment: dict[str, str], *arguments: str) -> str:
+def checked(environment: dict[str, str], *arguments: str) -> str:
     """Run lab/hosts, which must succeed, and return its output."""
     done = hosts(environment, *arguments)
     assert done.returncode == 0, f"lab/hosts {' '.join(arguments)}: {done.stdout}{done.stderr}"
