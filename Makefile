@@ -113,17 +113,17 @@ chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (
 chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
 	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
 
-evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about five minutes)
+evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
 	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
 
 figures: setup-lab  ## measure all figures and write docs/figures.md
 	lab/hosts exec $(VENV)/python -m chaos.figures $(FIGURES)
 
-bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench
-	lab/hosts exec $(VENV)/python -m chaos.bench
+bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
+	lab/hosts exec $(VENV)/python -m chaos.bench $(BENCH)
 
 bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
-	$(VENV)/python -m chaos.bench.loopback $(BENCH)
+	$(VENV)/python -m chaos.bench --loopback $(BENCH)
 
 bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m chaos.bench.crowd $(BENCH)

@@ -12,7 +12,6 @@ import os
 import signal
 import time
 from bisect import bisect_left
-from collections.abc import Sequence
 from typing import Self
 
 import grpc
@@ -23,30 +22,16 @@ from chaos.helpers import Helper
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 
-FAULT_NS = 250_000_000
 _NS_PER_MS = 1e6
 _CALLS_PER_SECOND = 200  # the client's pace, if the machine has time for all calls
 _MIN_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
 _FAULT_FREE_SECONDS = 0.3
-KILL_SECONDS = _FAULT_FREE_SECONDS + 2 * FAULT_NS / 1e9  # for `Baseline.kill`, without the start of the new server
+_FAILOVER_SECONDS = 0.25  # until the next server starts, which would take CPU time from the client
+KILL_SECONDS = _FAULT_FREE_SECONDS + _FAILOVER_SECONDS  # for `Baseline.kill`, without the start of the new server
 _TRY_SECONDS = 1.0
 _ECHO_EVERY_SECONDS = 0.01
 _WARM_ECHOES = 20
 _TEXT = b"x" * 100
-
-
-def wait_ms(successes: Sequence[int], kill_ns: int, *, until_ns: int = 0, within: Sequence[int] | None = None) -> float:
-    """Return the longest wait of a client after a kill, in ms.
-
-    A wait is the time between two successes, or from the kill to the next success. All waits count that begin before
-    `until_ns`, by default `FAULT_NS` after the kill. The first one is not enough, because a call in flight at the kill
-    may still succeed.
-
-    `successes` and `within` are sorted, in ns of the same clock. With `within`, a wait counts only if it contains one
-    of these instants. For a follower, pass the acknowledgements: without a new post, nothing can arrive.
-    """
-    after = [at for at in successes if at >= kill_ns]
-    return longest_ns(after, kill_ns, until_ns or kill_ns + FAULT_NS, within=within) / _NS_PER_MS
 
 
 class Baseline:
@@ -87,19 +72,17 @@ class Baseline:
         return longest_ns(self._successes, begin_ns, end_ns) / _NS_PER_MS
 
     def kill(self) -> float:
-        """Kill the server in use, start a new one, and return how long the client waited, in ms."""
+        """Kill the server in use, and start a new one. Return the client's downtime until that is ready, in ms."""
         time.sleep(_FAULT_FREE_SECONDS)  # calls without a fault
         victim = self.kills % len(self._servers)  # after each kill, the client uses the other server
         self.kills += 1
         killed_ns = time.monotonic_ns()
         os.kill(self._servers[victim].process.pid, signal.SIGKILL)
-        time.sleep(2 * FAULT_NS / 1e9)  # the client's waits in this time count
-        self._fetch_successes()
-        found = wait_ms(self._successes, killed_ns)
+        time.sleep(_FAILOVER_SECONDS)
         self._servers[victim].kill()
         self._servers[victim] = start_server()
         self._client.call(BareClient.connect, victim, self._servers[victim].call(BareServer.listen))
-        return found
+        return self.longest_wait_ms(killed_ns, time.monotonic_ns())
 
     def _fetch_successes(self) -> None:
         self._successes += self._client.call(BareClient.successes)  # in order of time

@@ -15,8 +15,8 @@ from rich.table import Table
 from chaos.cannot_run import CannotRun
 from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
-from chaos.cluster_lock import stop
-from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, output_option, run_cli
+from chaos.cluster_lock import ClusterLock, stop
+from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, local_option, output_option, run_cli
 from chaos.faults import FAULTS
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
@@ -27,14 +27,13 @@ from chaos.remotes import Remotes
 from chaos.report import build, publish
 from chaos.report.compare import compare, got_worse, read_report, show_comparison
 from chaos.report.console import show
-from chaos.run import Options, new_folder, run
+from chaos.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
-_local_option = click.option("--local", is_flag=True, help="Use the running playground instead of an inventory.")
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -48,7 +47,7 @@ def cli() -> None:
 
 @cli.command("run")
 @inventory_option
-@_local_option
+@local_option
 @click.option(
     "--faults",
     default="kill",
@@ -95,7 +94,7 @@ def cli() -> None:
 @click.option(
     "--recover-seconds",
     type=click.FloatRange(1),
-    default=120.0,
+    default=RECOVER_SECONDS,
     show_default=True,
     help="Fail if a recovery takes more seconds than this. The limit grows on a slow machine.",
 )
@@ -160,7 +159,7 @@ def run_command(
 
 @cli.command("stop")
 @inventory_option
-@_local_option
+@local_option
 def stop_command(inventory: Path, local: bool) -> None:
     """Stop the runner of this cluster, on whatever machine it runs, and undo all faults. It still writes its report."""
     with Remotes(read_playground() if local else read_inventory(inventory)) as remotes:
@@ -222,7 +221,8 @@ def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> 
     """Run the plan, and return the exit status. If the run fails, still report what was recorded."""
     problem = ""
     try:
-        run(remotes, options, folder, console.out)
+        with ClusterLock(remotes):
+            run(remotes, options, folder, console.out)
     except CannotRun as e:
         problem = str(e)
     except KeyboardInterrupt:

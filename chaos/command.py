@@ -27,6 +27,7 @@ inventory_option = click.option(
     show_envvar=True,
     help="Read the hosts from this Ansible inventory.",
 )
+local_option = click.option("--local", is_flag=True, help="Use the running playground instead of an inventory.")
 
 
 def output_option(default: str, help: str, **checks: Any) -> Callable[[Callable[..., None]], Callable[..., None]]:

@@ -24,24 +24,24 @@ def read_playground() -> Inventory:
         raise CannotRun("no playground is running; start one with `sns play`")
     folder = client_settings.resolve().parents[1]
     try:
-        settings = _settings(folder)
-        user = str(folder.stat().st_uid)  # the user may have no name
+        return _read(folder)
     except OSError as e:
         remedy = "unset SNS_CONFIG, or start `sns play`"
         raise CannotRun(f"cannot find a playground with {client_settings}: {e}; {remedy}") from e
+
+
+def inventory_of(cluster: LocalCluster) -> Inventory:
+    return _read(cluster.folder)
+
+
+def _read(folder: Path) -> Inventory:
+    settings = tomllib.loads((folder / "h1/master.toml").read_text())
+    user = str(folder.stat().st_uid)  # the user may have no name
     hosts = (
         replace(host, service_user=user, data=str(folder / host.name / "data"), playground=str(folder))
         for host in _hosts(settings)
     )
     return Inventory(folder, tuple(hosts))
-
-
-def inventory_of(cluster: LocalCluster) -> Inventory:
-    return Inventory(cluster.folder, tuple(_hosts(_settings(cluster.folder))))
-
-
-def _settings(folder: Path) -> dict[str, Any]:
-    return tomllib.loads((folder / "h1/master.toml").read_text())
 
 
 def _hosts(settings: dict[str, Any]) -> Iterator[InventoryHost]:

@@ -17,7 +17,6 @@ from chaos.bare import Baseline
 from chaos.cannot_run import CannotRun
 from chaos.capacity import IdleMeter
 from chaos.cluster import digests, look, routing_policy
-from chaos.cluster_lock import ClusterLock
 from chaos.early_stop import EarlyStop
 from chaos.inventory import Inventory
 from chaos.journal import fetch_journals
@@ -31,6 +30,7 @@ from chaos.waiting import NotYet, complete, retry
 from chaos.window import HEALTHY_SECONDS, FaultWindow
 from tinysns.client.status import Digest
 
+RECOVER_SECONDS = 120.0  # by default
 _COMPARE_SECONDS = 60.0
 
 OnProgress = Callable[[str], None]
@@ -55,9 +55,12 @@ def new_folder(parent: Path) -> Path:
 
 
 def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgress) -> None:
-    """Run a plan, and write all records to `folder`. An interrupt ends the run in order. Raises CannotRun."""
+    """Run a plan, and write all records to `folder`. Hold the lock of a cluster that others can use.
+
+    An interrupt ends the run in order. Raises CannotRun.
+    """
     plan, inventory = options.plan, remotes.inventory
-    with ClusterLock(remotes), contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack:
         check_healthy(inventory, HEALTHY_SECONDS)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
@@ -69,7 +72,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         for sentence in options.left_out:
             recorder.write("left out", sentence=sentence)
         (folder / "plan.json").write_text(plan.to_json() + "\n")
-        on_progress(f"clients: {options.load}; report in {folder}")
+        on_progress(f"clients: {options.load}; records in {folder}")
         traffic.prepare()
         for client in traffic.clients:
             recorder.write("client", name=client)
@@ -84,7 +87,8 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
             )
             for n, step in steps
         )
-        suspension, meter = Suspension(traffic, inventory.router_addresses, on_progress), IdleMeter()
+        course_routers = inventory.router_addresses if options.load.course_families else ()
+        suspension, meter = Suspension(traffic, course_routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
             recorder.write("problem", sentence=f"the run ended early: {why}")
             on_progress(f"the run ends early: {why}")

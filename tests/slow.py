@@ -44,7 +44,7 @@ SLOW = (
     "rpc/test_server.py::test_a_client_stays_connected_exactly_as_long_as_its_host_answers",
     # They try many random cases, or move much data.
     "chaos/test_compare.py",
-    "chaos/test_follows.py::test_it_agrees_with_trying_all_orders",
+    "chaos/test_follows.py::test_the_check_agrees_with_trying_all_orders",
     "cli/test_shell.py::test_many_posts_are_acknowledged_before_the_end",
     "client/test_faults.py",
     "course/test_on_masters.py::test_a_slow_reader_is_bounded_and_catches_up",

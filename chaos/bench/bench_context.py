@@ -34,6 +34,7 @@ class Effort:
     busy_minutes: float = 10.0
 
 
+DEPLOYED = Effort(rounds=1, kills=20, posting_seconds=20.0, batches=1600)
 QUICK = Effort(
     rounds=2,
     kills=2,

@@ -7,10 +7,9 @@ import grpc
 
 from chaos.bench.bench_context import BenchContext, Lost, unique_name
 from chaos.cannot_run import CannotRun
+from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete
 from tinysns.rpc.channels import open_channel
-from tinysns.wire.csce438.sns_pb2 import Message, Request
-from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 
 _PAUSE_SECONDS = 0.01
 _BURST_FACTOR = 20  # a burst has so many times the single posts
@@ -25,28 +24,28 @@ def course_streams(session: BenchContext) -> None:
             waits_ms, rate = complete(_measure(address, unique_name("course"), session.effort.bare_echoes))
         except grpc.aio.AioRpcError as e:
             raise CannotRun(f"a course client of {address} failed: {e.details()}") from e
+        except TimeoutError as e:
+            raise CannotRun(f"a course client of {address} did not finish within {_MAX_SECONDS:g} s") from e
         session.sink.add(f"course_{name}_post_ms", "ms", waits_ms)
         session.sink.add(f"course_{name}_posts_per_second", "posts/s", [rate])
 
 
-async def _measure(address: str, author: str, singles: int) -> tuple[list[float], float]:
-    async with open_channel(address) as channel:
-        service, reader = SNSServiceStub(channel), f"{author}-reader"
-        posting, reading = service.Timeline(timeout=_MAX_SECONDS), service.Timeline(timeout=_MAX_SECONDS)
-        for user in (author, reader):
-            await service.Login(Request(username=user))
-        await service.Follow(Request(username=reader, arguments=[author]))
-        await posting.write(Message(username=author, msg="Set Stream"))
-        await reading.write(Message(username=reader, msg="Set Stream"))
+async def _measure(address: str, name: str, singles: int) -> tuple[list[float], float]:
+    async with asyncio.timeout(_MAX_SECONDS), open_channel(address) as channel:
+        author, reader = CourseUser(channel, name), CourseUser(channel, f"{name}-reader")
+        await author.log_in()
+        await reader.log_in()
+        await reader.follow(name)
+        posting, reading = await author.open_timeline(), await reader.open_timeline()
 
         async def post(numbers: range) -> None:
             for n in numbers:
-                await posting.write(Message(username=author, msg=str(n)))
+                await author.post(posting, str(n))
 
         async def read(numbers: range) -> None:
             for n in numbers:
                 if getattr(await reading.read(), "msg", "").strip() != str(n):
-                    raise Lost(f"{reader} did not receive post {n} next")
+                    raise Lost(f"{reader.name} did not receive post {n} next")
 
         async def seconds_for(numbers: range) -> float:
             began = time.monotonic()

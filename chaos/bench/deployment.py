@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from contextlib import AsyncExitStack, contextmanager
 
 from chaos.bench.bench_context import BenchContext, unique_name
-from chaos.bench.measured import Deployed
 from chaos.cannot_run import CannotRun
 from chaos.cluster import observe, routing_policy
 from chaos.inventory import Inventory, beside_python
@@ -63,7 +62,6 @@ def _deploy(session: BenchContext) -> tuple[float, int]:
 
 def new_client(session: BenchContext) -> None:
     """Add the wait of each new client, first with the router, then without it. Raises SnsError if a client fails."""
-    assert isinstance(session.cluster, Deployed), "systemd stops and starts the router"
     inventory = session.cluster.inventory
     session.sink.on_progress(f"new clients: {_LOGINS} logins in {_FAULT_FREE_SECONDS:g} s")
     session.sink.add("new_client", "ms", complete(_come(inventory, _FAULT_FREE_SECONDS)))

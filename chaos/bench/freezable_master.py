@@ -1,4 +1,6 @@
-"""Runs a master whose Python stops for two seconds on SIGUSR2: `python -P THIS_FILE CONFIG`.
+"""Runs a master whose Python stops for two seconds on SIGUSR2.
+
+    python -P THIS_FILE -m tinysns.master CONFIG
 
 Its native threads continue. No release has such a hook, so the slaves of a benchmark start this file as their master.
 """
@@ -19,5 +21,5 @@ def stand_still(*_: object) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGUSR2, stand_still)
-    sys.argv[0] = "tinysns.master"
+    sys.argv[:3] = ["tinysns.master"]
     runpy.run_module("tinysns.master", run_name="__main__", alter_sys=True)

@@ -2,13 +2,20 @@
 
 import json
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from statistics import median
 
 from chaos.checks.percentiles import summarise
 
 FILE = "summary.json"
+# Earlier releases have these names. Files have a measure under all its names, and --only accepts each.
+OLD_NAMES = {
+    "available_kill_write_gap": "leader_kill_write_gap",
+    "available_kill_write_gap_until_back": "leader_kill_write_gap",
+    "available_kill_timeline_gap": "leader_kill_timeline_gap",
+    "post_to_follower": "post_to_follower_ms",
+}
 _MAX_SHOWN = 20  # values in a line of progress
 Entry = dict[str, str | int | float | dict[str, float]]
 
@@ -22,17 +29,6 @@ class Measure:
     values: list[float]
     of: str = ""  # a baseline of the same run; figures are also given in multiples of its p50
     parts: dict[str, list[float]] = field(default_factory=dict)  # the shares in each value, e.g. of each process
-
-    def write(self, folder: Path) -> str:
-        """Write <name>.json, and return the figures as a line of text. Raises ValueError without values."""
-        summary = summarise(self.values)
-        folder.mkdir(parents=True, exist_ok=True)
-        figures = {self.name: {"unit": self.unit, **asdict(summary)}}
-        (folder / f"{self.name}.json").write_text(json.dumps(figures, indent=1) + "\n")
-        return (
-            f"{self.name}: {summary.runs} runs, min {summary.min:g}, p50 {summary.p50:g}, p99 {summary.p99:g},"
-            f" max {summary.max:g} {self.unit}"
-        )
 
 
 class Sink:
@@ -103,10 +99,11 @@ def write_summary(
     theirs: Sequence[Measure] = (),
     notes: Sequence[str] = (),
 ) -> Path:
-    """Write summary.json, and return its path.
+    """Write <name>.json for each of our measures, and summary.json. Return the path of the summary.
 
     `commit`, `theirs`: the other commit, and its measures. `notes`: sentences about what could not be measured.
     """
+    ours, theirs = _with_old_names(ours), _with_old_names(theirs)
     summary: dict[str, object] = {**entries((*baselines, *ours))}
     if commit:
         found = entries((*baselines, *theirs))
@@ -115,19 +112,30 @@ def write_summary(
     if notes:
         summary["notes"] = list(notes)
     folder.mkdir(parents=True, exist_ok=True)
+    for measure in ours:
+        figures = {measure.name: {"unit": measure.unit, **asdict(summarise(measure.values))}}
+        (folder / f"{measure.name}.json").write_text(json.dumps(figures, indent=1) + "\n")
     path = folder / FILE
     path.write_text(json.dumps(summary, indent=1) + "\n")
     return path
+
+
+def _with_old_names(measures: Sequence[Measure]) -> list[Measure]:
+    copies = (replace(one, name=old) for old, name in OLD_NAMES.items() for one in measures if one.name == name)
+    return [*measures, *copies]
 
 
 def lines(measures: Mapping[str, Entry]) -> list[str]:
     """Return the lines of a table for the terminal: one for each measure, and one for its parts."""
     found = []
     for name, entry in measures.items():
-        line = f"{name:34} {_number(entry['p50']):>9} {_number(entry['p99']):>9} {_number(entry['max']):>9}"
-        line += f" {entry['unit']!s:10} {entry['runs']!s:>5} runs"
+        single = entry["runs"] == 1
+        figures = (_number(entry["p50"]), *("" if single else _number(entry[key]) for key in ("p99", "max")))
+        line = f"{name:34} {' '.join(f'{figure:>9}' for figure in figures)}"
+        line += f" {entry['unit']!s:10} {entry['runs']!s:>5} {'run ' if single else 'runs'}"
         if "of" in entry:
-            line += f"   {entry['multiple_p50']} / {entry['multiple_p99']} x {entry['of']}"
+            multiples = entry["multiple_p50"] if single else f"{entry['multiple_p50']} / {entry['multiple_p99']}"
+            line += f"   {multiples} x {entry['of']}"
         found.append(line)
         parts = entry.get("parts")
         if isinstance(parts, dict):

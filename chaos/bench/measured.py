@@ -6,7 +6,6 @@ import os
 import signal
 import socket
 import time
-from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -16,9 +15,10 @@ from chaos.bench import freezable_master
 from chaos.bench.checkout import Checkout
 from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
-from chaos.faults import FAULTS
+from chaos.cluster_lock import ClusterLock
 from chaos.inventory import Inventory, InventoryHost
 from chaos.local_inventory import inventory_of
+from chaos.preflight import check_healthy
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import calls
@@ -28,16 +28,17 @@ from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import master_pb2
 
 _HEALTHY_SECONDS = 120.0
+_REACHED_SECONDS = 30.0  # for a cluster that must already run
 _SERVING_SECONDS = 60.0
 _TRY_SECONDS = 0.005
 _SILENCE_SECONDS = 3.0  # as in a deployment
 
 
-class BenchCluster(ABC):
+class BenchCluster:
     """A cluster that can be measured."""
 
-    def __init__(self, inventory: Inventory) -> None:
-        self.inventory = inventory
+    def __init__(self, remotes: Remotes) -> None:
+        self.remotes, self.inventory = remotes, remotes.inventory
 
     def running(self) -> contextlib.AbstractContextManager[None]:
         """Let the cluster run during a `with` block. A deployed one always runs. Raises CannotRun, CannotStart."""
@@ -61,10 +62,6 @@ class BenchCluster(ABC):
         others = [master for master in self.wait_healthy().masters if not master.leads]
         return others[turn % len(others)]
 
-    @abstractmethod
-    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
-        """Send SIGKILL to the leader. Return the times (CLOCK_MONOTONIC, ns) before and after that."""
-
     def pids(self) -> dict[str, int]:
         """Return the pids on this machine by name: "leader", "standby 1" (`standby()`), "slave h1", "router" ..."""
         return {}
@@ -73,22 +70,17 @@ class BenchCluster(ABC):
         """Return the log file of each host, if it is on this machine. It contains the lines of slave and master."""
         return {}
 
-    def wait_serving(self, killed: MasterState) -> int:
-        """Wait until the next master of that host serves. Return the time (CLOCK_MONOTONIC, ns). Raises CannotRun."""
-        return complete(_serving(self.inventory.host(killed.name), killed.pid, time.monotonic() + _SERVING_SECONDS))
 
-
-class Deployed(BenchCluster):
-    """A cluster that Ansible has deployed."""
-
-    def __init__(self, remotes: Remotes) -> None:
-        super().__init__(remotes.inventory)
-        self.remotes = remotes
-
-    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
-        kill = FAULTS["kill", "available"]
-        injection = kill.inject(self.remotes, kill.choose(self.wait_healthy(), 0))
-        return injection.asked_ns, injection.done_ns
+@contextlib.contextmanager
+def take_cluster(inventory: Inventory, *, deployed: bool = True) -> Iterator[BenchCluster]:
+    """Log in to the hosts, and lock their cluster unless it is not `deployed` yet. Raises CannotRun."""
+    with contextlib.ExitStack() as stack:
+        remotes = stack.enter_context(Remotes(inventory))
+        if deployed:
+            # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
+            check_healthy(inventory, _REACHED_SECONDS)
+            stack.enter_context(ClusterLock(remotes))
+        yield BenchCluster(remotes)
 
 
 class Local(BenchCluster):
@@ -107,15 +99,15 @@ class Local(BenchCluster):
             hosts,
             readers=readers,
             settings={"slave": {"silence_seconds": _SILENCE_SECONDS}},
-            run_master=(master,),
+            run_master=(master, "-m", "tinysns.master"),  # the runner kills only processes with these words
             python=checkout.python,
             adapt=checkout.adapt,
         )
-        super().__init__(inventory_of(self.local))
+        super().__init__(Remotes(inventory_of(self.local)))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        with self.local:
+        with self.local, self.remotes:
             self.local.start()
             self.wait_healthy()
             yield
@@ -130,10 +122,12 @@ class Local(BenchCluster):
     def logs(self) -> dict[str, Path]:
         return {name: self.local.folder / f"{name}.log" for name in self.local.names}
 
-    def kill_leader(self, leader: MasterState) -> tuple[int, int]:
-        asked_ns = time.monotonic_ns()
-        os.kill(leader.pid, signal.SIGKILL)
-        return asked_ns, time.monotonic_ns()
+    def restart_seconds(self, turn: int = 0) -> float:
+        """Kill a standby, and return the time until the next master of its host serves. Raises CannotRun."""
+        victim, began_ns = self.standby(turn), time.monotonic_ns()
+        os.kill(victim.pid, signal.SIGKILL)
+        host, deadline = self.inventory.host(victim.name), time.monotonic() + _SERVING_SECONDS
+        return (complete(_serving(host, victim.pid, deadline)) - began_ns) / 1e9
 
 
 def is_master(name: str) -> bool:

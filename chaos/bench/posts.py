@@ -47,7 +47,9 @@ def single_posts(session: BenchContext, per_second: int = 100) -> None:
     sink.add(f"reached_per_second_{per_second}", "posts/s", [posts / span.seconds])
     arrivals = {delivery.text: delivery.at_ns for delivery in run.seen.followers[0].deliveries}
     waits = [(arrivals[write.text] - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
+    answers = [(write.answered_ns - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     suffix = "" if per_second == 100 else f"_{per_second}"
+    sink.add(f"post_acknowledged_ms{suffix}", "ms", answers, of="floor_echo")
     sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
 
 

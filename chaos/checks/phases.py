@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from chaos.checks.downtime import longest_span
 from chaos.history import WriterHistory
 from chaos.journal import Journal
-from chaos.record import Leader
 from tinysns.domain.events import Elected
 
 _NS_PER_MS = 1e6
@@ -28,24 +27,15 @@ def phases(journal: Journal, writers: Sequence[WriterHistory], fault_ns: int, en
     waits = [longest_span(writer.answered_ns, fault_ns, end_ns) for writer in writers]
     begin_ns, answered_ns = max(waits, key=lambda wait: wait[1] - wait[0], default=(0, 0))
     found = _elections(journal, fault_ns, end_ns)
-    within = [(noticed, elected) for noticed, elected in found if noticed < answered_ns and begin_ns < elected]
-    if not within:
+    elections = [(noticed, elected) for noticed, elected in found if noticed < answered_ns and begin_ns < elected]
+    if not elections:
         return None
-    noticed_ns, elected_ns = within[-1]
+    noticed_ns, elected_ns = elections[-1]
     noticed_ns, elected_ns = max(begin_ns, noticed_ns), min(elected_ns, answered_ns)  # clocks of hosts differ a little
     behind = [writer.answered_ns[bisect_left(writer.answered_ns, elected_ns) :][:1] for writer in writers]
     first_ns = min((at for answers in behind for at in answers), default=answered_ns)
     instants = (noticed_ns, elected_ns, first_ns, answered_ns)
     return Phases(*(round((at_ns - begin_ns) / _NS_PER_MS, 1) for at_ns in instants))
-
-
-def elections(journal: Journal) -> list[Leader]:
-    """Return each new leader, with the time at which it was elected. Events name no node, so `node` is 0."""
-    return [
-        Leader(entry.event.term, 0, entry.at_ns, entry.host)
-        for entry in journal.lines
-        if isinstance(entry.event, Elected) and entry.event.here
-    ]
 
 
 def _elections(journal: Journal, begin_ns: int, end_ns: int) -> list[tuple[int, int]]:

@@ -100,12 +100,7 @@ class LiveFollower(LibraryUser):
         await super().prepare()
         for author in self.authors:
             await self.session.follow(self.user, author)
-        self._reading = asyncio.create_task(self._read(self.master))
-
-    async def move(self, master: str) -> None:
-        """Continue at another master, after the last post."""
-        await cancel(self._reading)
-        self._reading = asyncio.create_task(self._read(master))
+        self._reading = asyncio.create_task(self._read())
 
     async def finish(self, last_position: int = 0) -> None:
         self._last_position = last_position
@@ -120,8 +115,8 @@ class LiveFollower(LibraryUser):
                 break
         await cancel(self._reading)
 
-    async def _read(self, master: str) -> None:
-        batches = self.client.timeline_batches(self.user, self._position, only=(master,) if master else ())
+    async def _read(self) -> None:
+        batches = self.client.timeline_batches(self.user, 0, only=(self.master,) if self.master else ())
         async with contextlib.aclosing(batches):
             async for batch in batches:
                 for post in batch:

@@ -106,11 +106,6 @@ class Traffic:
         reader.call(StoppedReader.start)
         return reader
 
-    def move_followers(self, master: str) -> None:
-        """Let the followers continue at another master ("address:port"), after their last post. Raises CannotRun."""
-        for follower in self._followers:
-            follower.call(LiveFollower.move, master)
-
     def finish(self) -> list[str]:
         """Let all clients complete their histories. Return what went wrong.
 

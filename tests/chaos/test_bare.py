@@ -20,12 +20,12 @@ def bare(monkeypatch: pytest.MonkeyPatch) -> Baseline:
     return bare
 
 
-def test_a_machine_that_has_no_time_has_a_slow_pace(bare: Baseline) -> None:
+def test_a_starved_machine_has_a_slow_pace(bare: Baseline) -> None:
     assert bare.pace(0, 5 * SECOND_NS) == 1
     assert bare.pace(5 * SECOND_NS, 10 * SECOND_NS) == pytest.approx(0.25)
 
 
-def test_its_seconds_take_longer_but_not_for_ever(bare: Baseline, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_starved_machine_slows_the_clock_down_within_a_limit(bare: Baseline, monkeypatch: pytest.MonkeyPatch) -> None:
     assert bare.clock() == pytest.approx(6.25)
     monkeypatch.setattr(bare, "_began", time.monotonic() - 100)
     assert bare.clock() >= 10

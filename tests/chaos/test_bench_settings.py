@@ -8,7 +8,7 @@ import pytest
 
 from chaos.bench import accounting
 from chaos.bench.checkout import Checkout, Known
-from chaos.bench.loopback import chosen
+from chaos.bench.rounds import chosen
 from chaos.cannot_run import CannotRun
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.runtime.settings import MasterSettings, RouterSettings, SlaveSettings, load
@@ -21,7 +21,7 @@ OLDER: Known = {
 }
 
 
-def test_this_release_can_read_what_is_written_for_it(tmp_path: Path) -> None:
+def test_this_release_reads_the_settings_written_for_it(tmp_path: Path) -> None:
     settings = {"slave": {"silence_seconds": 3.0}, "h2/master": {"dialect": "hw2"}}
     cluster = LocalCluster(tmp_path, 2, settings=settings)
     cluster.end()
@@ -35,7 +35,7 @@ def test_this_release_can_read_what_is_written_for_it(tmp_path: Path) -> None:
     assert load(tmp_path / "router.toml", RouterSettings).listen == cluster.router
 
 
-def test_an_older_release_gets_what_it_knows() -> None:
+def test_an_older_release_gets_only_settings_that_it_knows() -> None:
     checkout = Checkout("theirs", Path(), "0.1.0", OLDER)
     members = [{"name": "h1", "node": 1, "tls": "a:1"}]
     table = {"name": "h1", "members": members, "tls": {"listen": "b:1"}}
@@ -45,15 +45,23 @@ def test_an_older_release_gets_what_it_knows() -> None:
 
 
 def test_a_measure_brings_its_baseline_along() -> None:
-    assert chosen(["available_kill_write_gap"]) == (["floor_kill"], ["available_kill_write_gap"])
-    assert chosen(["floor_echo"]) == (["floor_echo"], [])
-    floors, measures = chosen([])
-    assert floors == ["floor_kill", "floor_echo", "floor_fsync"]
-    assert "busy_posts" in measures
-    assert not {"busy", "frozen_python"} & set(measures)
+    assert chosen(["available_kill_write_gap"], loopback=False) == ["floor_kill", "leader_kill_write_gap"]
+    assert chosen(["floor_echo"], loopback=True) == ["floor_echo"]
+    names = chosen([], loopback=True)
+    assert names[:3] == ["floor_kill", "floor_echo", "floor_fsync"]
+    assert "busy_posts" in names
+    assert not {"busy", "frozen_python", "deploy_second"} & set(names)
 
 
-def test_cpu_time_holds_that_of_threads_that_have_ended() -> None:
+def test_a_benchmark_for_the_other_kind_of_cluster_is_rejected() -> None:
+    assert "deploy_second" in chosen([], loopback=False)
+    with pytest.raises(CannotRun, match=r"^busy: .*`make bench-loopback`"):
+        chosen(["busy"], loopback=False)
+    with pytest.raises(CannotRun, match=r"^deploy_fresh: .*`make bench`"):
+        chosen(["deploy_fresh"], loopback=True)
+
+
+def test_cpu_time_includes_threads_that_have_ended() -> None:
     before = accounting.usage(os.getpid())
     thread = threading.Thread(target=lambda: sum(range(2_000_000)))
     thread.start()

@@ -16,7 +16,7 @@ FLOOR = Measure("floor_kill", "ms", [4.0, 5.0, 90.0])
 GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="floor_kill")
 
 
-def test_an_entry_has_the_figures_and_multiples_of_the_floors_p50() -> None:
+def test_an_entry_has_the_figures_and_their_multiples_of_the_baseline() -> None:
     found = entries([FLOOR, GAP])
     assert found["gap"] == {
         "unit": "ms",
@@ -31,17 +31,17 @@ def test_an_entry_has_the_figures_and_multiples_of_the_floors_p50() -> None:
     assert "of" not in found["floor_kill"]
 
 
-def test_without_its_yardstick_a_measure_has_no_multiples() -> None:
+def test_a_measure_without_a_baseline_has_no_multiples() -> None:
     assert "multiple_p50" not in entries([GAP])["gap"]
 
 
-def test_a_ratio_is_ours_by_theirs_where_both_have_something() -> None:
+def test_ratios_cover_the_measures_that_both_commits_have() -> None:
     ours = [Measure("a", "ms", [2.0]), Measure("b", "ms", [1.0]), Measure("only ours", "ms", [1.0])]
     theirs = [Measure("a", "ms", [4.0]), Measure("b", "ms", [0.0]), Measure("only theirs", "ms", [1.0])]
     assert ratios(ours, theirs) == {"a": 0.5}
 
 
-def test_the_file_says_what_it_was_measured_against(tmp_path: Path) -> None:
+def test_the_file_names_the_compared_commit(tmp_path: Path) -> None:
     theirs = [Measure("gap", "ms", [25.0], of="floor_kill")]
     path = write_summary(tmp_path, [FLOOR], [GAP], commit="abc", theirs=theirs, notes=["fsyncs are not known"])
     found = json.loads(path.read_text())
@@ -53,11 +53,11 @@ def test_the_file_says_what_it_was_measured_against(tmp_path: Path) -> None:
     assert "floor_kill" not in found["against"]["theirs"]
 
 
-def test_without_another_commit_nothing_is_said_of_one(tmp_path: Path) -> None:
+def test_the_file_has_no_comparison_without_another_commit(tmp_path: Path) -> None:
     assert set(json.loads(write_summary(tmp_path, [], [GAP]).read_text())) == {"gap"}
 
 
-def test_a_sink_joins_the_rounds_and_takes_the_middle_of_parts() -> None:
+def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
     sink = Sink()
     for leader in (1.0, 5.0, 2.0):
         sink.add("cpu", "ms", [leader + 1], parts={"leader": leader, "router": 1.0})
@@ -67,13 +67,25 @@ def test_a_sink_joins_the_rounds_and_takes_the_middle_of_parts() -> None:
     assert entries([measure])["cpu"]["parts"] == {"leader": 2.0, "router": 1.0}
 
 
-def test_lines_tell_people_the_multiples_and_the_parts() -> None:
+def test_the_printed_lines_show_multiples_and_parts() -> None:
     cpu = Measure("cpu", "ms", [3.0], parts={"leader": [2.0]})
     first, second, third, fourth = lines(entries([FLOOR, GAP, cpu]))
     assert "6" not in first
     assert "10.0 / 19.8 x floor_kill" in second
     assert third.startswith("cpu")
     assert fourth.strip() == "leader 2"
+
+
+def test_one_sample_is_printed_as_one_number() -> None:
+    (line,) = lines(entries([Measure("rate", "posts/s", [42.0])]))
+    assert line.split() == ["rate", "42", "posts/s", "1", "run"]
+
+
+def test_a_renamed_measure_is_also_written_under_its_old_names(tmp_path: Path) -> None:
+    found = json.loads(write_summary(tmp_path, [], [Measure("leader_kill_write_gap", "ms", [7.0])]).read_text())
+    for old in ("available_kill_write_gap", "available_kill_write_gap_until_back"):
+        assert found[old] == found["leader_kill_write_gap"]
+        assert json.loads((tmp_path / f"{old}.json").read_text())[old]["min"] == 7.0
 
 
 def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:
@@ -86,6 +98,6 @@ def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:
         check("run", check_delivery(WRITERS, (twice, *READERS[1:])), Path())
 
 
-def test_a_run_without_a_post_says_nothing() -> None:
+def test_a_run_without_posts_gives_no_figures() -> None:
     with pytest.raises(CannotRun, match="not one post"):
         check("run", check_delivery((), ()), Path())

@@ -9,7 +9,7 @@ from tests.chaos.fake_hosts import HOSTS
 from tests.client.double import Cluster
 
 
-async def test_each_process_is_asked_where_the_inventory_says() -> None:
+async def test_each_process_is_asked_at_its_address_in_the_inventory() -> None:
     async with Cluster() as service:
         hosts = tuple(
             replace(

@@ -34,7 +34,7 @@ class Router(sns_pb2_grpc.SNSServiceServicer):
             yield nothing
 
 
-async def test_a_client_that_is_thrown_out_goes_on_by_the_next_router(tmp_path: Path) -> None:
+async def test_a_disconnected_client_continues_at_the_next_router(tmp_path: Path) -> None:
     first, second = Router(), Router()
     await first.server.start()
     await second.server.start()

@@ -10,7 +10,7 @@ ALL = list(READERS[0].deliveries)
 OTHERS = READERS[1:]
 
 
-def test_a_run_in_which_all_is_well_has_no_findings() -> None:
+def test_a_correct_run_has_no_findings() -> None:
     found = check_delivery(WRITERS, READERS)
     assert not found.wrong
     assert found.acknowledged == 2 * POSTS
@@ -23,7 +23,7 @@ def test_a_post_that_one_follower_never_received_is_lost() -> None:
     assert not found.duplicated
 
 
-def test_a_post_that_only_one_master_has_forgotten_is_lost() -> None:
+def test_a_post_that_only_one_master_lacks_is_lost() -> None:
     found = check_delivery(WRITERS, (*READERS[:2], with_deliveries(READERS[2], ALL[:-1])))
     assert [f.text for f in found.lost] == [ALL[-1].text]
 
@@ -33,24 +33,24 @@ def test_a_post_missing_everywhere_is_one_lost_post() -> None:
     assert len(found.lost) == 1
 
 
-def test_the_end_that_a_cut_short_reader_did_not_see_is_not_lost_but_a_gap_before_it_is() -> None:
+def test_an_interrupted_reader_may_lack_the_last_posts_but_not_earlier_ones() -> None:
     short = dataclasses.replace(with_deliveries(READERS[0], ALL[:10] + ALL[11:50]), ended=False)
     found = check_delivery(WRITERS, (short, *OTHERS))
     assert [f.text for f in found.lost] == [ALL[10].text]
 
 
-def test_a_post_received_twice_is_doubled() -> None:
+def test_a_post_received_twice_is_duplicated() -> None:
     found = check_delivery(WRITERS, (with_deliveries(READERS[0], [*ALL[:100], ALL[99], *ALL[100:]]), *OTHERS))
     assert [f.text for f in found.duplicated] == [ALL[99].text]
 
 
-def test_a_write_executed_twice_is_doubled() -> None:
+def test_a_write_executed_twice_is_duplicated() -> None:
     again = dataclasses.replace(ALL[0], position=position(0, POSTS + 1))
     found = check_delivery(WRITERS, [with_deliveries(reader, [*ALL, again]) for reader in READERS])
     assert [f.text for f in found.duplicated] == [ALL[0].text]
 
 
-def test_a_post_at_another_position_than_its_writer_was_told_is_found() -> None:
+def test_a_post_at_another_position_than_the_acknowledged_one_is_found() -> None:
     moved = dataclasses.replace(ALL[-1], position=ALL[-1].position + 1)
     found = check_delivery(WRITERS, [with_deliveries(reader, [*ALL[:-1], moved]) for reader in READERS])
     assert [f.text for f in found.duplicated] == [ALL[-1].text]
@@ -61,7 +61,7 @@ def test_positions_that_go_back_are_out_of_order() -> None:
     assert [f.text for f in found.disordered] == [ALL[0].text]
 
 
-def test_an_author_whose_posts_stand_in_another_order_is_found_even_if_all_readers_agree() -> None:
+def test_reordered_posts_of_an_author_are_found_even_if_all_readers_agree() -> None:
     first, second = position(0, 1), position(0, 2)
     writers = (spoil_writer(spoil_writer(WRITERS[0], 1, position=second), 2, position=first), WRITERS[1])
     swap = {first: second, second: first}
@@ -84,14 +84,14 @@ def test_readers_that_see_different_posts_at_one_position_are_found() -> None:
     assert found.disordered
 
 
-def test_an_unknown_write_may_be_there_or_not() -> None:
+def test_a_write_with_an_unknown_outcome_may_be_present_or_absent() -> None:
     writers = (spoil_writer(WRITERS[0], 200, result=Result.UNKNOWN, position=0), WRITERS[1])
     assert not check_delivery(writers, READERS).wrong
     without = [d for d in ALL if d.text != "r/w0/200"]
     assert not check_delivery(writers, [with_deliveries(reader, without) for reader in READERS]).wrong
 
 
-def test_an_unknown_write_must_not_be_there_twice() -> None:
+def test_a_write_with_an_unknown_outcome_must_not_appear_twice() -> None:
     writers = (spoil_writer(WRITERS[0], 400, result=Result.UNKNOWN, position=0), WRITERS[1])
     again = Delivery(ALL[-1].at_ns, position(0, POSTS + 1), "w0", "r/w0/400")
     found = check_delivery(writers, [with_deliveries(reader, [*ALL, again]) for reader in READERS])
@@ -103,7 +103,7 @@ def test_a_refused_write_must_not_appear() -> None:
     assert [f.text for f in found.invented] == ["r/w0/7"]
 
 
-def test_a_post_that_nobody_wrote_is_found() -> None:
+def test_a_post_that_no_client_wrote_is_found() -> None:
     ghost = Delivery(1, position(1, POSTS + 5), "w1", "r/w1/999")
     found = check_delivery(WRITERS, (with_deliveries(READERS[0], [*ALL, ghost]), *OTHERS))
     assert [f.text for f in found.invented] == ["r/w1/999"]

@@ -26,18 +26,18 @@ def deaf(found: ReaderHistory, begin_ms: int, end_ms: int) -> ReaderHistory:
     return with_deliveries(found, [d for d in found.deliveries if not begin_ms * MS < d.at_ns < end_ms * MS])
 
 
-def test_the_span_begins_before_the_fault_and_ends_behind_it() -> None:
+def test_a_span_can_begin_before_the_fault_and_end_after_the_window() -> None:
     assert longest_ns([0, 90, 130, 140], 100, 200) == 60  # 140 to the end, nothing came any more
     assert longest_ns([0, 90, 130, 140, 150, 205], 100, 200) == 55
     assert longest_ns([0, 50, 110, 120, 130], 100, 125) == 60
 
 
-def test_nothing_at_all_is_the_whole_window() -> None:
+def test_without_any_event_the_span_is_the_whole_window() -> None:
     assert longest_ns([], 100, 200) == 100
 
 
 @given(st.lists(st.integers(0, 1000), max_size=50), st.integers(0, 900), st.integers(1, 100))
-def test_the_span_is_what_looking_at_every_pair_finds(times: list[int], begin: int, length: int) -> None:
+def test_the_span_equals_the_longest_gap_between_all_pairs(times: list[int], begin: int, length: int) -> None:
     times, end = sorted(times), begin + length
     ends = [] if times and times[0] <= begin else [begin]
     ends += [] if times and times[-1] >= end else [end]
@@ -45,7 +45,7 @@ def test_the_span_is_what_looking_at_every_pair_finds(times: list[int], begin: i
     assert longest_ns(times, begin, end) == max((b - a for a, b in spans), default=0)
 
 
-def test_writes_without_a_pause_are_down_for_the_pace_of_their_writer() -> None:
+def test_the_downtime_of_steady_writes_is_their_interval() -> None:
     assert writes_downtime_ms(WRITERS, 300 * MS, 1000 * MS) == pytest.approx(5)
 
 
@@ -54,7 +54,7 @@ def test_the_worst_writer_counts() -> None:
     assert writes_downtime_ms(writers, 303 * MS, 1000 * MS) == pytest.approx(100)
 
 
-def test_a_pause_before_the_fault_is_not_its_own() -> None:
+def test_a_pause_before_the_fault_does_not_count() -> None:
     assert writes_downtime_ms((silent(WRITERS[0], 101, 201),), 300 * MS, 1000 * MS) == pytest.approx(5)
 
 
@@ -69,7 +69,7 @@ def test_a_span_in_which_nothing_was_acknowledged_does_not_count() -> None:
     assert longest_ns([0, 10, 90, 95], 5, 100, within=[50]) == 80
 
 
-def test_who_reads_and_who_comes_anew_is_down_until_they_have_an_answer() -> None:
+def test_reads_and_new_clients_are_down_until_they_get_an_answer() -> None:
     arrivals = ((100 * MS, 120 * MS), (280 * MS, 330 * MS), (950 * MS, 0))
     visitor = VisitorHistory("visitor-1", (290 * MS, 310 * MS, 990 * MS), arrivals, ended=True)
     assert reads_downtime_ms((visitor,), 300 * MS, 320 * MS) == pytest.approx(680)
@@ -102,6 +102,6 @@ def test_percentiles_are_measured_values() -> None:
     assert summarise([float(n) for n in range(1, 201)]) == Summary(200, 1.0, 100.0, 198.0, 200.0)
 
 
-def test_calm_ends_at_the_fault() -> None:
+def test_the_wait_before_the_fault_leaves_out_later_pauses() -> None:
     writers = (silent(WRITERS[0], 101, 151), silent(WRITERS[1], 299, 901))
     assert calm_ms(writers, 0, 300 * MS) == pytest.approx(50)

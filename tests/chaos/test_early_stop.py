@@ -33,11 +33,11 @@ def posts(folder: Path, number: int, at_ns: int, *, received: bool = True) -> No
     append(folder / "history/follower-1.jsonl", [{"t": at_ns, "e": "got", "p": place}] if received else [])
 
 
-def test_all_is_well(calm: Path) -> None:
+def test_a_correct_window_does_not_stop_the_run(calm: Path) -> None:
     assert EarlyStop(calm, {"kill": 100}).why_stop(FAULT) == ""
 
 
-def test_a_post_that_has_not_come_yet_is_not_missing_before_a_later_one_has_come(calm: Path) -> None:
+def test_a_post_is_missing_only_once_a_later_one_has_arrived(calm: Path) -> None:
     watch = EarlyStop(calm, {})
     posts(calm, POSTS, 2000 * MS, received=False)
     assert watch.why_stop(FAULT) == ""
@@ -63,6 +63,6 @@ def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
     assert said == "clients waited for 545 ms, and the budget of kill is 100 ms"
 
 
-def test_a_fault_that_was_not_injected_kept_nobody_waiting(calm: Path) -> None:
+def test_a_fault_that_was_not_injected_causes_no_wait(calm: Path) -> None:
     nothing = FaultRecord(1, "kill", "available", problem="no master leads")
     assert EarlyStop(calm, {"kill": 100}).why_stop(nothing) == ""

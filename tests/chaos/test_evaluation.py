@@ -1,69 +1,33 @@
-"""The records of the evaluation, and the figures computed from them."""
+"""The page of the evaluation shows the results of benchmarks and of a chaos run."""
 
-import contextlib
-import json
-import subprocess
-import sys
-import time
-from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
-import pytest
+from chaos.bench.kills import Kills
+from chaos.bench.measure import Measure
+from chaos.checks.verdict import check_run
+from chaos.evaluation.evaluation_page import PICTURE, write_page
+from chaos.history import CourseHistory, CourseTimeline
+from chaos.record import FaultRecord
+from tests.chaos.factories import MS, PLAN, RECORD, SEEN
 
-from chaos.evaluation import talker
-from chaos.evaluation.experiment import FAULT_FREE_SECONDS, ClientSetup, KillRecord, PostTimes
-from chaos.evaluation.latencies import figures, posts_per_second
-from tinysns.local.ports import free_ports
-
-WAY = ClientSetup("a way", "csce438", ("a:1",), ("b:1",))
-EVERY = 0.02
-SECONDS = FAULT_FREE_SECONDS + 20
-
-
-def seen(*, lost: range = range(0), late: range = range(0)) -> PostTimes:
-    """Each post arrives 5 ms after it was typed, but for those that are lost, or wait for the last of `late`."""
-    typed = {number: number * EVERY for number in range(round(SECONDS / EVERY))}
-    received = {number: (late[-1] * EVERY if number in late else at) + 0.005 for number, at in typed.items()}
-    return PostTimes(WAY, typed, {}, {number: at for number, at in received.items() if number not in lost})
+TIMES = ("course_router_post_ms", "course_master_post_ms", "post_to_follower_ms", "post_acknowledged_ms")
+RATES = ("course_router_posts_per_second", "course_master_posts_per_second", "posts_per_second")
 
 
-def test_a_silence_and_losses_belong_to_the_kill_before_them() -> None:
-    kills = [KillRecord("available", FAULT_FREE_SECONDS), KillRecord("router", FAULT_FREE_SECONDS + 10)]
-    first, second = (round(kill.at / EVERY) for kill in kills)
-    found = figures(seen(late=range(first, first + 21), lost=range(second, second + 5)), kills, SECONDS, 1234)
-    assert (found.delivered.p50, found.delivered.max) == (pytest.approx(5), pytest.approx(5))
-    available, router = found.silences
-    assert (available.target, available.lost, available.ms.max) == ("available", 0, pytest.approx(420))
-    assert (router.target, router.lost, router.ms.max) == ("router", 5, pytest.approx(120))
-
-
-def test_only_what_arrived_in_time_counts_for_the_rate() -> None:
-    assert posts_per_second(seen(), 10) == pytest.approx(1 / EVERY)
-
-
-def test_an_author_and_a_follower_of_the_course_meet_on_the_bare_server() -> None:
-    address = f"127.0.0.1:{free_ports(1)[0]}"
-    with (
-        running("serve", address),
-        running("follower", "csce438", "follower", address) as follower,
-        running("author", "csce438", "author", address) as author,
-    ):
-        for client in (follower, author):
-            print(time.time(), 2, 40, file=client.stdin, flush=True)
-        received, typed = (json.loads(client.stdout.readline()) for client in (follower, author))
-    assert 0 < len(received) <= len(typed) <= 51  # fewer on a machine that has no time for them
-    assert [number for number, _ in received] == list(range(len(received)))
-    assert all(at >= typed[number][0] for number, at in received)
-
-
-@contextlib.contextmanager
-def running(*words: str) -> Iterator["subprocess.Popen[str]"]:
-    """As on a host: as a program that has no file."""
-    command = (sys.executable, "-c", Path(talker.__file__).read_text(), *words)
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-    try:
-        assert process.stdout.readline() == "ready\n"
-        yield process
-    finally:
-        process.kill()
-        process.communicate()
+def test_the_page_shows_each_target_with_the_downtime_of_course_clients(tmp_path: Path) -> None:
+    typed_ns = {n: n * 20 * MS for n in range(1, 100)}
+    received_ns = {n: at + MS for n, at in typed_ns.items() if not (15 < n < 19 or 50 < n < 60)}
+    author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), 1010 * MS),), True, typed_ns)
+    seen = replace(SEEN, courses=(author, CourseHistory("course-2", "b", (), True, {}, "a", received_ns)))
+    router = FaultRecord(3, "kill", "router", "h1", 1005 * MS, 1006 * MS, 1250 * MS)
+    record = replace(RECORD, faults=(*RECORD.faults, router), baseline_kills_ms=(6.0, 7.0, 12.0))
+    measures = [Measure(name, "ms", [2.0, 3.0]) for name in (*TIMES, "floor_echo", "floor_fsync")]
+    measures += [Measure(name, "posts/s", [1234.0]) for name in RATES]
+    kills = Kills(record, seen, check_run(PLAN, record, seen))
+    page = write_page(tmp_path, measures, kills, "make evaluation", 0.5).read_text()
+    assert "| leader | 1 | 80 | 5.0 | 5.0 |" in page
+    assert "| router | 1 | 200, with a restart |" in page
+    assert "| 3 | | | 7.0 (12) |" in page
+    assert page.count("| 1,234 |") == len(RATES)
+    assert "leader killed" in (tmp_path / PICTURE).read_text()

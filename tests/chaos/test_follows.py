@@ -54,12 +54,12 @@ WRONG = {
 
 
 @pytest.mark.parametrize("name", RIGHT)
-def test_what_can_have_been_so_is_right(name: str) -> None:
+def test_possible_histories_are_accepted(name: str) -> None:
     assert wrong_answer(RIGHT[name]) is None
 
 
 @pytest.mark.parametrize("name", WRONG)
-def test_what_cannot_have_been_so_is_found_where_it_shows(name: str) -> None:
+def test_impossible_histories_are_rejected_at_the_wrong_answer(name: str) -> None:
     calls, culprit = WRONG[name]
     found = wrong_answer(calls)
     assert found is not None
@@ -102,7 +102,7 @@ def fits(order: Sequence[Call]) -> bool:
 
 @settings(max_examples=500, deadline=None)
 @given(histories())
-def test_it_agrees_with_trying_all_orders(calls: list[Call]) -> None:
+def test_the_check_agrees_with_trying_all_orders(calls: list[Call]) -> None:
     assert (wrong_answer(calls) is None) == some_order_fits(calls)
 
 
@@ -120,7 +120,7 @@ def mixer(first: int, last: int, changes: Sequence[Change] = CHANGES) -> MixerHi
     return MixerHistory("mixer-1", "m", tuple(changes), (), True, ReaderHistory("mixed-1", got, True, live=False))
 
 
-def test_a_timeline_holds_what_was_posted_between_follow_and_unfollow() -> None:
+def test_a_timeline_holds_the_posts_between_follow_and_unfollow() -> None:
     assert check_follows([mixer(100, 299)], WRITERS) == ()
 
 
@@ -136,13 +136,13 @@ def test_a_post_too_few_or_too_many_is_found(first: int, last: int, post: int, s
     assert [(f.text, f.sentence) for f in check_follows([mixer(first, last)], WRITERS)] == [(f"r/w0/{post}", sentence)]
 
 
-def test_behind_a_change_of_unknown_fate_nothing_is_judged() -> None:
+def test_posts_after_a_follow_with_an_unknown_outcome_are_not_checked() -> None:
     lost = Change(AUTHOR, False, 200 * EVERY_NS, 0)
     assert check_follows([mixer(100, 250, (*CHANGES, lost))], WRITERS) == ()
     assert len(check_follows([mixer(100, 150, (*CHANGES, lost))], WRITERS)) == 49  # posts 151 to 199
 
 
-def test_a_master_that_lists_what_is_over_is_named() -> None:
+def test_a_master_that_lists_an_ended_follow_is_named() -> None:
     stale = FollowList("h3:3011", 299 * EVERY_NS + 9, 300 * EVERY_NS + 9, frozenset())
     late = dataclasses.replace(stale, invoked_ns=POSTS * EVERY_NS, answered_ns=POSTS * EVERY_NS + 1)
     wrong = dataclasses.replace(late, follows=frozenset({AUTHOR}))

@@ -45,7 +45,7 @@ def test_a_healthy_cluster_has_no_problems() -> None:
     assert cluster().problems() == ()
 
 
-def test_each_target_is_who_it_says() -> None:
+def test_each_target_selects_a_process_of_its_role() -> None:
     assert FAULTS["kill", "available"].choose(cluster(), 0.9).host == "h2"
     assert {FAULTS["kill", "standby"].choose(cluster(), choice / 10).host for choice in range(10)} == {"h1", "h3", "h4"}
     assert {FAULTS["kill", "slave"].choose(cluster(), choice / 10).host for choice in range(10)} == {
@@ -69,13 +69,13 @@ def test_only_a_cluster_with_readers_gets_their_faults_without_asking() -> None:
     assert read_faults("kill:reader,kill:leader") == (("kill", "reader"), ("kill", "available"))
 
 
-def test_without_a_leader_nobody_is_killed() -> None:
+def test_without_a_leader_no_process_is_killed() -> None:
     with pytest.raises(CannotInject, match="no master leads"):
         FAULTS["kill", "available"].choose(cluster(leader=9), 0.0)
 
 
 @pytest.mark.parametrize("target", ["standby", "slave", "router"])
-def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
+def test_a_process_that_does_not_answer_is_not_chosen(target: str) -> None:
     """Without its pid there is nobody to hit; without that of a slave's master nobody knows whether it lives on."""
     well = cluster()
     h1, why = HOSTS[0], "no answer in time"
@@ -90,7 +90,7 @@ def test_who_is_too_busy_to_answer_is_no_victim_yet(target: str) -> None:
         FAULTS["kill", "slave"].choose(silent["standby"], 0.0)
 
 
-def test_the_kill_kills_and_says_when(sleeper: "subprocess.Popen[bytes]") -> None:
+def test_a_kill_ends_the_process_and_records_the_time(sleeper: "subprocess.Popen[bytes]") -> None:
     injection = inject("kill", "router", sleeper.pid)
     assert sleeper.wait(60) == -9
     assert injection.asked_ns < injection.done_ns
@@ -165,7 +165,7 @@ def test_a_process_outside_of_the_playground_gets_no_signal(sleeper: "subprocess
     assert sleeper.poll() is None
 
 
-def test_a_pid_that_nobody_has_any_more_is_said_to_be_gone(sleeper: "subprocess.Popen[bytes]") -> None:
+def test_a_pid_without_a_process_is_reported_as_gone(sleeper: "subprocess.Popen[bytes]") -> None:
     sleeper.kill()
     sleeper.wait()
     with pytest.raises(RemoteError, match=f"pid {sleeper.pid} is gone"):

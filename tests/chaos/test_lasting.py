@@ -50,7 +50,7 @@ def fault(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Mark:
     return Mark(Target.STANDBY)
 
 
-def test_the_host_is_told_to_undo_it_before_it_is_done(fault: Mark) -> None:
+def test_the_undo_timer_is_set_before_the_fault_is_injected(fault: Mark) -> None:
     victim = fault.choose(cluster(), 0.0)
     injection = fault.inject(Here(), victim, undo_seconds=21.5)
     assert (fault.folder / "mark").exists()
@@ -62,7 +62,7 @@ def test_the_host_is_told_to_undo_it_before_it_is_done(fault: Mark) -> None:
     assert fault.revert(Here(), victim) == ""  # there is nothing left to do
 
 
-def test_healing_says_what_the_fault_was_and_calls_the_timer_off(fault: Mark) -> None:
+def test_undoing_names_the_fault_and_cancels_the_timer(fault: Mark) -> None:
     victim = fault.choose(cluster(), 0.0)
     fault.inject(Here(), victim)
     assert fault.revert(Here(), victim) == f"{fault.folder}/mark"
@@ -79,21 +79,21 @@ def test_a_fault_without_proof_is_undone_at_once(fault: Mark, monkeypatch: pytes
     assert not (fault.folder / f"{NAME}.sh").exists()
 
 
-def test_what_a_dead_runner_has_left_is_undone_by_the_next_one(fault: Mark) -> None:
+def test_the_next_runner_undoes_the_faults_of_a_dead_one(fault: Mark) -> None:
     fault.inject(Here(), fault.choose(cluster(), 0.0))
     assert undo_all(Here()) == ["mark-standby on h1 was undone"]
     assert not (fault.folder / "mark").exists()
     assert undo_all(Here()) == []
 
 
-def test_a_host_that_cannot_have_it_says_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_host_that_does_not_support_a_fault_reports_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
     assert fault.available(Here()) == ""
     monkeypatch.setattr(Mark, "folder", fault.folder / "none")
     assert fault.available(Here()) == "on h1, there is no folder"
 
 
 @pytest.mark.parametrize("name", [name for name, fault in FAULTS.items() if isinstance(fault, Lasting)], ids=str)
-def test_every_script_is_one_that_a_shell_understands(name: tuple[str, str]) -> None:
+def test_every_script_has_valid_shell_syntax(name: tuple[str, str]) -> None:
     fault = cast(Lasting, FAULTS[name])
     victim = fault.choose(cluster(readers=1), 0.5)
     place = lasting._place(Here(victim.before.pid), victim)
@@ -101,7 +101,7 @@ def test_every_script_is_one_that_a_shell_understands(name: tuple[str, str]) -> 
         subprocess.run(("sh", "-n", "-c", f"{fault.prelude(place.host)}\n{script}"), check=True)
 
 
-def test_the_fault_that_the_docs_show_how_to_write_does_what_it_says() -> None:
+def test_the_example_fault_in_the_docs_works() -> None:
     (code,) = re.findall("```python\n(.*?)```", (Path(__file__).parents[2] / "docs/chaos.md").read_text(), re.DOTALL)
     assert len(code.splitlines()) < 40
     names: dict[str, Any] = {}

@@ -27,7 +27,7 @@ def test_a_wait_for_a_new_leader_has_four_phases() -> None:
 
 
 @pytest.mark.parametrize("event", [None, Ended(kind="master", pid=7), structs.replace(ELECTED, here=False)])
-def test_without_a_new_leader_there_are_none(event: Event | None) -> None:
+def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
     assert phases(Journal([JournalEntry(308 * MS, "h3", "", event)]), WRITERS, 300 * MS, 900 * MS) is None
 
 

@@ -15,12 +15,12 @@ def test_the_same_seed_makes_the_same_plan() -> None:
     assert make_plan(7, 12, 30) != make_plan(8, 12, 30)
 
 
-def test_twelve_windows_kill_the_available_master_six_times_and_all_others_twice() -> None:
+def test_twelve_windows_kill_the_leader_six_times_and_all_others_twice() -> None:
     targets = Counter(step.target for step in make_plan(3, 12, 30).steps)
     assert targets == {"available": 6, "standby": 2, "slave": 2, "router": 2}
 
 
-def test_each_kind_comes_so_many_times_and_its_targets_take_turns() -> None:
+def test_each_kind_runs_the_given_number_of_times_and_its_targets_take_turns() -> None:
     faults = (("kill", "available"), ("kill", "router"), ("blackout", "available"))
     steps = make_rounds(4, 3, 8, faults).steps
     assert Counter((step.kind, step.target) for step in steps) == dict(zip(faults, (2, 1, 3), strict=True))
@@ -38,7 +38,7 @@ def test_a_plan_can_be_read_from_its_file_and_from_a_report(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"steps": 3}', '{"seed": 1, "window_seconds": 1, "steps": [{}]}'])
-def test_what_is_not_a_plan_is_refused_in_one_sentence(tmp_path: Path, content: str) -> None:
+def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str) -> None:
     (tmp_path / "plan.json").write_text(content)
     with pytest.raises(CannotRun, match="is not a plan"):
         read_plan(tmp_path / "plan.json")

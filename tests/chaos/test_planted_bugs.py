@@ -63,15 +63,15 @@ def test_a_post_that_was_acknowledged_before_it_was_safe_is_lost(verdict: Verdic
     assert {finding.text for finding in verdict.delivered.lost} == {unlucky(1), unlucky(2)}
 
 
-def test_a_retry_that_was_executed_again_is_doubled(verdict: Verdict) -> None:
+def test_a_retry_that_was_executed_again_is_duplicated(verdict: Verdict) -> None:
     assert {finding.text for finding in verdict.delivered.duplicated} == {unlucky(3)}
 
 
-def test_a_list_of_a_moment_ago_and_a_follow_that_was_forgotten_are_wrong_answers(verdict: Verdict) -> None:
+def test_a_stale_list_and_a_lost_follow_are_wrong_answers(verdict: Verdict) -> None:
     users = {finding.text.partition(" and ")[0] for finding in verdict.follows}
     assert users >= {f"{RUN}-m1", f"{RUN}-m2"}
 
 
-def test_such_a_run_has_failed_though_its_masters_agree(verdict: Verdict) -> None:
+def test_a_run_with_a_planted_bug_fails_although_its_masters_agree(verdict: Verdict) -> None:
     assert verdict.word is Word.FAIL
     assert verdict.two_leaders == verdict.different_states == ()

@@ -37,17 +37,17 @@ def test_included_files_and_matches_count(tmp_path: Path) -> None:
     assert not way.proxy
 
 
-def test_what_the_inventory_says_wins(tmp_path: Path) -> None:
+def test_the_inventory_overrides_the_ssh_configuration(tmp_path: Path) -> None:
     way = find_settings(host(tmp_path, "Host box\n  User lin\n  Port 2222\n", user="admin", port=2200))
     assert (way.user, way.port) == ("admin", 2200)
 
 
-def test_a_jump_host_is_gone_through_by_ssh_itself(tmp_path: Path) -> None:
+def test_ssh_itself_connects_through_a_jump_host(tmp_path: Path) -> None:
     way = find_settings(host(tmp_path, "Host box\n  HostName 192.0.2.7\n  ProxyJump lin@first:33,second\n"))
     assert way.proxy == f"ssh -F {tmp_path}/config -J lin@first:33 -W '[192.0.2.7]:22' ssh://second"
 
 
-def test_a_proxy_command_knows_whom_to_connect_to(tmp_path: Path) -> None:
+def test_a_proxy_command_gets_host_and_port(tmp_path: Path) -> None:
     way = find_settings(host(tmp_path, "ProxyCommand nc %h %p # 100%%\n", port=2200))
     assert way.proxy == "nc box 2200 # 100%"
 

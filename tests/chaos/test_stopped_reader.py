@@ -32,7 +32,9 @@ from tinysns.local.local_cluster import LocalCluster
         pytest.param((1,), "h1", 2 * S, Word.PASS, id="cut off after the kill of its backup router"),
     ],
 )
-def test_the_verdict(received: Sequence[int], host: str, cut_off_ns: int, word: Word) -> None:
+def test_the_verdict_depends_on_what_the_stopped_reader_received(
+    received: Sequence[int], host: str, cut_off_ns: int, word: Word
+) -> None:
     reader = StoppedReaderHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
     record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
     assert check_run(PLAN, record, replace(SEEN, stopped_readers=(reader,))).word is word

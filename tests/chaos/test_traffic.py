@@ -23,7 +23,7 @@ LOAD = Load(writers=2, followers=2, pace=Pace(every_ms=5), mixers=1, visitors=1)
 POSTS = 150  # of each writer, under faults
 
 
-async def test_what_clients_write_down_is_what_happened(tmp_path: Path) -> None:
+async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> None:
     async with Cluster(seed=3) as cluster:
         await asyncio.to_thread(_run, cluster, tmp_path)
     seen = history.read_histories(tmp_path)
@@ -108,7 +108,7 @@ class ImpatientWriter(PacedWriter):
     limits = Limits(connect_seconds=0.1)
 
 
-def test_without_a_service_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_service_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaos.traffic.processes.PacedWriter", ImpatientWriter)
     routers = [f"127.0.0.1:{free_ports(1)[0]}"]
     with Traffic(tmp_path, "r", routers, LOAD) as traffic, pytest.raises(CannotRun, match="writer 1 could not"):

@@ -51,7 +51,7 @@ def test_a_process_that_did_not_come_back_fails() -> None:
     assert "the master of h1 is not back" in verdict.reasons[0]
 
 
-def test_a_failure_outweighs_what_was_not_seen() -> None:
+def test_a_failure_outweighs_missing_evidence() -> None:
     readers = (with_deliveries(READERS[0], list(READERS[0].deliveries[1:])), *READERS[1:])
     assert check_run(PLAN, changed(finished=False), Histories(WRITERS, readers)).word is Word.FAIL
 
@@ -69,7 +69,7 @@ def test_a_failure_outweighs_what_was_not_seen() -> None:
         (changed(problems=("it was interrupted",)), "it was interrupted"),
     ],
 )  # fmt: skip
-def test_what_was_not_seen_is_not_judged(record: RunRecord, reason: str) -> None:
+def test_missing_evidence_gives_no_verdict(record: RunRecord, reason: str) -> None:
     verdict = check_run(PLAN, record, SEEN)
     assert verdict.word is Word.NO_VERDICT
     assert reason in verdict.reasons
@@ -88,7 +88,7 @@ def test_a_window_with_hardly_a_post_gives_no_verdict() -> None:
     assert "window 2: only 4 acknowledged posts, at least 5 are needed" in verdict.reasons
 
 
-def test_posts_are_expected_only_while_the_service_could_take_them_and_as_fast_as_the_machine_is() -> None:
+def test_fewer_posts_are_expected_during_an_outage_or_on_a_slow_machine() -> None:
     down = only(lambda write: not 300 * MS < write.answered_ns <= 900 * MS)
     assert check_run(PLAN, RECORD, down).word is Word.PASS
     slow = only(lambda write: write.number % 100 == 0)
@@ -100,7 +100,7 @@ def test_posts_are_expected_only_while_the_service_could_take_them_and_as_fast_a
     )
 
 
-def test_a_service_that_lets_nobody_read_or_come_in_any_more_does_not_pass() -> None:
+def test_a_service_that_refuses_all_reads_or_new_clients_does_not_pass() -> None:
     """Writers and followers that are in may go on all the same."""
     record = changed(windows=(WindowRecord(1, 1, 6 * S), WindowRecord(2, 6 * S, 12 * S)), faults=RECORD.faults[:1])
     arrivals = ((1 * S, 1 * S + MS), (7 * S, 0))
@@ -129,7 +129,7 @@ def test_a_client_whose_record_ends_early_gives_no_verdict() -> None:
     assert verdict.word is Word.NO_VERDICT
 
 
-def test_nothing_at_all_gives_no_verdict() -> None:
+def test_a_run_without_records_gives_no_verdict() -> None:
     assert check_run(Plan(1, 1.0, ()), RunRecord(), Histories()).word is Word.NO_VERDICT
 
 
@@ -140,13 +140,13 @@ def test_two_leaders_in_one_term_fail() -> None:
     assert verdict.reasons == ("term 5 has 2 leaders: the nodes 2, 3",)
 
 
-def test_different_states_at_one_place_in_the_log_fail() -> None:
+def test_different_states_at_one_index_fail() -> None:
     digests = (StateDigest("h1", 9, "abc"), StateDigest("h2", 9, "abd"))
     verdict = check_run(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
     assert verdict.reasons == ("at log entry 9 the masters hold different states: h1 / h2",)
 
 
-def test_states_at_different_places_say_nothing() -> None:
+def test_states_at_different_indexes_are_not_compared() -> None:
     digests = (StateDigest("h1", 9, "abc"), StateDigest("h2", 10, "abd"))
     verdict = check_run(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
     assert verdict.word is Word.NO_VERDICT
@@ -175,14 +175,14 @@ def check_typing(
     return check_run(PLAN, record, Histories(WRITERS, readers, courses=(client,)))
 
 
-def test_what_is_typed_into_an_open_timeline_is_stored() -> None:
+def test_lines_typed_into_an_open_timeline_must_be_stored() -> None:
     assert check_typing(stored=(1, 2, 3, 4, 5)).word is Word.PASS
     verdict = check_typing(stored=(1, 2, 3, 4))
     assert verdict.word is Word.FAIL
     assert verdict.reasons[0].startswith("1 post was lost for a course client, the first is r/c/5")
 
 
-def test_only_the_end_of_a_timeline_may_go_down_with_its_router() -> None:
+def test_only_the_last_posts_of_a_timeline_may_be_lost_with_its_router() -> None:
     verdict = check_typing(stored=(1, 2, 3), thrown_out_ns=310 * MS)
     assert (verdict.word, verdict.course.lost_with_router) == (Word.PASS, 2)
     assert check_typing(stored=(1, 3), thrown_out_ns=310 * MS).word is Word.FAIL
@@ -214,13 +214,13 @@ def test_lost_posts_are_excused_only_if_the_fault_disconnects_their_router(
     assert words == [at_router, at_backup_router]
 
 
-def test_that_a_host_was_silent_for_a_while_is_heard_late() -> None:
+def test_a_client_may_notice_a_silent_host_after_the_fault_has_ended() -> None:
     """From 300 ms to 700: until 1100 a client may find out that its router has died, though all was well at 900."""
     assert check_typing(stored=(1, 2, 3), thrown_out_ns=1100 * MS, healed_ns=700 * MS).word is Word.PASS
     assert check_typing(stored=(1, 2, 3), thrown_out_ns=1101 * MS, healed_ns=700 * MS).word is Word.FAIL
 
 
-def test_what_is_typed_is_never_doubled() -> None:
+def test_a_typed_line_must_not_be_duplicated() -> None:
     assert check_typing(stored=(1, 2, 2, 3, 4, 5)).word is Word.FAIL
 
 
@@ -229,7 +229,7 @@ def test_a_client_without_a_record_gives_no_verdict() -> None:
     assert verdict.reasons == ("there is no record of mixer-1",)
 
 
-def test_a_client_of_the_course_that_typed_nothing_gives_no_verdict() -> None:
+def test_a_course_client_that_typed_nothing_gives_no_verdict() -> None:
     silent = CourseHistory("course-1", "c", (CourseTimeline(DOOR, ()),), ended=True)
     verdict = check_run(PLAN, RECORD, Histories(WRITERS, READERS, courses=(silent,)))
     assert (verdict.word, verdict.reasons) == (Word.NO_VERDICT, ("course-1 typed nothing",))

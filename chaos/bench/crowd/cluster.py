@@ -4,9 +4,7 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
-import time
 from pathlib import Path
 
 from chaos.bench.checkout import Checkout
@@ -51,12 +49,6 @@ class CrowdCluster(Local):
         killed = sum(event.signal == "SIGKILL" for event in ended)
         crashed = {"crashed": len(ended) - killed} if len(ended) > killed else {}
         return {"elections": len(terms), "killed by slaves": killed, **crashed}
-
-    def restart_seconds(self) -> float:
-        """Kill a standby, and return the time until the next master of its host serves."""
-        victim, began_ns = self.standby(), time.monotonic_ns()
-        os.kill(victim.pid, signal.SIGKILL)
-        return (self.wait_serving(victim) - began_ns) / 1e9
 
     def back_up(self) -> dict[str, float]:
         """Make a backup on a standby, and delete it. Return what it contained."""

@@ -20,12 +20,11 @@ import grpc
 from chaos.bench.bench_context import Lost
 from chaos.bench.crowd.graph import STAR, fan
 from chaos.bench.crowd.http2 import Connection
+from chaos.traffic.course_clients import CourseUser
 from tinysns.client import Client, Limits, calls
 from tinysns.local.local_cluster import HOWEVER_SLOW
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
-from tinysns.wire.csce438.sns_pb2 import Message
-from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 from tinysns.wire.v1.router_pb2 import RouteRequest
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
@@ -135,9 +134,7 @@ class CourseCrowd(Crowd):
 
     async def _read(self, reader: int, cursor: int) -> None:
         async with open_channel(self._router) as channel:
-            stream = SNSServiceStub(channel).Timeline()
-            await stream.write(Message(username=fan(reader), msg="Set Stream"))
-            async for message in stream:
+            async for message in await CourseUser(channel, fan(reader)).open_timeline():
                 self._receive(reader, message.msg)
 
 

@@ -1,4 +1,6 @@
-"""Runs a master without a limit on the connections to a port: `python -P THIS_FILE CONFIG`.
+"""Runs a master without a limit on the connections to a port.
+
+    python -P THIS_FILE -m tinysns.master CONFIG
 
 A master derives that limit from its file descriptors. A deploy allows enough of them, but a benchmark has no root.
 """
@@ -20,5 +22,5 @@ def _without_limit(*, options: Sequence[tuple[str, Any]] = (), **others: Any) ->
 
 if __name__ == "__main__":
     grpc.aio.server = _without_limit  # type: ignore[assignment]  # masters pass only keyword arguments
-    sys.argv[0] = "tinysns.master"
+    sys.argv[:3] = ["tinysns.master"]
     runpy.run_module("tinysns.master", run_name="__main__", alter_sys=True)
