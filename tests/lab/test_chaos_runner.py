@@ -13,12 +13,12 @@ from chaos.faults import FAULTS, CannotInject, ProcessIdentity, Victim
 from chaos.inventory import Inventory, InventoryHost
 from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
 from tests.chaos.fake_hosts import HOSTS
-from tests.lab import second
+from tests.lab import own_lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(900)]
 
 STATE = Path("/var/lib/labr")
-ENVIRONMENT = second.environment(STATE.name, LAB_STATE=str(STATE), LAB_DATA_MB="64")
+ENVIRONMENT = own_lab.environment(STATE.name, LAB_STATE=str(STATE), LAB_DATA_MB="64")
 HOST = dataclasses.replace(HOSTS[0], address="h1", ssh_arguments=("-F", f"{STATE}/ssh_config"))
 PREPARE = """
 cd /etc/ssh
@@ -37,14 +37,14 @@ KEY, KNOWN = f"IdentityFile {STATE}/id_ed25519\n", "box {host_key}"
 @pytest.fixture(scope="module")
 def remotes() -> Iterator[Remotes]:
     """One host with a host certificate, one session for each connection, a talkative login and a time service."""
-    second.hosts(ENVIRONMENT, "purge")
+    own_lab.hosts(ENVIRONMENT, "purge")
     try:
-        second.hosts(ENVIRONMENT, "up", "--hosts", "1").check_returncode()
+        own_lab.hosts(ENVIRONMENT, "up", "--hosts", "1").check_returncode()
         with Remotes(Inventory(STATE, (HOST,))) as remotes:
             remotes["h1"].as_root(PREPARE, seconds=120)
             yield remotes
     finally:
-        second.hosts(ENVIRONMENT, "purge")
+        own_lab.hosts(ENVIRONMENT, "purge")
 
 
 @pytest.fixture
