@@ -10,6 +10,7 @@ from rich.table import Table
 
 from chaos.cannot_run import CannotRun
 from chaos.checks.bootstrap import Difference, Trend, difference
+from chaos.plan import fault_name
 from chaos.report.json import VERSION
 
 _RATE, _BASELINE = "posts/s", "baseline, ms"
@@ -45,9 +46,11 @@ def _figures(report: Report) -> dict[str, list[float]]:
     """Return the measured values by name: first those of each kind of fault, then those of all windows."""
     found: dict[str, list[float]] = {}
     for fault in report["faults"]:
+        name = fault_name(fault["kind"], fault["target"])
         crowd = {f"{reader} reader": ms for reader, ms in (fault.get("crowd_ms") or {}).items()}
-        for what, ms in (fault["downtime_ms"] | crowd).items():
-            found.setdefault(f"{fault['kind']} {fault['target']}, {what} ms", []).append(ms)
+        course = {} if fault.get("course_disconnected") else {"course": fault.get("course_ms")}
+        for what, ms in (fault["downtime_ms"] | course | crowd).items():
+            found.setdefault(f"{name}, {what} ms", []).append(ms)
     for name, key in ((_RATE, "posts_per_second"), ("without a fault, writes ms", "calm_ms"), (_BASELINE, "bare_ms")):
         found[name] = [fault[key] for fault in report["faults"]]
     return {name: [value for value in values if value] for name, values in found.items() if any(values)}

@@ -1,28 +1,26 @@
 """Writes report.html, the report for people. It is one file that works offline."""
 
+import os
+import shlex
+import sys
 from dataclasses import asdict
 from functools import partial
+from pathlib import Path
 
 from markupsafe import Markup
 
-from chaos.checks.verdict import Verdict, Word
+from chaos.checks.verdict import CheckedFault, Verdict, Word
 from chaos.faults import FAULTS
 from chaos.journal import JournalEntry
+from chaos.plan import fault_name
 from chaos.record import FaultRecord
-from chaos.report.contents import Run, checks
+from chaos.report.contents import CLIENTS, COURSE, Run, checks, duration, longest_wait, waits_ms
+from chaos.report.leadership import leaderships
 from chaos.report.plots import COLOURS, timeline
 from chaos.report.rendering import render_page
 
-_MAX_MS = 10_000  # longer waits are shown in seconds
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_VICTIMS = {
-    "available": "the leader",
-    "standby": "a standby",
-    "reader": "a reader host",
-    "slave": "a slave",
-    "router": "the router",
-}
 
 
 def write_html(run: Run) -> None:
@@ -34,10 +32,16 @@ def write_html(run: Run) -> None:
         run=run,
         sentence=_sentence(run.verdict),
         checks=checks(run),
-        waited=_waited(run.verdict),
+        clients=CLIENTS,
+        course=COURSE,
+        duration=duration,
+        longest_wait=longest_wait,
+        waits_ms=waits_ms,
+        why=partial(_why, run),
+        repeat=repeat_command(run),
         meanings={fault.kind: fault.__doc__ for fault in FAULTS.values()},
         around=partial(_around, run),
-        victims=_VICTIMS,
+        fault_name=fault_name,
         colours=COLOURS,
         timeline=Markup(svg),
         values=asdict(values),
@@ -59,10 +63,38 @@ def _sentence(verdict: Verdict) -> str:
             return "No verdict: this run collected too little data."
 
 
-def _waited(verdict: Verdict) -> str:
-    """Return the longest wait of any client, as text."""
-    longest_ms = max((checked.longest_ms for checked in verdict.faults), default=0)
-    return f"{longest_ms:,.0f} ms" if longest_ms < _MAX_MS else f"{longest_ms / 1000:,.1f} s"
+def _why(run: Run, checked: CheckedFault) -> str:
+    """Return what happened during the wait of the writers, or why that is unknown."""
+    fault, end_ns = checked.fault, checked.fault.recovered_ns or checked.window.end_ns
+    elected = [one.host for one in leaderships(run.record) if fault.asked_ns < one.since_ns <= end_ns]
+    if phases := checked.phases:
+        steps = (
+            *([f"the masters noticed the fault after {duration(phases.noticed)}"] * (phases.noticed < phases.elected)),
+            f"{elected[-1] if elected else 'a new leader'} was elected after {duration(phases.elected)}",
+            f"posts were acknowledged again after {duration(phases.first_answer)}",
+        )
+        return f"Failover: {', '.join(steps)}."
+    if not elected:
+        return "No new leader was elected."
+    if not run.record.journal.between(fault.asked_ns, end_ns):
+        return f"{elected[-1]} was elected. The steps are unknown, because the journals of the hosts are missing."
+    return f"{elected[-1]} was elected, but outside the longest wait of the writers. That wait had another cause."
+
+
+def repeat_command(run: Run) -> str:
+    """Return the command that repeats a run, for a shell in the current folder."""
+    record, program = run.record, _nearby(Path(sys.executable).with_name("sns-chaos"))
+    words = ["sns-chaos" if program.is_absolute() else str(program), "run"]
+    words += ["--local"] if record.local else ["--inventory", str(_nearby(Path(record.inventory)))]
+    if not record.local and Path(record.inventory).match("inventory/lab*.yml"):  # its hosts have their own network
+        lab = [f"LAB_PREFIX={prefix}"] if (prefix := os.environ.get("LAB_PREFIX")) else []
+        words = [*lab, "lab/hosts", "exec", *words]
+    return shlex.join([*words, "--plan", str(_nearby(run.folder / "plan.json")), *record.load.split()])
+
+
+def _nearby(path: Path) -> Path:
+    """Return the path relative to the current folder, if it is inside of it."""
+    return path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
 
 
 def _around(run: Run, fault: FaultRecord) -> list[JournalEntry]:

@@ -5,7 +5,7 @@ from dataclasses import asdict
 
 from chaos.checks.delivery import Finding
 from chaos.checks.verdict import CheckedFault
-from chaos.report.contents import Run, checks
+from chaos.report.contents import COURSE, Run, checks
 
 VERSION = 2
 _MAX_FINDINGS = 100
@@ -29,6 +29,11 @@ def write_json(run: Run) -> None:
             for name, downtime in run.downtimes.items()
         },
         "timeline_downtime_ms": {name: asdict(downtime.timeline) for name, downtime in run.downtimes.items()},
+        "course_downtime_ms": {
+            name: asdict(downtime.by_client[COURSE])
+            for name, downtime in run.downtimes.items()
+            if COURSE in downtime.by_client
+        },
         "calm_ms": asdict(run.calm) if run.calm else None,
         "floor_ms": asdict(run.baseline) if run.baseline else None,
         "visible_ms": asdict(run.visible) if run.visible else None,
@@ -91,6 +96,8 @@ def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
             "reads": round(checked.reads_ms, 3),
             "arrivals": round(checked.arrivals_ms, 3),
         },
+        "course_ms": None if checked.course_ms is None else round(checked.course_ms, 3),
+        "course_disconnected": checked.course_disconnected,
         "crowd_ms": asdict(checked.crowd_ms) if checked.crowd_ms else None,
         "calm_ms": round(checked.calm_ms, 3),
         "phases_ms": asdict(checked.phases) if checked.phases else None,

@@ -21,7 +21,7 @@ def write_junit(run: Run) -> None:
         if check.problem:
             case.result = [Failure(check.problem)]
         elif not check.looked_at:
-            case.result = [Skipped("no data to check")]
+            case.result = [Skipped(f"this check needs {check.needs}")]
         suite.add_testcase(case)
     whole = TestCase("verdict", "chaos")
     if verdict.word in (Word.FAIL, Word.TOO_SLOW):

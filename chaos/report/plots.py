@@ -1,4 +1,4 @@
-"""Draws the time line of a run: leaders, throughput, the waits of writers and followers, and all faults."""
+"""Draws the time line of a run: leaders, the waits of clients, throughput, and each fault with its longest wait."""
 
 import io
 from collections.abc import Sequence
@@ -11,12 +11,15 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from chaos.checks.verdict import CheckedFault
-from chaos.report.contents import Run
+from chaos.report.contents import Run, duration, longest_wait
+from chaos.report.leadership import leaderships
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
 _MIN_GAP_MS = 1.0
 _MAX_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
+_MAX_LEVEL_NAMES = 8  # more are slanted
+_MAX_LABELS = 12  # of longest waits
 _MAX_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
 _MOMENTS = 800  # about the width of the picture in pixels
 _MIN_SECONDS = 0.1
@@ -34,7 +37,7 @@ class Values:
     writes_ms: list[float]  # the longest wait of a writer that overlaps the step
     deliveries_ms: list[float]  # the longest wait of a follower that overlaps the step
     faults: list[tuple[float, float, str]]  # (begin, end, name)
-    leaders: list[tuple[float, str]]  # (since, host)
+    leaders: list[tuple[float, float, str]]  # (since, until, host)
 
 
 def timeline(run: Run) -> tuple[str, Values]:
@@ -46,23 +49,25 @@ def timeline(run: Run) -> tuple[str, Values]:
     moments = int(end / step) + 1
     counts = numpy.bincount(_moments([at for times in acknowledged for at in times], step), minlength=moments)
     posts = [round(count / step) for count in counts]
-    figure = new_figure(12, 8.4)
-    leads, rate, writes, timelines = figure.subplots(4, 1, sharex=True, height_ratios=(1, 2, 3, 3))
-    _leaders(leads, run, end)
+    figure = new_figure(11, 4.8)
+    leads, waits, rate = figure.subplots(3, 1, sharex=True, height_ratios=(1.3, 4, 1.3))
+    terms = _leaders(leads, run, end)
     _rate(rate, posts, step)
-    _gaps(writes, acknowledged, "between two acknowledgements\nof one writer, ms")
-    _gaps(timelines, deliveries, "between two deliveries\nto one follower, ms")
+    _gaps(waits, deliveries, "a follower's wait", "#5499c7")
+    _gaps(waits, acknowledged, "a writer's wait", "#212f3c")
+    _longest_waits(waits, run)
     faults = [_fault(figure, run, checked) for checked in run.verdict.faults]
     for axes in figure.axes:
         axes.set_xlim(0, end)
         axes.grid(True, axis="y", color="#e5e8e8", linewidth=0.6)
         axes.set_axisbelow(True)
-    timelines.set_xlabel("seconds since the clients began")
+    rate.set_xlabel("seconds since the clients began")
+    figure.legend(loc="outside lower right", ncols=3, frameon=False, handletextpad=0.1)
     file = io.StringIO()
-    figure.savefig(file, format="svg", transparent=True, metadata={"Date": None})
+    figure.savefig(file, format="svg", transparent=True, dpi=150, metadata={"Date": None})
     text, place = file.getvalue(), rate.get_position()  # final only after drawing
     waits_ms = _longest_ms(acknowledged, step, moments), _longest_ms(deliveries, step, moments)
-    values = Values(round(place.x0, 4), round(place.x1, 4), end, step, posts, *waits_ms, faults, leaders(run))
+    values = Values(round(place.x0, 4), round(place.x1, 4), end, step, posts, *waits_ms, faults, terms)
     return text[text.index("<svg") :], values
 
 
@@ -78,13 +83,14 @@ def _fault(figure: Figure, run: Run, checked: CheckedFault) -> tuple[float, floa
     """Draw a line at the fault, and a shade until the cluster had recovered. Return both times, and its name."""
     fault = checked.fault
     at, back = run.seconds(fault.asked_ns), run.seconds(fault.recovered_ns or checked.window.end_ns)
-    name, colour = f"{fault.kind} {fault.target}", COLOURS.get(fault.target, _OTHER)
+    name, colour = fault.label, COLOURS.get(fault.target, _OTHER)
     for axes in figure.axes:
         axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
         axes.axvline(at, color=colour, linewidth=1)
-    if len(run.verdict.faults) <= _MAX_NAMES:
-        above = figure.axes[0].get_xaxis_transform()
-        figure.axes[0].text(at, 1.02, f"{name}\n{fault.host}", transform=above, fontsize=7, rotation=40, color=colour)
+    if (count := len(run.verdict.faults)) <= _MAX_NAMES:
+        above, angle = figure.axes[0].get_xaxis_transform(), 0 if count <= _MAX_LEVEL_NAMES else 45
+        label = figure.axes[0].text(at, 1.05, f"{name}\non {fault.host}", transform=above, color=colour)
+        label.set(rotation=angle, fontsize=7 if angle else 9)
     return round(at, 2), round(back, 2), f"{name} on {fault.host}"
 
 
@@ -93,41 +99,48 @@ def _rate(axes: Axes, posts: Sequence[int], step: float) -> None:
     axes.fill_between(seconds, posts, step="post", color="#aed6c1", linewidth=0)
     axes.step(seconds, posts, where="post", color="#1e8449", linewidth=0.7)
     axes.set_ylim(bottom=0)
-    axes.set_ylabel("acknowledged\nposts/s")
+    axes.set_ylabel("posts/s")
 
 
-def _leaders(axes: Axes, run: Run, end: float) -> None:
-    terms, hosts = leaders(run), run.record.masters
-    ends = [since for since, _ in terms[1:]] + [end]
-    for (since, host), until in zip(terms, ends, strict=False):
-        axes.hlines(hosts.index(host), since, until, color="#1e8449", linewidth=4)
+def _leaders(axes: Axes, run: Run, end: float) -> list[tuple[float, float, str]]:
+    """Draw a bar for each leader. Return (since, until, host) for each one."""
+    hosts = run.record.masters
+    terms = [
+        (round(run.seconds(one.since_ns), 3), round(run.seconds(one.until_ns), 3) if one.until_ns else end, one.host)
+        for one in leaderships(run.record)
+    ]
+    for since, until, host in terms:
+        axes.hlines(hosts.index(host), since, until, color="#1e8449", linewidth=5)
     axes.set_yticks(range(len(hosts)), hosts)
     axes.set_ylim(max(1, len(hosts)) - 0.5, -0.5)
     axes.set_ylabel("leader")
+    return terms
 
 
-def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str) -> None:
+def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str, colour: str) -> None:
+    """Draw a dot at the start of each wait."""
+    shown: list[tuple[float, float]] = []
     for times in clients:
-        gaps = ((b, (b - a) * 1000) for a, b in pairwise(times))
-        shown = sorted((gap for gap in gaps if gap[1] >= _MIN_GAP_MS), key=lambda gap: -gap[1])[:_MAX_POINTS]
-        axes.scatter(
-            [at for at, _ in shown], [gap for _, gap in shown], s=3, alpha=0.45, linewidths=0, color="#34495e",
-            rasterized=True,
-        )  # fmt: skip
+        gaps = ((a, (b - a) * 1000) for a, b in pairwise(times))
+        shown += sorted((gap for gap in gaps if gap[1] >= _MIN_GAP_MS), key=lambda gap: -gap[1])[:_MAX_POINTS]
+    seconds, waits_ms = [at for at, _ in shown], [gap for _, gap in shown]
+    axes.scatter(seconds, waits_ms, s=7, linewidths=0, color=colour, label=label, rasterized=True)
+
+
+def _longest_waits(axes: Axes, run: Run) -> None:
+    """Mark the longest wait of any client at each fault. If there are many faults, label only the longest waits."""
+    faults = sorted(run.verdict.faults, key=lambda checked: -longest_wait(checked)[1])
+    marks = [(run.seconds(checked.fault.asked_ns), longest_wait(checked)[1]) for checked in faults]
+    colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
+    axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
+    axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the longest wait of any client after a fault")
+    for (at, ms), colour in zip(marks[:_MAX_LABELS], colours, strict=False):
+        axes.annotate(duration(ms), (at, ms), xytext=(6, 4), textcoords="offset points", color=colour, weight="bold")
     axes.set_yscale("log")
-    axes.set_ylim(bottom=_MIN_GAP_MS)
-    axes.yaxis.set_major_formatter(matplotlib.ticker.FormatStrFormatter("%g"))
+    axes.set_ylim(_MIN_GAP_MS, 2 * max(axes.get_ylim()[1], 50))  # with room for the labels
+    axes.yaxis.set_major_formatter(matplotlib.ticker.StrMethodFormatter("{x:,.0f}"))
     axes.yaxis.set_minor_formatter(matplotlib.ticker.NullFormatter())
-    axes.set_ylabel(label)
-
-
-def leaders(run: Run) -> list[tuple[float, str]]:
-    """Return (since, host) for each leader, sorted by term. The times are those at which the runner noticed it."""
-    return [
-        (round(max(0.0, run.seconds(leader.at_ns)), 2), leader.host)
-        for leader in sorted(run.record.leaders, key=lambda leader: leader.term)
-        if leader.host
-    ]
+    axes.set_ylabel("wait, ms (logarithmic)")
 
 
 def _moments(times: Sequence[float], step: float) -> "numpy.ndarray[tuple[int], numpy.dtype[numpy.int64]]":

@@ -17,10 +17,11 @@ def render_page(package: str, template: str, **values: object) -> str:
         lstrip_blocks=True,
         keep_trailing_newline=True,
     )
-    return environment.get_template(template).render(machine=_machine(), **values)
+    return environment.get_template(template).render(machine=machine(), **values)
 
 
-def _machine() -> str:
+def machine() -> str:
+    """Describe the cores, the memory and the kernel of this machine."""
     lines = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().splitlines())
     model = next((value.strip() for key, _, value in lines if key.strip() == "model name"), platform.machine())
     kib = int(Path("/proc/meminfo").read_text().split()[1])

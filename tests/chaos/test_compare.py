@@ -53,7 +53,7 @@ def report(path: Path, factor: float) -> str:
 def test_the_table_names_what_got_worse_and_so_does_the_exit_status(tmp_path: Path) -> None:
     one, slower = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 4)
     found = CliRunner().invoke(cli, ["compare", one, slower])
-    writes, timelines = (line.rstrip() for line in found.output.splitlines() if "kill available" in line)
+    writes, timelines = (line.rstrip() for line in found.output.splitlines() if "kill of leader" in line)
     assert writes.endswith("worse")
     assert timelines.endswith("no more than noise")
     assert found.exit_code == 2

@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import re
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
@@ -11,11 +12,13 @@ from click.testing import CliRunner
 from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import cli
-from chaos.record import RunRecorder
+from chaos.journal import Journal, JournalEntry
+from chaos.record import Leader, RunRecorder
 from chaos.report import build, publish
-from chaos.report.plots import leaders
-from tests.chaos.factories import PLAN, RECORD, append, write_run
+from chaos.report.leadership import Leadership, leaderships
+from tests.chaos.factories import MS, PLAN, RECORD, append, write_run
 from tests.chaos.fake_hosts import cluster
+from tinysns.domain.events import Elected
 
 
 def test_report_json_says_what_programs_need(reported: Path) -> None:
@@ -48,7 +51,33 @@ def test_the_page_needs_no_other_file_and_names_every_fault(reported: Path) -> N
     assert "<svg" in page
     assert "src=" not in page
     assert 'href="http' not in page
-    assert all(fault.target in page for fault in RECORD.faults)
+    assert all(fault.label in page for fault in RECORD.faults)
+    assert "available" not in page
+
+
+def test_the_page_gives_the_reason_for_each_check_that_was_not_made(reported: Path) -> None:
+    page = (reported / "report.html").read_text()
+    assert page.count("not checked") == page.count("This check needs") > 0
+    assert "This check needs a run of 45 s or more." in page
+
+
+def test_the_command_that_repeats_a_run_in_the_lab_enters_the_lab(reported: Path) -> None:
+    page = (reported / "report.html").read_text()
+    assert re.search(
+        rf"lab/hosts exec \S*sns-chaos run --inventory inventory/lab.yml --plan {reported}/plan.json", page
+    )
+
+
+@pytest.mark.parametrize(("kind", "until_ms"), [("pause", 300), ("partition", 690)])
+def test_a_leader_ends_with_its_process_or_when_the_others_give_it_up(kind: str, until_ms: int) -> None:
+    elected = JournalEntry(700 * MS, "h2", "", Elected("h2", 4, here=True, lost_ms=10))
+    record = dataclasses.replace(
+        RECORD,
+        faults=(dataclasses.replace(RECORD.faults[0], kind=kind),),
+        leaders=(Leader(3, 1, 50 * MS, "h1"), Leader(4, 2, 1500 * MS, "h2")),
+        journal=Journal([elected]),
+    )
+    assert leaderships(record) == [Leadership("h1", 1, until_ms * MS), Leadership("h2", 700 * MS, 0)]
 
 
 def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Path) -> None:
@@ -60,7 +89,7 @@ def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Pat
     recorder.leaders(dataclasses.replace(view, masters=masters))
     recorder.close()
     run = build(tmp_path)
-    assert [host for _, host in leaders(run)] == ["h1"]
+    assert [leader.host for leader in leaderships(run.record)] == ["h1"]
 
 
 def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(reported: Path) -> None:
@@ -133,3 +162,6 @@ def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores
     printed = CliRunner().invoke(cli, ["report", str(folder)]).output
     assert f"{idle_cores} of 2 cores stayed idle with --writers 1." in printed
     assert ("waited for CPU time" in printed) == warns
+    first_screen = (folder / "report.html").read_text().partition("<h2>")[0]
+    assert ("waited for CPU time" in first_screen) == warns
+    assert "The longest wait was <b>5 ms</b>, for writers" in first_screen
