@@ -35,8 +35,13 @@ SMALL_WINDOWS: Options = (("grpc.http2.bdp_probe", 0),)
 # For channels that carry thousands of calls. Also turns off gRPC's retries: we do not use them, and they take 6 KiB for
 # each call.
 MANY_CALLS: Options = (*SMALL_WINDOWS, ("grpc.enable_retries", 0))
-# For clients. They have a watchdog, and the pings of thousands would cost a server more than its heartbeats.
-RARE_PINGS: Options = (("grpc.keepalive_time_ms", 120_000),)
+# For clients. They have a watchdog, and the pings of thousands would cost a server more than its heartbeats. The
+# window is fixed: to adapt it, gRPC answers posts with pings, which cost more than the posts.
+RARE_PINGS: Options = (
+    ("grpc.keepalive_time_ms", 120_000),
+    ("grpc.http2.bdp_probe", 0),
+    ("grpc.http2.lookahead_bytes", MAX_MESSAGE_BYTES),
+)
 
 
 def target(address: str) -> str:
