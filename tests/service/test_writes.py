@@ -11,7 +11,7 @@ from tests.waiting import until
 from tinysns.domain import writes
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc import raw
-from tinysns.service import call_limits, v1
+from tinysns.service import call_limits, write_stream
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Command, Follow, Login, Post, Unfollow
 
@@ -192,7 +192,7 @@ async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite
 async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(v1, "MAX_STREAM_BYTES", 1000)
+    monkeypatch.setattr(write_stream, "MAX_STREAM_BYTES", 1000)
     writer = Writer(master, 7)
     await writer.send(writer.command(login=Login(user="ann")))
     await writer.answers(1)

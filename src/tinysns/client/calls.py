@@ -27,6 +27,7 @@ def _duplex(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], 
 
 
 write = _duplex("Sns/Write", sns_pb2.Command, sns_pb2.Answers)
+writes = _duplex("Sns/Writes", sns_pb2.Commands, sns_pb2.Answers)
 timeline = _stream("Sns/Timeline", sns_pb2.TimelineRequest, sns_pb2.Posts)
 timelines = _duplex("Sns/Timelines", sns_pb2.TimelineOrder, sns_pb2.TimelineNews)
 post_page = _unary("Sns/GetPosts", sns_pb2.PostsRequest, sns_pb2.PostPage)

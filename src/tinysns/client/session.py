@@ -23,12 +23,24 @@ from tinysns.client.masters import Masters
 from tinysns.client.outbox import Item, Next, Outbox
 from tinysns.client.post_pipeline import PostPipeline, each_text, packed
 from tinysns.client.retrying import CALL_ERRORS, Tries
+from tinysns.client.shared_writes import SharingUnsupported
 from tinysns.client.waits import Waits
 from tinysns.client.writing import SessionStream
 from tinysns.domain import pace
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of
-from tinysns.domain.writes import SESSION_WINDOW, Answer, Follow, Login, Post, Register, Unfollow, Write, check_write
+from tinysns.domain.writes import (
+    SESSION_WINDOW,
+    Answer,
+    Follow,
+    Login,
+    Outcome,
+    Post,
+    Register,
+    Unfollow,
+    Write,
+    check_write,
+)
 from tinysns.rpc.bearer import check_token
 from tinysns.runtime.tasks import Tasks, cancelled_from_outside
 
@@ -122,7 +134,7 @@ class Session:
         end = loop.time() + self._limits.deadline_seconds
         await self.room()
         answer = await self.submit(write, end - loop.time())
-        if error := refusal(write, answer.outcome):
+        if answer.outcome is not Outcome.DONE and (error := refusal(write, answer.outcome)):
             raise error
         return answer
 
@@ -243,6 +255,8 @@ class Session:
                     stream.pump()
                     if stream.moved:
                         break
+        except SharingUnsupported:
+            return link
         except CALL_ERRORS as e:
             if cancelled_from_outside():
                 raise asyncio.CancelledError from e  # gRPC can replace it with an error of the call

@@ -33,7 +33,7 @@ MAX_REQUEST_BYTES = 1024
 _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
-    (ANYBODY, "tinysns.v1.Sns", "Write Timeline Timelines GetPosts GetUsers List DeletePost"),
+    (ANYBODY, "tinysns.v1.Sns", "Write Writes Timeline Timelines GetPosts GetUsers List DeletePost"),
     (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),
@@ -86,15 +86,15 @@ class Guard(grpc.aio.ServerInterceptor):
         caller = self._callers.get(method, NOBODY)
         if handler is None:
             return None
-        is_kept = handler.response_streaming and not handler.request_streaming
-        if caller == ANYBODY and not is_kept:
+        is_server_stream = handler.response_streaming and not handler.request_streaming
+        if caller == ANYBODY and not is_server_stream:
             return handler
 
         async def check(request: Any, context: AnyContext) -> None:
             if not self._is(caller, context):
                 self._refused.warn(f"refused: {context.peer()} called {method}")
                 await abort(context, grpc.StatusCode.PERMISSION_DENIED, "STRANGER", self._sentence(method, caller))
-            if is_kept and _size_bytes(request) > MAX_REQUEST_BYTES:
+            if is_server_stream and _size_bytes(request) > MAX_REQUEST_BYTES:
                 sentence = f"the request of {method} is longer than {MAX_REQUEST_BYTES} bytes"
                 await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "TOO_LONG", sentence)
 

@@ -14,6 +14,7 @@ Opener: TypeAlias = Callable[[str], grpc.aio.Channel]
 """A function that opens a channel to an "address:port"."""
 
 MAX_MESSAGE_BYTES = 4 * 1024 * 1024  # longer messages are rejected; servers accept even less (rpc/server.py)
+MAX_MESSAGE_COMMANDS = 256  # in one message of a Writes stream. A master submits them without a pause
 
 _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),

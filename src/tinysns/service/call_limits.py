@@ -47,7 +47,7 @@ async def held(context: "Context | None", hold_seconds: float) -> AsyncIterator[
         async with asyncio.timeout(limit):
             yield
     except TimeoutError:
-        raise held_for(hold_seconds) from None
+        raise timed_out(hold_seconds) from None
 
 
 def overloaded(error: Overloaded, *, definite: bool) -> CallFailed:
@@ -55,7 +55,7 @@ def overloaded(error: Overloaded, *, definite: bool) -> CallFailed:
     return CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", str(error), OVERLOADED_RETRY_SECONDS, definite)
 
 
-def held_for(seconds: float) -> NotServing:
+def timed_out(seconds: float) -> NotServing:
     """Return the error for a call that was not done within its time limit."""
     return NotServing(f"this call was not done within {seconds:g} s; try again, on another master if you know one")
 

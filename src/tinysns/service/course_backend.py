@@ -11,7 +11,7 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import admit
-from tinysns.service.call_limits import failed, held, held_for, joined_if_fitting
+from tinysns.service.call_limits import failed, held, joined_if_fitting, timed_out
 from tinysns.service.counters import Counters
 from tinysns.service.opening import Start
 from tinysns.service.queries import Queries, in_pieces
@@ -139,7 +139,7 @@ class LocalSession:
         except (NotServing, Overloaded) as e:
             raise failed(e, definite=False) from None
         except TimeoutError:
-            raise failed(held_for(seconds or 0.0), definite=False) from None
+            raise failed(timed_out(seconds or 0.0), definite=False) from None
 
     async def _write(self, write: Write, *, patient: bool) -> Answer:
         command, in_doubt = self._next(write), False

@@ -58,6 +58,12 @@ class Command(_message.Message):
     keep_posts: int
     def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ...) -> None: ...
 
+class Commands(_message.Message):
+    __slots__ = ("commands",)
+    COMMANDS_FIELD_NUMBER: _ClassVar[int]
+    commands: _containers.RepeatedCompositeFieldContainer[Command]
+    def __init__(self, commands: _Optional[_Iterable[_Union[Command, _Mapping]]] = ...) -> None: ...
+
 class Login(_message.Message):
     __slots__ = ("user",)
     USER_FIELD_NUMBER: _ClassVar[int]

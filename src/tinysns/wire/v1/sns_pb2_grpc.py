@@ -39,6 +39,11 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Command.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.FromString,
                 _registered_method=True)
+        self.Writes = channel.stream_stream(
+                '/tinysns.v1.Sns/Writes',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Commands.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.FromString,
+                _registered_method=True)
         self.Timeline = channel.unary_stream(
                 '/tinysns.v1.Sns/Timeline',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineRequest.SerializeToString,
@@ -83,6 +88,15 @@ class SnsServicer:
         """Carries the writes of one session, in order. Up to 64 of them can wait for their answers. A write is answered once
         it is committed, and applied at the answering master. If the stream breaks, send all unanswered writes again, to
         any master, with the same numbers. No write takes effect twice.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Writes(self, request_iterator, context):
+        """Carries the writes of many sessions, up to 256 in a message, which costs far less than a Write stream for each.
+        Each write gets one answer, in the order of the writes. A session can have up to 64 unanswered writes. Release 0.2.0
+        answers UNIMPLEMENTED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -153,6 +167,11 @@ def add_SnsServicer_to_server(servicer, server):
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Command.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.SerializeToString,
             ),
+            'Writes': grpc.stream_stream_rpc_method_handler(
+                    servicer.Writes,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Commands.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.SerializeToString,
+            ),
             'Timeline': grpc.unary_stream_rpc_method_handler(
                     servicer.Timeline,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.TimelineRequest.FromString,
@@ -215,6 +234,33 @@ class Sns:
             target,
             '/tinysns.v1.Sns/Write',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.Command.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Writes(request_iterator,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.stream_stream(
+            request_iterator,
+            target,
+            '/tinysns.v1.Sns/Writes',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.Commands.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.Answers.FromString,
             options,
             channel_credentials,

@@ -1,0 +1,176 @@
+"""Serve a stream of writes: `Write` in sns.proto for one session, or `Writes` for many."""
+
+import asyncio
+from collections import deque
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import grpc
+
+from tinysns.codec import command_from_wire
+from tinysns.domain.names import Refused
+from tinysns.domain.writes import NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, Outcome
+from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
+from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.raw import Context, parse, receive, receive_first
+from tinysns.service.admission import proof_of
+from tinysns.service.call_limits import overloaded, timed_out
+from tinysns.service.fanout import Hub
+from tinysns.wire.v1 import sns_pb2
+
+# Limits for the unanswered writes of one stream. A full stream is not read, and gRPC's flow control stops the client.
+MAX_STREAM_BYTES = 2 * 1024 * 1024
+MAX_SHARED_WRITES = 1024
+
+_DETAILS = {
+    Outcome.INVALID: "the log entry had no room for this write; send it again",
+    Outcome.NO_SPACE: NO_SPACE_SENTENCE,
+}
+
+
+class _Submitted(NamedTuple):
+    """An unanswered write."""
+
+    number: int
+    answer: "asyncio.Future[Answer]"
+    at: float  # when it was submitted, in loop time
+    size_bytes: int
+
+
+class WriteStream:
+    """Submits the writes of a stream as they arrive, and answers them in the same order.
+
+    A stream has two tasks: one reads and submits, the other sends the answers. A write has no task of its own.
+
+    `shared`: whether the stream carries many sessions, and several writes in a message.
+    """
+
+    def __init__(self, context: Context, submitter: Submitter, hold_seconds: float, *, shared: bool) -> None:
+        self._context = context
+        self._submitter = submitter
+        self._hold_seconds = hold_seconds if context.time_remaining() is None else None
+        self._shared = shared
+        self._loop = asyncio.get_running_loop()
+        self._session = 0  # of a stream that is not shared
+        self._proof = proof_of(context)
+        self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
+        self._size_bytes = 0  # of `_waiting`
+        self._answered = asyncio.Event()
+        self._news = asyncio.Event()  # an answer is there, or the stream must end
+        self._failure: NotServing | None = None
+        self._timer: asyncio.TimerHandle | None = None
+
+    async def serve(self, hub: Hub) -> None:
+        """Return when the client has ended its side and has all answers. Raise NotServing, Overloaded or CallFailed."""
+        reading = self._loop.create_task(self._read(), name="read writes")
+        reading.add_done_callback(self._wake)
+        try:
+            with hub.refusal(self._fail):
+                while self._waiting or not reading.done():
+                    await self._news.wait()
+                    self._news.clear()
+                    await self._answer()
+            reading.result()
+        finally:
+            if self._timer is not None:
+                self._timer.cancel()
+            # This only stops waiting: submitted writes can still take effect.
+            for submitted in self._waiting:
+                if not submitted.answer.cancel():
+                    submitted.answer.exception()  # otherwise asyncio logs it as never retrieved
+            reading.cancel()
+            await asyncio.gather(reading, return_exceptions=True)
+
+    async def _read(self) -> None:
+        """Submit writes until the client ends its side. Raise CallFailed for a bad message; `serve` first sends the
+        answers to the writes before it."""
+        window = MAX_SHARED_WRITES if self._shared else SESSION_WINDOW
+        raw = await receive_first(self._context)
+        while raw is not None:
+            commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
+            for command in commands:
+                self._submit(command, len(raw) // len(commands))
+            while len(self._waiting) >= window or self._size_bytes >= MAX_STREAM_BYTES:
+                self._answered.clear()
+                await self._answered.wait()
+            raw = await receive(self._context)
+
+    def _parse_shared(self, raw: bytes) -> Sequence[sns_pb2.Command]:
+        commands = parse(sns_pb2.Commands, raw).commands
+        if not 1 <= len(commands) <= MAX_MESSAGE_COMMANDS:
+            text = f"a message has 1 to {MAX_MESSAGE_COMMANDS} commands, not {len(commands)}"
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "COMMAND_COUNT", text)
+        return commands
+
+    def _parse_single(self, raw: bytes) -> Sequence[sns_pb2.Command]:
+        command = parse(sns_pb2.Command, raw)
+        if self._session and command.session != self._session:
+            text = "a Write stream carries the writes of one session; open another stream, or use Writes"
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "SECOND_SESSION", text)
+        self._session = command.session
+        return (command,)
+
+    def _submit(self, message: sns_pb2.Command, size_bytes: int) -> None:
+        message.proof = self._proof
+        answer: asyncio.Future[Answer]
+        try:
+            answer = self._submitter.submit(command_from_wire(message))
+        except (Refused, NotServing) as e:
+            answer = self._loop.create_future()
+            answer.set_exception(e)
+        answer.add_done_callback(self._wake)
+        self._waiting.append(_Submitted(message.number, answer, self._loop.time(), size_bytes))
+        self._size_bytes += size_bytes
+        if self._hold_seconds is not None and self._timer is None:
+            self._timer = self._loop.call_later(self._hold_seconds, self._check_oldest)
+
+    def _wake(self, _: object) -> None:
+        self._news.set()
+
+    def _fail(self, error: NotServing) -> None:
+        self._failure = self._failure or error
+        self._news.set()
+
+    def _check_oldest(self) -> None:
+        """Fail the stream if its oldest write has waited for `_hold_seconds`. Otherwise, check again when it has."""
+        self._timer = None
+        if self._waiting and self._hold_seconds is not None:
+            left_seconds = self._waiting[0].at + self._hold_seconds - self._loop.time()
+            if left_seconds <= 0:
+                self._fail(timed_out(self._hold_seconds))
+            else:
+                self._timer = self._loop.call_later(left_seconds, self._check_oldest)
+
+    async def _answer(self) -> None:
+        """Send all ready answers as one message. Then raise the error of the next write or of the stream, if any."""
+        message = sns_pb2.Answers()
+        error: BaseException | None = None
+        while self._waiting and self._waiting[0].answer.done():
+            number, future, _, size_bytes = self._waiting[0]
+            if (raised := future.exception()) is None:
+                _add_answer(message, number, future.result())
+            elif isinstance(raised, Refused):
+                message.answers.add(number=number, outcome=sns_pb2.INVALID, detail=str(raised))
+            else:
+                error = raised
+                break
+            self._waiting.popleft()
+            self._size_bytes -= size_bytes
+        if message.answers:
+            await self._context.write(message.SerializeToString())
+            self._answered.set()
+        if isinstance(error, Overloaded) and len(self._waiting) > 1:
+            raise overloaded(error, definite=False)
+        if (failure := error or self._failure) is not None:
+            raise failure
+
+
+def _add_answer(message: sns_pb2.Answers, number: int, answer: Answer) -> None:
+    message.answers.add(
+        number=number,
+        outcome=answer.outcome.name,
+        position=answer.position,
+        expected=answer.expected,
+        detail=_DETAILS.get(answer.outcome),
+    )
