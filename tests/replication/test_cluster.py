@@ -106,7 +106,7 @@ async def test_a_member_that_fell_silent_is_not_waited_for(tmp_path: Path) -> No
         await cluster.equal()
 
 
-async def test_a_survivor_that_notices_nothing_is_told_by_the_others(
+async def test_a_survivor_learns_of_the_death_from_the_others(
     tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
 ) -> None:
     for _ in range(4):
@@ -148,7 +148,7 @@ async def test_commands_that_are_lost_on_the_way_are_submitted_again(tmp_path: P
         assert [a.position for a in answers] == sorted(a.position for a in answers)
 
 
-async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_refused_at_once(
+async def test_the_largest_batch_is_accepted_and_a_larger_one_is_refused_at_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A command that the native member does not take would keep all others of its turn waiting for ever."""
@@ -166,7 +166,7 @@ async def test_the_largest_batch_that_may_be_is_taken_and_what_is_too_much_is_re
 
 
 @pytest.mark.parametrize(("limit", "value"), [("MAX_SESSIONS", 3), ("SESSION_LIFETIME_ENTRIES", 4)])
-async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_its_session_expires(
+async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
     for module in ("sessions", "reader"):  # the latter leaves expired ones out of what members compare
@@ -191,7 +191,7 @@ async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_its_sess
             assert database.execute("SELECT text FROM posts").fetchall() == [("only once",)]
 
 
-async def test_a_member_that_is_too_far_behind_gets_the_state(tmp_path: Path) -> None:
+async def test_a_member_that_is_too_far_behind_gets_a_snapshot(tmp_path: Path) -> None:
     async with running(tmp_path, 3, compact_every_entries=50, keep_entries=5) as cluster:
         leader = await cluster.settled()
         absent = next(m for m in cluster.alive if m is not leader)

@@ -14,7 +14,7 @@ from tinysns.replication.interface import NotServing
 
 
 @pytest.mark.parametrize(("seed", "size"), [(1, 3), (2, 3), (3, 4)])
-async def test_nothing_is_lost_doubled_or_stale_whatever_breaks(
+async def test_nothing_is_lost_duplicated_or_stale_under_random_faults(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int, size: int
 ) -> None:
     monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
@@ -23,7 +23,9 @@ async def test_nothing_is_lost_doubled_or_stale_whatever_breaks(
 
 @pytest.mark.parametrize("through", ["leader", "standby"])
 @pytest.mark.parametrize("point", ["committed", "applied"])
-async def test_a_leader_dies_between_the_commit_and_the_answer(tmp_path: Path, point: str, through: str) -> None:
+async def test_a_write_takes_effect_once_if_the_leader_dies_before_the_answer(
+    tmp_path: Path, point: str, through: str
+) -> None:
     """Every kind of write, sent again with its name, has taken effect once and gets one answer everywhere."""
     async with running(tmp_path, 3) as cluster:
         await (await cluster.settled()).write(1, 1, Login("bob"))

@@ -63,7 +63,7 @@ async def test_refused_commands_are_dropped() -> None:
     assert pending.names() == [(7, 1)]
 
 
-async def test_a_command_that_was_settled_meanwhile_does_not_keep_others_from_being_refused() -> None:
+async def test_a_settled_command_does_not_keep_others_from_being_refused() -> None:
     pending = Pending()
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")

@@ -47,7 +47,7 @@ async def test_a_command_has_no_task(tmp_path: Path) -> None:
         await asyncio.gather(*answers)
 
 
-async def test_a_second_submit_of_the_same_waits_for_the_same_answer(tmp_path: Path) -> None:
+async def test_a_second_submit_of_a_command_waits_for_the_same_answer(tmp_path: Path) -> None:
     async with running(tmp_path) as cluster:
         leader = await cluster.settled()
         first, second, other = (leader.replica.submit(Command(5, 1, Login("ann"))) for _ in range(3))
@@ -89,7 +89,7 @@ async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: P
         assert (5, len(answers) + 1) not in leader.replica._pending
 
 
-async def test_the_settings_say_how_many_posts_are_kept(tmp_path: Path) -> None:
+async def test_the_settings_decide_how_many_posts_are_kept(tmp_path: Path) -> None:
     async with running(tmp_path, retention_posts=2) as cluster:
         member = await cluster.settled()
         await until(lambda: not member.state.needs_expiry(2), "the limit is in force")

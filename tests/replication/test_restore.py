@@ -141,7 +141,7 @@ async def a_broken_network(world: Fetching) -> None:
 
 
 @pytest.mark.parametrize("event", [another_snapshot, another_leader, no_leader, the_end, a_broken_network])
-async def test_a_fetch_goes_on_through(
+async def test_a_snapshot_fetch_survives_interruptions(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, event: Callable[[Fetching], Awaitable[None]]
 ) -> None:
     async with fetching(tmp_path, monkeypatch) as world:

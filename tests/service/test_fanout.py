@@ -159,9 +159,7 @@ async def live(world: World) -> None:
     await until(lambda: subscription.collecting and not world.reads.under_way)
 
 
-async def test_a_post_from_before_the_follow_is_not_shown_though_the_view_has_the_follow(
-    world: World, shown: Shown
-) -> None:
+async def test_a_post_from_before_a_follow_is_not_shown_despite_a_newer_view(world: World, shown: Shown) -> None:
     world.apply(Post("bob", ("before",)), Follow("reader", "bob"))
     shown.start()
     await live(world)
@@ -170,9 +168,7 @@ async def test_a_post_from_before_the_follow_is_not_shown_though_the_view_has_th
     assert await shown.ends_with("end") == ["end"]
 
 
-async def test_a_post_from_before_the_unfollow_is_shown_once_though_the_view_has_the_unfollow(
-    world: World, shown: Shown
-) -> None:
+async def test_a_post_from_before_an_unfollow_is_shown_once_despite_a_newer_view(world: World, shown: Shown) -> None:
     world.apply(Post("ann", ("before",)), Unfollow("reader", "ann"), Post("ann", ("after",)), Follow("reader", "bob"))
     shown.start()
     await shown.ends_with("before")
@@ -181,7 +177,7 @@ async def test_a_post_from_before_the_unfollow_is_shown_once_though_the_view_has
     assert await shown.ends_with("end") == ["before", "end"]
 
 
-async def test_changes_that_are_heard_while_the_view_is_on_its_way_count(world: World, shown: Shown) -> None:
+async def test_follows_that_change_during_the_opening_count(world: World, shown: Shown) -> None:
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
@@ -215,7 +211,7 @@ def register(world: World, by: str) -> None:
 
 
 @pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
-async def test_all_timelines_of_a_name_end_when_somebody_registers_it(world: World, shown: Shown, by: str) -> None:
+async def test_all_timelines_of_a_name_end_when_it_is_registered(world: World, shown: Shown, by: str) -> None:
     with world.timelines.timeline("reader") as timeline:
         both = shown, Shown(timeline)
         for one in both:
@@ -228,9 +224,7 @@ async def test_all_timelines_of_a_name_end_when_somebody_registers_it(world: Wor
 
 
 @pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
-async def test_who_was_let_in_by_a_view_from_before_the_registration_is_let_go(
-    world: World, shown: Shown, by: str
-) -> None:
+async def test_a_timeline_opened_from_a_view_before_the_registration_ends(world: World, shown: Shown, by: str) -> None:
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
@@ -260,7 +254,7 @@ async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(worl
         ([Follow("reader", "bob"), Post("bob", ("briefly",)), Unfollow("reader", "bob")], 2, ["briefly"]),
     ],
 )
-async def test_an_opening_needs_a_second_query_only_if_a_write_during_the_first_concerns_its_reader(
+async def test_an_opening_queries_again_only_if_a_concurrent_write_affects_it(
     world: World, shown: Shown, meanwhile: list[Write], queries: int, texts: list[str]
 ) -> None:
     world.do(Post("ann", ("old",)))
@@ -297,7 +291,7 @@ async def test_a_retried_post_is_shown_once(world: World, shown: Shown) -> None:
     assert await shown.ends_with("end") == ["once", "end"]
 
 
-async def test_a_queue_that_runs_over_while_the_history_is_read(
+async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
     world: World, shown: Shown, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", 10_000)
@@ -317,7 +311,7 @@ async def test_a_queue_that_runs_over_while_the_history_is_read(
     assert await shown.ends_with("end") == [*expected, "end"]
 
 
-async def test_posts_that_nobody_follows_cost_nothing(world: World, shown: Shown) -> None:
+async def test_posts_without_followers_cost_nothing(world: World, shown: Shown) -> None:
     shown.start()
     await live(world)
     (subscription,) = world.hub._by_user["reader"]
@@ -325,7 +319,7 @@ async def test_posts_that_nobody_follows_cost_nothing(world: World, shown: Shown
     assert subscription.queued_bytes == 0
 
 
-async def test_timelines_of_one_user_share_whom_it_follows_and_each_shows_all(world: World, shown: Shown) -> None:
+async def test_timelines_of_one_user_share_the_follow_set_and_each_shows_all_posts(world: World, shown: Shown) -> None:
     shown.start()
     await live(world)
     with world.timelines.timeline("reader") as second:
@@ -339,7 +333,7 @@ async def test_timelines_of_one_user_share_whom_it_follows_and_each_shows_all(wo
     assert await shown.ends_with("to one") == ["to both", "to one"]
 
 
-def test_who_follows_thousands_is_never_gone_through_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     """Opening, closing, and each follow in between look at a few of them at most."""
 
     class Many(set[str]):
@@ -357,7 +351,7 @@ def test_who_follows_thousands_is_never_gone_through_on_the_event_loop(monkeypat
     assert list(readers.of("u7")) == []
 
 
-def test_who_comes_to_follow_thousands_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reader_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audience, "MAX_INDEXED", 3)
     readers, reader = audience.Audience(), audience.Following("reader", 0)
     readers.learn(reader, 1, {"u1", "u2"})

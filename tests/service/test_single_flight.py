@@ -16,7 +16,7 @@ from tinysns.storage.reader import Reader
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 
 
-async def test_who_asks_while_one_is_made_gets_the_next_one_with_all_others() -> None:
+async def test_callers_that_arrive_during_a_read_share_the_next_one() -> None:
     made, go_on = 0, asyncio.Event()
 
     async def make() -> int:
@@ -36,7 +36,7 @@ async def test_who_asks_while_one_is_made_gets_the_next_one_with_all_others() ->
     assert [await first, *await asyncio.gather(*later)] == [1] + [2] * 49
 
 
-async def test_a_failure_is_told_to_all_and_the_next_ones_are_served() -> None:
+async def test_a_failure_reaches_all_callers_and_later_ones_are_served() -> None:
     failures = [OSError("gone")]
 
     async def make() -> str:
@@ -50,7 +50,7 @@ async def test_a_failure_is_told_to_all_and_the_next_ones_are_served() -> None:
     assert await shared.get() == "made"
 
 
-async def test_many_who_list_many_users_at_once_cost_two_lists(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     read, users = list[int](), Reader.users
 
     def counted(self: Reader, most_bytes: int) -> tuple[str, ...] | None:
@@ -64,7 +64,7 @@ async def test_many_who_list_many_users_at_once_cost_two_lists(master: Member, m
     assert len(read) < 40
 
 
-async def test_who_has_to_do_with_a_star_is_written_in_pieces_and_never_on_the_event_loop(
+async def test_large_lists_are_encoded_in_pieces_and_off_the_event_loop(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fans = [f"fan{n}" for n in range(5)]

@@ -29,7 +29,7 @@ async def master(master: Member) -> Member:
     return master
 
 
-async def test_history_then_live(master: Member) -> None:
+async def test_a_timeline_sends_its_history_and_then_live_posts(master: Member) -> None:
     await master.post("ann", "1", "2")
     await master.post("bob", "3")
     async with NativeTimeline(master, "reader") as timeline:
@@ -63,7 +63,7 @@ async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
         assert await nothing.rest() == []
 
 
-async def test_a_backlog_is_what_clients_of_the_course_get_and_its_cursor_is_behind_all_there_was(
+async def test_a_backlog_has_the_posts_of_current_follows_and_the_newest_cursor(
     master: Member,
 ) -> None:
     await master.post("bob", "not followed any more")
@@ -271,7 +271,7 @@ async def test_a_cursor_within_the_last_entry_is_not_ahead(master: Member) -> No
         assert await timeline.read(1) == ["next"]
 
 
-async def test_silence_brings_heartbeats(master: Member) -> None:
+async def test_an_idle_timeline_gets_heartbeats(master: Member) -> None:
     async with NativeTimeline(master, "reader", heartbeat_ms=10) as timeline:
         for _ in range(3):
             message = await asyncio.wait_for(timeline.call.read(), 60)
@@ -300,7 +300,7 @@ async def test_an_unknown_user_is_not_found(master: Member) -> None:
     await fails(NativeTimeline(master, "nobody").call, "NOT_FOUND", "nobody")
 
 
-async def test_a_reader_who_went_away_leaves_nothing_behind(master: Member) -> None:
+async def test_a_reader_that_disconnects_leaves_nothing_behind(master: Member) -> None:
     async with NativeTimeline(master, "reader") as timeline:
         assert master.hub.subscriptions == 1
     timeline.call.cancel()

@@ -16,7 +16,7 @@ from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Command, Follow, Login, Post, Unfollow
 
 
-async def test_outcomes(master: Member) -> None:
+async def test_each_write_returns_its_outcome(master: Member) -> None:
     writer = Writer(master, 7)
     for write in (
         {"login": Login(user="ann")},
@@ -49,7 +49,7 @@ async def test_outcomes(master: Member) -> None:
     await writer.end()
 
 
-async def test_invalid_is_answered_with_a_sentence_and_does_not_use_up_the_number(master: Member) -> None:
+async def test_an_invalid_write_is_explained_and_uses_no_number(master: Member) -> None:
     writer = Writer(master, 7)
     await writer.send(writer.command(login=Login(user="ann")))
     for bad in (Post(author="ann"), Post(author="ann", texts=[""]), Post(author="no name", texts=["x"])):
@@ -64,7 +64,7 @@ async def test_invalid_is_answered_with_a_sentence_and_does_not_use_up_the_numbe
     assert (gap.outcome, gap.expected) == (sns_pb2.GAP, 2)
 
 
-async def test_a_lost_predecessor_is_a_gap_for_all_behind_it_and_all_go_in_again_in_order(master: Member) -> None:
+async def test_writes_after_a_lost_one_get_a_gap_and_succeed_when_resent(master: Member) -> None:
     await master.login("ann", "bob")
     await master.follow("bob", "ann")
     writer = Writer(master, 7)
@@ -154,7 +154,7 @@ async def test_a_master_that_stops_serving_ends_the_stream_indefinite(master: Me
     assert await writer.call.details() == "the disk is full"
 
 
-async def test_a_write_that_is_too_much_is_refused_for_certain(master: Member) -> None:
+async def test_an_overload_refuses_a_write_definitely(master: Member) -> None:
     writer = Writer(master, 7)
     await writer.send(writer.command(login=Login(user="ann")))
     await writer.answers(1)
@@ -168,7 +168,7 @@ async def test_a_write_that_is_too_much_is_refused_for_certain(master: Member) -
     assert retry.retry_delay.ToMilliseconds() == 1000 * call_limits.OVERLOADED_RETRY_SECONDS
 
 
-async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite(master: Member) -> None:
+async def test_an_overload_amid_other_writes_ends_the_stream_indefinitely(master: Member) -> None:
     writer = Writer(master, 7)
     await writer.send(writer.command(login=Login(user="ann")))
     await writer.answers(1)
@@ -189,7 +189,7 @@ async def test_a_write_that_is_too_much_amid_others_ends_their_stream_indefinite
     assert await fails(writer.call, "RESOURCE_EXHAUSTED") == ("OVERLOADED", False)
 
 
-async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
+async def test_a_stream_is_read_only_up_to_its_limit_of_bytes_in_flight(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(write_stream, "MAX_STREAM_BYTES", 1000)
@@ -207,7 +207,7 @@ async def test_a_stream_is_read_no_further_than_its_bytes_in_flight_may_be(
     assert len(await writer.answers(10)) == 10
 
 
-async def test_who_opens_a_stream_and_says_nothing_is_let_go(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_stream_that_sends_nothing_is_closed(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(raw, "FIRST_MESSAGE_SECONDS", 0.05)
     for method in ("/tinysns.v1.Sns/Write", "/tinysns.v1.Sns/Timelines", "/csce438.SNSService/Timeline"):
         assert (
@@ -234,7 +234,7 @@ async def test_without_a_deadline_a_write_and_a_read_are_held_for_a_while_only(t
             await fails(call, "UNAVAILABLE", "0.1 s")
 
 
-async def test_list(master: Member) -> None:
+async def test_list_returns_users_followers_and_following(master: Member) -> None:
     await master.login("cem", "ann", "bob")
     await master.follow("ann", "bob", "cem")
     await master.follow("bob", "ann")
