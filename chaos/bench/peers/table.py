@@ -70,7 +70,7 @@ def markdown(results: Results) -> str:
 
 def table(results: Results, *, headline: bool = False) -> str:
     """Return a column for each system, and a row for each measured figure. `headline`: only the main figures."""
-    columns = results.columns.values()
+    columns = [column for column in results.columns.values() if column.samples]
     labels = _HEADLINES if headline else _HEADLINES | _DETAILS
     rows = {
         label.format_map(asdict(results.plan)): [_cell(column.samples.get(name, ())) for column in columns]
@@ -83,7 +83,7 @@ def table(results: Results, *, headline: bool = False) -> str:
 
 
 def conditions(results: Results) -> str:
-    """Return a list of all that a reader must know to judge the table."""
+    """Return a list of the conditions under which the figures were measured."""
     plan = results.plan
     items = [
         f"Each system has three nodes on 127.0.0.1, which share {results.cores} CPU cores and one disk with the "

@@ -56,7 +56,7 @@ def single(cluster: Cluster, plan: Plan) -> Samples:
 
 
 def writers(cluster: Cluster, plan: Plan) -> Samples:
-    """Many authors post as fast as they can, each one post at a time. Nobody subscribes."""
+    """Many authors post as fast as they can, each one post at a time. They have no subscribers."""
     authors = [f"{_AUTHOR}{n}" for n in range(plan.writers)]
     leader = _prepare(cluster, authors, 0)
     with _connected(cluster.writer(faults=False), authors, leader) as writing:
