@@ -12,7 +12,7 @@ from functools import partial
 from typing import NamedTuple, Self
 
 import grpc
-from grpc.aio import AioRpcError, StreamStreamCall
+from grpc.aio import AioRpcError, Metadata, StreamStreamCall
 
 from tinysns.client import calls
 from tinysns.rpc.bearer import bearer
