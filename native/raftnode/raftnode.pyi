@@ -91,10 +91,12 @@ class Health:
     """How long a write had taken when the disk was found to stall, even if that is over. 0.0: it did not stall."""
 
 class Contact:
-    """A link to a peer is up, or has ended."""
+    """A link to a peer is up, is silent, or has ended."""
 
     peer: int
     up: bool
+    silent: bool
+    """The link is open, but the peer was silent as leader: it may hang or be cut off."""
     incarnation: int
 
 class RolledBack:

@@ -356,6 +356,24 @@ def test_a_stopped_leader_is_replaced_and_follows_when_it_goes_on(tmp_path: Path
         leading(members)  # they agree again
 
 
+def test_a_silent_leader_is_replaced_without_rafts_timeout_or_a_closed_link(tmp_path: Path) -> None:
+    peers = free_addresses(3)
+    found(tmp_path, peers)
+    durations_ms = {"election": 2000, "election_per_rank": 600_000, "silence": 600_000, "suspect": 80}
+    first = Process(tmp_path, 1, peers, durations_ms=durations_ms)  # only its timeout ever ends
+    others = [Member(tmp_path, node, peers, durations_ms=durations_ms) for node in (2, 3)]
+    try:
+        with running(*others):
+            until(lambda: all(member.view[1] == 1 for member in others), others)
+            first.signal(signal.SIGSTOP)
+            until(lambda: any(member.leads for member in others), others)
+            until(lambda: all(member.of(raftnode.Contact)[-1].silent for member in others), others)
+            first.signal(signal.SIGCONT)
+            until(lambda: all(member.of(raftnode.Contact)[-1].up for member in others), others)
+    finally:
+        first.kill()
+
+
 def test_a_damaged_entry_that_a_follower_needs_is_explained_by_the_next_start(tmp_path: Path) -> None:
     peers = free_addresses(3)
     found(tmp_path, peers)

@@ -112,9 +112,10 @@ async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_
         assert 20_000 <= last.heartbeat_ms <= 21_000
 
 
-async def test_a_crowd_gets_a_hang_at_once_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_crowd_gets_a_hang_soon_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
     monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)
+    monkeypatch.setattr("tinysns.router.policy.HANG_SECONDS", 0.01)
     routing = new_routing(3)
     for rank in (1, 2, 3):
         report(routing, rank)
@@ -124,12 +125,32 @@ async def test_a_crowd_gets_a_hang_at_once_and_other_changes_together(monkeypatc
         report(routing, 2, leader=2, term=2, lost="h1")
         await asyncio.sleep(0.01)
         assert not waiting.done()
-        monkeypatch.setattr(pace, "failover_seconds", lambda _: 0.01)
         report(routing, 3, leader=2, term=2, lost="h1")
         route = await waiting
         assert (route.term, route.dead) == (2, ["10.0.0.1:3011"])
+        monkeypatch.setattr(pace, "failover_seconds", lambda _: 0.01)
         report(routing, 3, leader=3, term=3, lost="h1")
         assert (await anext(routes)).term == 3
+
+
+async def test_a_crowd_stays_with_a_leader_that_was_only_late(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
+    monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)
+    monkeypatch.setattr("tinysns.router.policy.HANG_SECONDS", 0.01)
+    routing = new_routing(3)
+    for rank in (1, 2, 3):
+        report(routing, rank, leader=1, term=1)
+    async with contextlib.aclosing(routing.routes()) as routes:
+        await anext(routes)
+        waiting = asyncio.create_task(anext(routes))
+        await asyncio.sleep(0)
+        for rank in (2, 3):
+            report(routing, rank, leader=2, term=2, lost="h1")
+        await asyncio.sleep(0)
+        for rank in (1, 2, 3):
+            report(routing, rank, leader=2, term=2)
+        route = await waiting
+        assert (route.term, route.dead) == (2, [])
 
 
 def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master() -> None:

@@ -103,6 +103,8 @@ pub enum Event {
     LinkUp { peer: NodeId, incarnation: u64, start: Option<DiskPosition> },
     /// The link to this peer has ended, or the peer is silent. The peer may still run (ARCHITECTURE.md, rule 11).
     LinkLost { peer: NodeId },
+    /// This leader has sent nothing for `Timing::suspect` or longer. Its link is open, and it may still run.
+    Silent { peer: NodeId },
     /// A frame has arrived from this peer.
     Frame { from: NodeId, frame: Frame },
     /// A client writes. Once the command is committed, its ticket returns in `Committed::own`. The driver proposes no

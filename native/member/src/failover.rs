@@ -138,7 +138,7 @@ impl Member {
         raft.state != StateRole::Leader && raft.prs().is_singleton() && raft.promotable() && !durable
     }
 
-    /// The link to `peer` has ended, or others report its loss. Does nothing unless this member follows that peer.
+    /// The link to `peer` has ended or is silent, or others report its loss. Does nothing unless this member follows it.
     pub(crate) fn leader_lost(&mut self, peer: NodeId, why: &'static str) {
         let term = self.view.term;
         let failover = &mut self.failover;

@@ -258,6 +258,7 @@ impl Member {
         match event {
             Event::LinkUp { peer, incarnation, start } => self.link_up(peer, incarnation, start),
             Event::LinkLost { peer } => self.link_lost(peer),
+            Event::Silent { peer } => self.leader_lost(peer, "it was silent"),
             Event::Frame { from, frame } => self.receive(from, frame),
             Event::Propose { ticket, command } => {
                 *(if self.view.leads() { &mut self.local } else { &mut self.forwarded }) += 1;

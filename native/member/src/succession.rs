@@ -7,10 +7,10 @@
 //!   survivors send each other the ends of their logs, and only the one with the longest log campaigns, at once.
 //! - Among equal logs the first member of the configuration campaigns. All have the same list.
 //!
-//! A leader counts as lost when its link ends, or when so many others report its loss that it has no quorum. The leader
-//! may still run (ARCHITECTURE.md, rule 11). A survivor leaves out the pre-vote only if a quorum, itself included, has
-//! lost the same leader of the same term, because a pre-vote would only confirm that. Any other survivor requests
-//! pre-votes first. Members refuse them while they receive heartbeats.
+//! A leader counts as lost when its link ends or is silent (`Timing::suspect`), or when so many others report its loss
+//! that it has no quorum. The leader may still run (ARCHITECTURE.md, rule 11). A survivor leaves out the pre-vote only
+//! if a quorum, itself included, has lost the same leader of the same term, because a pre-vote would only confirm that.
+//! Any other survivor requests pre-votes first. Members refuse them while they receive heartbeats.
 //!
 //! A report counts for one election timeout. Its sender may have its leader back over a new link. Two members that lost
 //! the leader at different times must not depose it.
@@ -20,9 +20,9 @@
 //! than `Timing::quick_fsync` the delays grow with it, and each is twice the one before. Otherwise the survivors would
 //! depose each other before one could win.
 //!
-//! A leader that hangs is not lost: raft's timeout replaces it, and runs out for the first member of the list first
-//! (`Timing::election_per_rank`). A member that could not lead does not campaign (`may_campaign` in failover.rs). If
-//! raft's timeout elects a member whose disk is nearly full, it hands leadership over.
+//! Raft's timeout runs out for the first member of the list first (`Timing::election_per_rank`). A member that could
+//! not lead does not campaign (`may_campaign` in failover.rs). If raft's timeout elects a member whose disk is nearly
+//! full, it hands leadership over.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -21,6 +21,9 @@ pub struct Timing {
     /// down, and a member without a vote drops a silent leader.
     pub election: Duration,
     pub election_per_rank: Duration,
+    /// A voter treats a leader that is silent for so long like one whose link has ended. The time grows up to
+    /// `election` where leaders are often late (node/src/link/suspicion.rs).
+    pub suspect: Duration,
     /// The longest time between two frames on a link.
     pub pulse: Duration,
     /// A link that received nothing for so long is replaced by a new connection. After a partition, TCP may wait for
@@ -58,6 +61,7 @@ impl Default for Timing {
             heartbeat: ms(100),
             election: ms(400),
             election_per_rank: ms(100),
+            suspect: ms(80),
             pulse: ms(200),
             silence: ms(1000),
             redial: ms(100),
@@ -93,6 +97,7 @@ impl Timing {
             (self.tick, "tick", self.heartbeat, "heartbeat"),
             (self.heartbeat * 3, "three heartbeats", self.election, "election"),
             (self.tick, "tick", self.election_per_rank, "election_per_rank"),
+            (self.suspect, "suspect", self.election, "election"),
             (self.pulse * 3, "three pulses", self.silence, "silence"),
             (self.gather, "gather", self.gather_most, "gather_most"),
             (self.gather_most, "gather_most", self.heartbeat, "heartbeat"),
@@ -103,8 +108,8 @@ impl Timing {
             (self.isolate, "isolate", self.disk_stall, "disk_stall"),
             (self.disk_stall, "disk_stall", self.transfer_again, "transfer_again"),
         ];
-        if self.tick.is_zero() {
-            return Err("tick must not be zero".into());
+        if self.tick.is_zero() || self.suspect.is_zero() {
+            return Err("tick and suspect must not be zero".into());
         }
         for (less, its_name, more, other_name) in relations {
             if less > more {

@@ -70,6 +70,7 @@ impl EventLoop {
         let turn = Turn::starting(now);
         let (awake, wake) = (AwakeTime::starting(now), WakePolicy::default());
         let mut running = Running { this: self, turn, awake, wake, woken: false, elected_in: 0 };
+        running.this.links.admit(running.this.member.members());
         running.this.links.spare(running.this.member.spared_peers());
         running.this.links.knock(&mut running.turn);
         let mut events = Events::with_capacity(EVENTS);
@@ -117,7 +118,7 @@ impl Running {
     /// When the next turn begins at the latest, on the monotonic clock.
     fn deadline(&self) -> Duration {
         let EventLoop { member, links, disk, watchdog, .. } = &self.this;
-        let awake = [links.deadline(), disk.deadline(), watchdog.deadline()];
+        let awake = [links.deadline(self.turn.awake), disk.deadline(), watchdog.deadline()];
         let awake = awake.into_iter().flatten().map(|deadline| self.awake.on_the_clock(deadline));
         awake.chain(self.wake.deadline()).fold(member.deadline(), Duration::min)
     }
@@ -240,6 +241,7 @@ impl Running {
             links.admit(member.members());
         }
         links.spare(member.spared_peers());
+        links.set_leader(member.status().view.leader, self.turn.awake);
         inbox.set_room(member.room());
         let mut made = std::mem::take(&mut self.turn.made);
         made.extend(self.turn.journal.take());

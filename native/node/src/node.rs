@@ -243,7 +243,6 @@ fn open_member(settings: &Settings, log: &Arc<Log>) -> Result<Member, StartError
 }
 
 fn identity(settings: &Settings, log: &Log, member: &Member) -> Identity {
-    let (voters, learners) = member.members();
     Identity {
         cluster_id: settings.cluster_id.clone(),
         node: settings.node,
@@ -252,8 +251,8 @@ fn identity(settings: &Settings, log: &Log, member: &Member) -> Identity {
         start: member.start(),
         listen: settings.listen.to_string(),
         heard: log.heard(),
+        admitted: Vec::new(), // the event loop calls `Links::admit`
         members: settings.peers.iter().map(|(node, _)| *node).collect(),
-        admitted: [voters, learners].concat(),
     }
 }
 

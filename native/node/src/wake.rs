@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::outbox::{Made, Output};
+use crate::outbox::{Contact, Made, Output};
 
 /// Times are those of the monotonic clock.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl WakePolicy {
 fn is_urgent(made: &Made) -> bool {
     match made {
         Made::Commit(entry) => !entry.own.is_empty(),
-        Made::Output(Output::Contact { up, .. }) => *up,
+        Made::Output(Output::Contact { state, .. }) => *state == Contact::Up,
         Made::Output(Output::View(view)) => view.leader != 0,
         Made::Output(output) => !output.is_news_for_people(),
     }
@@ -134,7 +134,7 @@ mod tests {
     fn the_loss_of_the_leader_waits() {
         let mut policy = WakePolicy::default();
         policy.set_lazy(ms(20), ms(0));
-        let lost = [Output::Contact { peer: 1, up: false, incarnation: 1 }, Output::View(View::default())];
+        let lost = [Output::Contact { peer: 1, state: Contact::Ended, incarnation: 1 }, Output::View(View::default())];
         assert!(!policy.decide(&lost.map(Made::Output), ms(5)));
         assert!(policy.decide(&[], ms(25)));
     }

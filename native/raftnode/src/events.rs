@@ -61,6 +61,7 @@ struct Health {
 struct Contact {
     peer: u64,
     up: bool,
+    silent: bool,
     incarnation: u64,
 }
 
@@ -133,7 +134,10 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         Output::Health(tinysns_node::Health { disk, stalled }) => {
             Bound::new(py, Health { disk: disk as u8, stalled_seconds: stalled.as_secs_f64() })?.into_any()
         }
-        Output::Contact { peer, up, incarnation } => Bound::new(py, Contact { peer, up, incarnation })?.into_any(),
+        Output::Contact { peer, state, incarnation } => {
+            let (up, silent) = (state == tinysns_node::Contact::Up, state == tinysns_node::Contact::Silent);
+            Bound::new(py, Contact { peer, up, silent, incarnation })?.into_any()
+        }
         Output::RolledBack { peer, incarnation } => Bound::new(py, RolledBack { peer, incarnation })?.into_any(),
         Output::Elected { at, view, loss } => {
             let lost = loss.as_ref();

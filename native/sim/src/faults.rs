@@ -57,6 +57,14 @@ impl World {
                     self.end_link(conn, end);
                 }
             }
+            Fault::Suspect => {
+                let peer = process.view.leader;
+                for voter in self.running() {
+                    if voter == node || self.rng.chance(0.6) {
+                        self.notify(voter, Event::Silent { peer });
+                    }
+                }
+            }
             Fault::Latency => {
                 self.network.latency = Latency { least: ms(5), jitter: *self.rng.pick(&[ms(10), ms(60)]) };
                 self.agenda.at(after, Happening::Undo(Undo::Latency));

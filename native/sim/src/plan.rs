@@ -36,6 +36,8 @@ pub enum Fault {
     Partition,
     /// A connection is reset.
     Reset,
+    /// Some voters suspect their leader, which may be healthy.
+    Suspect,
     /// Messages take long.
     Latency,
     /// Fsyncs of one host take long.
@@ -59,7 +61,7 @@ pub enum Fault {
 }
 
 /// The faults from which a run draws its own. `Plan::swarm` adds `Change` separately.
-pub const FAULTS: [Fault; 18] = [
+pub const FAULTS: [Fault; 19] = [
     Fault::Kill,
     Fault::KillWithinTurn,
     Fault::PowerCut,
@@ -78,6 +80,7 @@ pub const FAULTS: [Fault; 18] = [
     Fault::Flap,
     Fault::SlowApplier,
     Fault::Replace,
+    Fault::Suspect,
 ];
 
 /// Everything that determines a run, except the random numbers. Durations are means.

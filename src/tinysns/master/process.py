@@ -128,16 +128,16 @@ class Master:
     async def _report(self, replica: Replica, server: Server) -> None:
         """Report each change to the slave, the routers and health checks.
 
-        Problems are reported at once, because clients must move. A new leader and lost peers can wait: every master
-        accepts calls, clients notice a killed one themselves, and an election needs the processors.
+        Problems and a silent leader are reported at once, because clients must move. A new leader and closed links can
+        wait: every master accepts calls, clients notice a killed one themselves, and an election needs the processors.
         """
-        reported: str | None = None
+        reported: tuple[str, bool] | None = None
         while True:
             change = replica.next_change()
-            if replica.problem != reported:
-                reported = replica.problem
+            if (urgent := (replica.problem, replica.has_silent_peer)) != reported:
+                reported = urgent
                 self._router_links.changed()
-                self._heartbeats.set_state(self._incarnation, reported)
+                self._heartbeats.set_state(self._incarnation, replica.problem)
             else:
                 self._router_links.changed_soon()
             await server.set_serving(not replica.problem)

@@ -160,7 +160,7 @@ class Replica:
 
     @property
     def lost_peers(self) -> Mapping[int, int]:
-        """The node id and last known incarnation of each current member whose link was lost.
+        """The node id and last known incarnation of each current member whose link was lost or is silent.
 
         Readers close their links to each other, which is no loss.
         """
@@ -168,6 +168,11 @@ class Replica:
         voters, learners = self._node.members() if lost else ([], [])
         members = voters + learners if self._settings.node in voters else voters
         return {peer: incarnation for peer, incarnation in lost.items() if peer in members}
+
+    @property
+    def has_silent_peer(self) -> bool:
+        """Whether a leader has become silent with its link open, and has sent nothing since."""
+        return any(contact.silent for contact in self._contacts.values())
 
     @property
     def has_other_voters(self) -> bool:

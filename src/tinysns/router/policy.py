@@ -24,6 +24,8 @@ from tinysns.wire.v1 import router_pb2 as pb
 
 log = logging.getLogger(__name__)
 
+HANG_SECONDS = 0.5  # a crowd learns of a master that hangs after this time at the latest
+
 
 def available(masters: Iterable[pb.KnownMaster], leader: str) -> tuple[str, ...]:
     """Return the leader first, then the others in order of succession (native/member/src/succession.rs)."""
@@ -59,6 +61,7 @@ class Routing:
         self._waker = Waker()
         self._hanging = set[str]()
         self._sending: asyncio.TimerHandle | None = None  # of a change that waits
+        self._sending_at = 0.0
         self._reported = asyncio.Event()
 
     def route(self, stay: str = "") -> pb.Route | None:
@@ -189,16 +192,23 @@ class Routing:
         return pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS, now)
 
     def _changed(self) -> None:
-        """Send the new route. A crowd gets it at once only if a master hangs, because its clients do not know.
+        """Send the new route. A crowd gets it later, together with the next changes.
 
-        A failover changes the route several times, and each message costs the crowd as much as its move.
+        A failover changes the route several times, and each message costs the crowd as much as its move. A hang is
+        urgent, because clients do not notice it. But a leader that was only late is back within `HANG_SECONDS`.
         """
         before, self._hanging = self._hanging, self.table.hanging()
         seconds = pace.failover_seconds(pace.crowd_seconds(len(self._watching)))
-        if not seconds or self._hanging - before:
+        if self._hanging - before:
+            seconds = min(seconds, HANG_SECONDS)
+        if not seconds:
             self._send_routes()
-        elif self._sending is None:
-            self._sending = asyncio.get_running_loop().call_later(seconds, self._send_routes)
+            return
+        loop = asyncio.get_running_loop()
+        if self._sending is None or loop.time() + seconds < self._sending_at:
+            if self._sending is not None:
+                self._sending.cancel()
+            self._sending, self._sending_at = loop.call_later(seconds, self._send_routes), loop.time() + seconds
 
     def _send_routes(self) -> None:
         if self._sending is not None:

@@ -77,5 +77,6 @@ def agreed_leader(reports: Iterable[pb.KnownMaster]) -> tuple[str, int]:
     newest = next((r.state for r in by_term if r.state.leader), None)
     if newest is None:
         return "", by_term[0].state.term if by_term else 0
-    denied = any(r.address == newest.leader != r.state.leader and r.state.term >= newest.term for r in by_term)
+    own_states = (r.state for r in by_term if r.address == newest.leader)
+    denied = any(state.leader != newest.leader and state.term >= newest.term for state in own_states)
     return "" if denied else newest.leader, newest.term

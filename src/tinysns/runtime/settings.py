@@ -52,12 +52,18 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     compact_every_entries: int = 50_000
     election_ms: float | None = None  # followers campaign after so long without a message from the leader
     heartbeat_ms: float | None = None
+    suspect_ms: float | None = None  # the shortest silence after which voters replace the leader together
     disk_stall_ms: float | None = None  # a leader hands over if a write to its log takes longer
 
     @property
     def durations_ms(self) -> dict[str, float]:
         """The durations that are set, by their names in timing.rs."""
-        given = {"election": self.election_ms, "heartbeat": self.heartbeat_ms, "disk_stall": self.disk_stall_ms}
+        given = {
+            "election": self.election_ms,
+            "heartbeat": self.heartbeat_ms,
+            "suspect": self.suspect_ms,
+            "disk_stall": self.disk_stall_ms,
+        }
         return {name: ms for name, ms in given.items() if ms is not None}
 
     @property

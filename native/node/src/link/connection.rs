@@ -53,6 +53,8 @@ pub struct Connection {
     pub spoke: Duration,
     /// Bytes are left to read, and epoll will not report them again.
     pub unread: bool,
+    /// The peer was silent as leader, and has sent nothing since (suspicion.rs).
+    pub suspected: bool,
 }
 
 impl Connection {
@@ -68,6 +70,7 @@ impl Connection {
             heard: awake,
             spoke: awake,
             unread: false,
+            suspected: false,
         }
     }
 

@@ -15,12 +15,13 @@ use tinysns_wire::LinkHello;
 use super::connection::{Connection, Reading, Stage};
 use super::frame::{self, Garbled, Received};
 use super::greeting::{Identity, Peer, Refusal};
+use super::suspicion::Suspicion;
 use super::tls::Tls;
-use crate::outbox::{Made, Output};
+use crate::outbox::{Contact, Made, Output};
 use crate::turn::Turn;
 
 /// The most connections without an accepted hello. Further ones are closed at once.
-const UNKNOWN_MOST: usize = 64;
+const MAX_UNKNOWN: usize = 64;
 /// The size of the buffer that all connections share for reads.
 const SCRATCH_BYTES: usize = 64 << 10;
 
@@ -35,6 +36,10 @@ pub struct Links {
     moved: BTreeSet<NodeId>,
     /// Peers to which this member needs no link (`Member::spared_peers`).
     pub(super) spared: Vec<NodeId>,
+    pub(super) voters: Vec<NodeId>,
+    /// The leader that this member knows, or 0.
+    pub(super) leader: NodeId,
+    pub(super) suspicion: Suspicion,
     registry: Registry,
     listener: TcpListener,
     tls: Option<Tls>,
@@ -67,6 +72,9 @@ impl Links {
             told: BTreeMap::new(),
             moved: BTreeSet::new(),
             spared: Vec::new(),
+            voters: Vec::new(),
+            leader: 0,
+            suspicion: Suspicion::new(&timing),
             registry,
             listener,
             tls,
@@ -83,8 +91,17 @@ impl Links {
 
     /// `Member::members` has changed. It includes members that joined after the settings were written.
     pub fn admit(&mut self, (voters, learners): (Vec<NodeId>, Vec<NodeId>)) {
-        self.identity.admitted = [voters, learners].concat();
+        self.identity.admitted = [voters.as_slice(), &learners].concat();
+        self.voters = voters;
         self.choose_whom_to_dial();
+    }
+
+    /// Sets the leader that this member knows, or 0. Another voter watches it, and it sends to them more often.
+    pub fn set_leader(&mut self, leader: NodeId, awake: Duration) {
+        self.leader = leader;
+        let me = self.identity.node;
+        let watches = ![0, me].contains(&leader) && self.voters.contains(&me);
+        self.suspicion.watch(watches.then_some(leader), awake);
     }
 
     /// Sets the peers to which this member needs no link. The side that dials closes such a link.
@@ -138,7 +155,7 @@ impl Links {
     pub fn accept(&mut self, turn: &mut Turn) {
         while let Ok((stream, _)) = self.listener.accept() {
             let unknown = self.connections.len() - self.linked.len();
-            if !self.isolated && unknown < UNKNOWN_MOST {
+            if !self.isolated && unknown < MAX_UNKNOWN {
                 let deadline = turn.awake + self.timing.connect;
                 self.add(stream, Stage::Unknown { dialed: None, deadline }, turn);
             }
@@ -189,7 +206,16 @@ impl Links {
 
     fn read(&mut self, token: usize, closed: bool, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
+        let silent_since = connection.heard;
         let reading = connection.read(&mut self.scratch, closed, turn.awake);
+        if let Some(peer) = connection.peer().filter(|_| connection.heard > silent_since) {
+            if connection.suspected || self.suspicion.watched() == Some(peer.node) {
+                self.suspicion.note_silence(turn.awake - silent_since, turn.awake);
+            }
+            if std::mem::take(&mut connection.suspected) {
+                turn.made.push(contact(peer, Contact::Up));
+            }
+        }
         // frames that arrived before the end count
         while let Some(connection) = self.connections.get_mut(&token) {
             let most_bytes = connection.most_bytes();
@@ -298,9 +324,8 @@ impl Links {
         }
         connection.stage = Stage::Greeted(peer);
         self.linked.insert(peer.node, token);
-        let Peer { node: peer, incarnation, start } = peer;
-        turn.events.push(Event::LinkUp { peer, incarnation, start });
-        turn.made.push(Made::Output(Output::Contact { peer, up: true, incarnation }));
+        turn.events.push(Event::LinkUp { peer: peer.node, incarnation: peer.incarnation, start: peer.start });
+        turn.made.push(contact(peer, Contact::Up));
     }
 
     /// A peer that this side dials has just started. Dials it at once.
@@ -372,10 +397,10 @@ impl Links {
     pub(super) fn close(&mut self, token: usize, turn: &mut Turn) {
         let Some(mut connection) = self.connections.remove(&token) else { return };
         let _ = self.registry.deregister(&mut connection.stream); // the connection is dropped in any case
-        let Some(Peer { node: peer, incarnation, .. }) = connection.peer() else { return };
-        self.linked.remove(&peer);
-        turn.events.push(Event::LinkLost { peer });
-        turn.made.push(Made::Output(Output::Contact { peer, up: false, incarnation }));
+        let Some(peer) = connection.peer() else { return };
+        self.linked.remove(&peer.node);
+        turn.events.push(Event::LinkLost { peer: peer.node });
+        turn.made.push(contact(peer, Contact::Ended));
     }
 
     /// True: closes all links and accepts none. False: accepts links again, unless this member was rolled back.
@@ -399,4 +424,8 @@ impl Links {
     pub fn has_unread(&self) -> bool {
         self.connections.values().any(|connection| connection.unread)
     }
+}
+
+pub(super) fn contact(peer: Peer, state: Contact) -> Made {
+    Made::Output(Output::Contact { peer: peer.node, state, incarnation: peer.incarnation })
 }

@@ -5,6 +5,7 @@ mod connection;
 pub mod frame;
 pub mod greeting;
 pub mod links;
+mod suspicion;
 pub mod tls;
 mod upkeep;
 

@@ -1,4 +1,4 @@
-//! Dials peers, keeps quiet links alive, and closes silent ones.
+//! Dials peers, keeps quiet links alive, closes silent ones, and reports a silent leader.
 //!
 //! The member with the greater id dials, so that each pair has one link. A member that starts also connects to the
 //! peers that dial it (`knock`). They take its hello as a reason to dial at once.
@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
-use tinysns_member::NodeId;
+use tinysns_member::{Event, NodeId};
 
 use super::connection::{Connection, Stage};
 use super::frame;
 use super::greeting::Peer;
-use super::links::Links;
+use super::links::{contact, Links};
+use crate::outbox::Contact;
 use crate::turn::Turn;
 
 impl Links {
@@ -45,6 +46,23 @@ impl Links {
             self.dial(turn);
         }
         self.pulse(awake);
+        self.suspect_leader(turn);
+    }
+
+    /// The link of the leader that this member watches and does not suspect yet.
+    fn watched_link(&self) -> Option<usize> {
+        let token = *self.linked.get(&self.suspicion.watched()?)?;
+        (!self.connections[&token].suspected).then_some(token)
+    }
+
+    fn suspect_leader(&mut self, turn: &mut Turn) {
+        let Some(link) = self.watched_link().and_then(|token| self.connections.get_mut(&token)) else { return };
+        let is_due = !link.unread && self.suspicion.due_at(link.heard).is_some_and(|at| turn.awake >= at);
+        if let Some(leader) = link.peer().filter(|_| is_due) {
+            link.suspected = true;
+            turn.events.push(Event::Silent { peer: leader.node });
+            turn.made.push(contact(leader, Contact::Silent));
+        }
     }
 
     fn dial(&mut self, turn: &mut Turn) {
@@ -76,28 +94,44 @@ impl Links {
     /// When a link needs a pulse, the links that need one soon get it as well. So a quiet member wakes once
     /// for all of them.
     fn pulse(&mut self, awake: Duration) {
-        let pulse = self.timing.pulse;
-        let mut links = self.connections.values().filter(|connection| connection.peer().is_some());
-        if links.any(|link| awake >= link.spoke + pulse) {
-            for link in self.connections.values_mut().filter(|connection| connection.peer().is_some()) {
-                if awake >= link.spoke + pulse / 2 {
-                    frame::encode_pulse(link.output());
-                }
+        let intervals = || {
+            let link =
+                |(peer, token): (&NodeId, &usize)| (*token, self.connections[token].spoke, self.pulse_for(*peer));
+            self.linked.iter().map(link)
+        };
+        if intervals().any(|(_, sent_at, pulse)| awake >= sent_at + pulse) {
+            let soon: Vec<_> = intervals().filter(|(_, sent_at, pulse)| awake >= *sent_at + *pulse / 2).collect();
+            for (token, _, _) in soon {
+                frame::encode_pulse(self.connections.get_mut(&token).expect("it is linked").output());
             }
         }
     }
 
+    /// The longest time between two frames to this peer.
+    fn pulse_for(&self, peer: NodeId) -> Duration {
+        let is_watched = self.leader == self.identity.node && self.voters.contains(&peer);
+        if is_watched {
+            self.timing.pulse.min(self.timing.suspect / 4)
+        } else {
+            self.timing.pulse
+        }
+    }
+
     /// When to call `clock` again at the latest, in awake time.
-    pub fn deadline(&self) -> Option<Duration> {
+    pub fn deadline(&self, awake: Duration) -> Option<Duration> {
         let of_connection = |connection: &Connection| match connection.stage {
-            Stage::Greeted(_) => (connection.heard + self.timing.silence).min(connection.spoke + self.timing.pulse),
+            Stage::Greeted(peer) => {
+                (connection.heard + self.timing.silence).min(connection.spoke + self.pulse_for(peer.node))
+            }
             Stage::Dialing { deadline, .. } | Stage::Unknown { deadline, .. } => deadline,
         };
         let missing = |(peer, at): (&NodeId, &Duration)| {
             let busy = self.linked.contains_key(peer) || self.connections.values().any(|c| c.dialed() == Some(*peer));
             (!self.isolated && !busy).then_some(*at)
         };
-        self.connections.values().map(of_connection).chain(self.dial_at.iter().filter_map(missing)).min()
+        let leader =
+            self.watched_link().and_then(|token| self.suspicion.deadline(self.connections[&token].heard, awake));
+        self.connections.values().map(of_connection).chain(self.dial_at.iter().filter_map(missing)).chain(leader).min()
     }
 }
 

@@ -18,7 +18,7 @@ use tinysns_member::Archive;
 
 use self::entries::{Entries, Next};
 use self::news::News;
-pub use self::output::{Batch, DiskState, Health, Loss, Made, Output};
+pub use self::output::{Batch, Contact, DiskState, Health, Loss, Made, Output};
 use crate::clock;
 use crate::disk::fail_stop;
 use crate::disk::log::Log;

@@ -63,7 +63,7 @@ mod tests {
 
     use tinysns_member::View;
 
-    use super::super::output::{DiskState, Health};
+    use super::super::output::{Contact, DiskState, Health};
     use super::*;
 
     fn taken(outputs: impl IntoIterator<Item = Output>) -> Vec<Output> {
@@ -77,9 +77,9 @@ mod tests {
     #[test]
     fn of_views_and_contacts_the_newest_counts() {
         let view = |term| Output::View(View { term, ..View::default() });
-        let contact = |peer, up| Output::Contact { peer, up, incarnation: 1 };
-        let outputs = [view(1), contact(2, true), contact(3, true), contact(2, false), view(2)];
-        assert_eq!(taken(outputs), [contact(3, true), contact(2, false), view(2)]);
+        let contact = |peer, state| Output::Contact { peer, state, incarnation: 1 };
+        let outputs = [view(1), contact(2, Contact::Up), contact(3, Contact::Up), contact(2, Contact::Ended), view(2)];
+        assert_eq!(taken(outputs), [contact(3, Contact::Up), contact(2, Contact::Ended), view(2)]);
     }
 
     #[test]

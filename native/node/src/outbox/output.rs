@@ -13,7 +13,7 @@ pub enum Output {
     StateWanted { index: u64 },
     Decided(Option<Objection>),
     Health(Health),
-    Contact { peer: NodeId, up: bool, incarnation: u64 },
+    Contact { peer: NodeId, state: Contact, incarnation: u64 },
     RolledBack { peer: NodeId, incarnation: u64 },
     Elected { at: UnixNs, view: View, loss: Option<Loss> },
     FirstCommit { at: UnixNs, term: u64 },
@@ -71,4 +71,13 @@ pub struct Health {
 pub enum Made {
     Output(Output),
     Commit(Committed),
+}
+
+/// The state of the link to a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Contact {
+    Up,
+    /// The link is open, but the peer was silent as leader (link/suspicion.rs).
+    Silent,
+    Ended,
 }

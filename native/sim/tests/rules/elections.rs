@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{NodeId, Role};
+use tinysns_member::{Event, NodeId, Role};
 use tinysns_sim::agenda::{Happening, Undo};
 use tinysns_sim::network::Latency;
 use tinysns_sim::plan::Fault;
@@ -114,6 +114,21 @@ fn a_leader_that_stands_still_is_replaced() {
         group.pass(ms(1500));
         assert!(group.led_by() != paused && group.term() > term);
         group.settle();
+    }
+}
+
+#[test]
+fn a_leader_that_all_suspect_is_replaced_without_a_timer_in_one_election() {
+    for members in 3..=5 {
+        let mut group = World::idle(members);
+        let term = group.term();
+        group.plan.fault_lasts = ms(30_000);
+        group.inject(Fault::Pause, 1);
+        for voter in group.peers_of(1) {
+            group.step(voter, vec![Event::Silent { peer: 1 }]);
+        }
+        group.pass(BEFORE_TIMERS);
+        assert_eq!((group.view(3).leader, group.term()), (2, term + 1));
     }
 }
 
@@ -231,6 +246,20 @@ fn connections_that_are_reset_do_not_depose_a_leader() {
         group.keeps_its_leader(ms(500));
     }
     group.settle();
+}
+
+#[test]
+fn a_false_suspicion_of_one_voter_does_not_depose_a_leader() {
+    for members in 3..=5 {
+        let mut group = World::serving(members, 7);
+        let leader = group.led_by();
+        for voter in group.peers_of(leader) {
+            group.step(voter, vec![Event::Silent { peer: leader }]);
+            group.keeps_its_leader(ms(500));
+            assert_eq!(group.view(voter).leader, leader);
+        }
+        group.settle();
+    }
 }
 
 #[test]

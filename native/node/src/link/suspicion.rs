@@ -1,0 +1,124 @@
+//! Notices a leader that hangs or is cut off, long before raft's timeout.
+//!
+//! The leader sends each voter a frame four times in `Timing::suspect`. A voter *suspects* a leader that stays silent
+//! for its timeout, and treats it like one whose link has ended. The link stays open, and its next byte ends the
+//! suspicion. One false suspicion deposes no leader: a quorum must agree (member/src/succession.rs).
+//!
+//! The timeout is at least three times the longest recent silence after which a leader continued. So it grows on a busy
+//! machine or a lossy network, usually before a suspicion is false. All times are those of `AwakeTime`.
+
+use std::time::Duration;
+
+use tinysns_member::{NodeId, Timing};
+
+/// The timeout is so many times the longest recent silence.
+const MARGIN: u32 = 3;
+/// The effect of a silence on the timeout halves in this time.
+const HALF_LIFE: Duration = Duration::from_secs(60);
+
+pub struct Suspicion {
+    min_timeout: Duration,
+    max_timeout: Duration,
+    /// The leader that this voter follows, and the time from which it may be suspected.
+    watched: Option<(NodeId, Duration)>,
+    /// The longest recent silence of any leader, and when it ended.
+    longest: (Duration, Duration),
+}
+
+impl Suspicion {
+    pub fn new(timing: &Timing) -> Suspicion {
+        let longest = (Duration::ZERO, Duration::ZERO);
+        Suspicion { min_timeout: timing.suspect, max_timeout: timing.election, watched: None, longest }
+    }
+
+    /// A new leader is only measured at first. It may have other settings, or run a release that sends less often.
+    pub fn watch(&mut self, leader: Option<NodeId>, now: Duration) {
+        if leader != self.watched() {
+            self.watched = leader.map(|leader| (leader, now + self.max_timeout));
+        }
+    }
+
+    pub fn watched(&self) -> Option<NodeId> {
+        self.watched.map(|(leader, _)| leader)
+    }
+
+    /// A leader has continued after this silence. One that outlasts raft's timeout was a fault, and does not count.
+    pub fn note_silence(&mut self, silence: Duration, now: Duration) {
+        if silence < self.max_timeout && silence > self.longest_silence(now) {
+            self.longest = (silence, now);
+        }
+    }
+
+    /// When to suspect the watched leader, whose last bytes arrived at `received_at`.
+    pub fn due_at(&self, received_at: Duration) -> Option<Duration> {
+        let timeout = (self.longest_silence(received_at) * MARGIN).clamp(self.min_timeout, self.max_timeout);
+        self.watched.map(|(_, from)| from.max(received_at + timeout))
+    }
+
+    /// When to wake up for the watched leader. A planned sleep counts as awake time even if the whole machine was
+    /// suspended, so none covers more than half of a timeout.
+    pub fn deadline(&self, received_at: Duration, now: Duration) -> Option<Duration> {
+        self.due_at(received_at).map(|due_at| due_at.min(now + self.min_timeout / 2))
+    }
+
+    fn longest_silence(&self, now: Duration) -> Duration {
+        let (silence, ended_at) = self.longest;
+        silence.mul_f64(0.5f64.powf(now.saturating_sub(ended_at).as_secs_f64() / HALF_LIFE.as_secs_f64()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: Duration = Duration::from_secs(1000);
+
+    const fn ms(milliseconds: u64) -> Duration {
+        Duration::from_millis(milliseconds)
+    }
+
+    fn watching() -> Suspicion {
+        let mut suspicion = Suspicion::new(&Timing::default());
+        suspicion.watch(Some(1), Duration::ZERO);
+        suspicion
+    }
+
+    fn timeout_at(suspicion: &Suspicion, now: Duration) -> Duration {
+        suspicion.due_at(now).expect("it watches a leader") - now
+    }
+
+    #[test]
+    fn a_new_leader_is_not_suspected_before_rafts_timeout() {
+        let mut suspicion = watching();
+        suspicion.watch(Some(1), START);
+        assert_eq!(timeout_at(&suspicion, START), ms(80), "the same leader");
+        suspicion.watch(Some(2), START);
+        assert_eq!(timeout_at(&suspicion, START), ms(400));
+        suspicion.watch(None, START);
+        assert_eq!(suspicion.due_at(START), None);
+    }
+
+    #[test]
+    fn the_timeout_grows_with_each_longer_silence_up_to_rafts_timeout() {
+        let mut suspicion = watching();
+        for (silence, timeout) in [(21, 80), (50, 150), (30, 150), (160, 400)] {
+            suspicion.note_silence(ms(silence), START);
+            assert_eq!(timeout_at(&suspicion, START), ms(timeout));
+        }
+    }
+
+    #[test]
+    fn the_timeout_shrinks_over_minutes() {
+        let mut suspicion = watching();
+        suspicion.note_silence(ms(100), START);
+        let timeouts = [1, 2].map(|halvings| timeout_at(&suspicion, START + HALF_LIFE * halvings));
+        assert_eq!(timeouts, [ms(150), ms(80)]);
+    }
+
+    #[test]
+    fn a_real_hang_does_not_delay_the_next_failover() {
+        let mut suspicion = watching();
+        suspicion.note_silence(ms(900), START);
+        assert_eq!(timeout_at(&suspicion, START), ms(80));
+    }
+}
