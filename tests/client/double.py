@@ -142,12 +142,21 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         course = {"List": grpc.unary_unary_rpc_method_handler(self._course_list)}
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("csce438.SNSService", course),))
 
-    async def Write(self, requests: Commands, context: Context) -> AsyncIterator[sns_pb2.Answers]:
+    async def Write(self, requests: Commands, context: Context) -> None:
+        await self._write(requests, context, may_lose=True)
+
+    async def Writes(self, requests: AsyncIterator[sns_pb2.Commands], context: Context) -> None:
+        if self.cluster.is_older:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+        # Every command of this stream gets an answer, because the client matches them by their order.
+        await self._write((c async for message in requests for c in message.commands), context, may_lose=False)
+
+    async def _write(self, requests: Commands, context: Context, *, may_lose: bool) -> None:
         self.streams += 1
         async for command in requests:
             await self._may_serve(context)
             fault = self.cluster.fault()
-            if fault == "lose the command":
+            if fault == "lose the command" and may_lose:
                 self.cluster.lost += 1
                 continue
             if fault == "refuse":
@@ -160,7 +169,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 await abort(context, grpc.StatusCode.UNAVAILABLE, "LOST", "gone", definite=False)
             if fault == "be late":
                 await asyncio.sleep(0.05)
-            yield sns_pb2.Answers(answers=[answer])
+            await context.write(sns_pb2.Answers(answers=[answer]))
 
     def _apply(self, command: sns_pb2.Command) -> sns_pb2.Answer:
         self.since = command.since

@@ -15,6 +15,7 @@ from grpc import ChannelConnectivity
 from tinysns.client import calls, timing
 from tinysns.client.backoff import turn_in_crowd
 from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
+from tinysns.client.shared_writes import WriteCalls
 from tinysns.client.watchdog import Watchdog
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc.bearer import bearer
@@ -50,6 +51,7 @@ class Link:
         timeout_factor: int,
     ) -> None:
         self.address, self.channel = address, channel
+        self.writes = WriteCalls(channel, tasks)
         self.ready = False
         self.has_worked = False
         """whether it was connected, and did not end in silence before any message"""

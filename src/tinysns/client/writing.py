@@ -6,13 +6,12 @@ from itertools import chain
 
 import grpc
 
-from tinysns.client import calls, timing
+from tinysns.client import timing
 from tinysns.client.links import Link
 from tinysns.client.masters import Masters
 from tinysns.client.outbox import Item, Outbox
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command
-from tinysns.rpc.bearer import bearer
 from tinysns.wire.v1 import sns_pb2
 
 
@@ -37,7 +36,7 @@ class SessionStream:
         self._waiting_since = self._loop.time()
         for item in chain(outbox.again(), outbox.first_time()):
             self._send(item)
-        self.call = calls.write(link.channel)(metadata=bearer(token))
+        self.call = link.writes.open(token)
         self._sending = self._loop.create_task(self._send_all(), name="send writes")
         self._watch_in(try_seconds)
         masters.add_listener(self._look_for_leader)
