@@ -66,11 +66,11 @@ SLOW = (
     "cli/test_commands.py::test_the_hint_about_the_lab_appears_only_without_a_better_reason",
     "cli/test_probe.py",
     "cli/test_shell.py::test_an_unreachable_service_ends_the_shell_with_a_sentence",
-    "client/test_routes.py::test_one_sentence_says_what_is_wrong_with_the_routers",
+    "client/test_routes.py::test_the_error_names_the_problem_with_the_routers",
     "client/test_sessions.py::test_post_all_reports_its_progress_on_failure",
     "client/test_timelines.py::test_a_slow_reader_stops_the_service_instead_of_filling_its_memory",
     "client/test_waits.py::test_a_call_that_gives_up_waits_no_longer",
-    "router/test_router.py::test_a_master_that_stops_speaking_is_taken_off",
+    "router/test_router.py::test_a_silent_master_is_removed_from_the_route",
 )
 QUICK_FILES = (  # in slow folders
     "ansible/test_members.py",

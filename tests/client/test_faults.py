@@ -15,7 +15,7 @@ PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so man
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_everything_arrives_once_and_in_order(seed: int) -> None:
+async def test_all_posts_arrive_once_and_in_order_despite_faults(seed: int) -> None:
     chance = random.Random(seed)
     async with Cluster(seed, routers=2) as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         cluster.write(*map(Login, AUTHORS + READERS), *(Follow(r, author) for r in READERS for author in AUTHORS))

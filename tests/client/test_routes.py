@@ -123,7 +123,7 @@ async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monke
             assert client.route.leader == cluster.leader.address
 
 
-async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_while_it_serves(cluster: Cluster) -> None:
+async def test_under_balanced_all_calls_stay_with_the_primary_while_it_serves(cluster: Cluster) -> None:
     leader, primary, other = cluster.masters
     cluster.primary = primary
     async with Client(cluster.router_addresses, limits=PATIENT) as client:
@@ -146,7 +146,7 @@ async def test_under_balanced_everything_goes_to_the_primary_and_stays_there_whi
         assert session.master in (leader.address, other.address)
 
 
-async def test_one_sentence_says_what_is_wrong_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_error_names_the_problem_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
 
     async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -179,7 +179,7 @@ def test_an_invalid_address_is_refused_at_once(address: str) -> None:
         asyncio.run(make())
 
 
-async def test_without_its_context_one_sentence_says_what_to_do(cluster: Cluster) -> None:
+async def test_use_before_connecting_names_the_remedy(cluster: Cluster) -> None:
     never, left = Client(cluster.router_addresses), Client(cluster.router_addresses)
     async with left:
         pass

@@ -20,7 +20,7 @@ from tinysns.wire.v1 import sns_pb2
 QUICK = Limits(deadline_seconds=2.0, try_seconds=0.1)  # for what must give up
 
 
-async def test_writes_are_answered_with_what_came_of_them(client: Client) -> None:
+async def test_each_write_returns_its_outcome(client: Client) -> None:
     session = client.session()
     assert (await session.login("ada")).outcome is Outcome.DONE
     assert (await session.login("ada")).outcome is Outcome.WELCOME_BACK
@@ -142,7 +142,7 @@ async def test_hung_leader_is_left_after_one_try() -> None:
 
 
 @patient
-async def test_session_goes_where_the_leader_goes_without_losing_order(
+async def test_a_session_follows_the_leader_and_keeps_its_order(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     answers = []
@@ -158,9 +158,7 @@ async def test_session_goes_where_the_leader_goes_without_losing_order(
     assert cluster.posted == [str(n) for n in range(300)]
 
 
-async def test_write_that_was_sent_and_not_answered_is_indefinite_and_its_successors_go_on(
-    cluster: Cluster, session: Session
-) -> None:
+async def test_an_unanswered_write_is_indefinite_and_later_writes_continue(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
     with pytest.raises(Indefinite, match="may still take effect"):
         await session.submit(Post("ada", ("given up",)), QUICK.deadline_seconds)
@@ -323,7 +321,7 @@ async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client
     assert cluster.posted == [str(n) for n in range(1000 + took_effect)]
 
 
-async def test_closing_fails_what_is_not_answered(cluster: Cluster) -> None:
+async def test_closing_fails_unanswered_writes(cluster: Cluster) -> None:
     async with Client(cluster.router_addresses, limits=PATIENT) as client:
         await cluster.met_by(client)
         session = client.session()

@@ -11,7 +11,7 @@ ROOT = HERE.parents[1]
 
 
 @pytest.mark.parametrize("release", sorted(HERE.glob("surface-*.json")), ids=lambda path: path.stem)
-def test_whatever_a_release_offered_is_still_there(release: Path) -> None:
+def test_everything_that_a_release_offered_is_still_there(release: Path) -> None:
     command = (sys.executable, HERE / "surface.py", "--python", sys.executable, "--compare", release, ROOT)
     compared = subprocess.run(command, capture_output=True, text=True, check=False)
     lost = [line for line in compared.stdout.splitlines() if not line.startswith("new ")]

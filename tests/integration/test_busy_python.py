@@ -38,7 +38,7 @@ async def standing_still(service: LocalCluster, name: str) -> AsyncIterator[None
         yield
 
 
-async def test_other_masters_serve_as_if_nothing_had_happened(service: LocalCluster) -> None:
+async def test_other_masters_serve_while_the_python_of_the_leader_is_blocked(service: LocalCluster) -> None:
     leader = await service.leader()
     standbys = [address for name, address in service.masters.items() if name != leader]
     before = [await service.master_status(name) for name in service.names]

@@ -13,7 +13,7 @@ from tinysns.cli import why
 from tinysns.local.local_cluster import LocalCluster, until
 
 
-async def test_kills_of_the_available_master_lose_and_double_nothing(service: LocalCluster) -> None:
+async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         for _ in range(3):
             await traffic.goes_on()
@@ -36,7 +36,7 @@ def test_each_process_has_its_name_and_a_master_has_no_child(service: LocalClust
     assert Path(f"/proc/{master}/task/{master}/children").read_text() == ""
 
 
-async def test_each_host_knows_afterwards_who_leads_and_why(service: LocalCluster) -> None:
+async def test_each_host_knows_the_new_leader_and_the_reason(service: LocalCluster) -> None:
     dead = await service.leader()
     service.kill_master(dead)
     leader = await service.leader()

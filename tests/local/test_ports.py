@@ -10,7 +10,7 @@ def test_no_port_is_given_twice() -> None:
     assert len({*free_ports(50), *free_ports(50)}) == 100
 
 
-def test_not_to_another_process_either() -> None:
+def test_no_port_is_given_to_two_processes() -> None:
     ours = free_ports(500)
     ask = "from tinysns.local.ports import free_ports; print(*free_ports(500))"
     theirs = subprocess.run([sys.executable, "-c", ask], capture_output=True, text=True, check=True).stdout.split()

@@ -23,7 +23,7 @@ def master_toml(folder: Path, more: str = "") -> Path:
     return path
 
 
-def test_the_choice_is_of_all_dialects_that_there_are() -> None:
+def test_the_settings_offer_every_dialect() -> None:
     assert tuple(DIALECTS) == DIALECT_NAMES
 
 
@@ -32,22 +32,22 @@ def test_each_dialect_can_be_chosen(name: str, tmp_path: Path) -> None:
     assert load(master_toml(tmp_path, f'dialect = "{name}"\n'), MasterSettings).dialect == name
 
 
-def test_an_election_takes_as_long_here_as_in_the_native_member() -> None:
+def test_the_default_election_timeout_equals_that_of_the_native_member() -> None:
     timing = Path(__file__).parents[2] / "native/member/src/timing.rs"
     (election_ms,) = re.findall(r"\belection: ms\((\d+)\)", timing.read_text())
     assert Consensus().election_seconds == int(election_ms) / 1000
 
 
-def test_without_a_choice_it_is_spring2019(tmp_path: Path) -> None:
+def test_the_default_dialect_is_spring2019(tmp_path: Path) -> None:
     assert load(master_toml(tmp_path), MasterSettings).dialect == "spring2019"
 
 
-def test_another_dialect_is_refused_with_the_choice_there_is(tmp_path: Path) -> None:
+def test_an_unknown_dialect_is_refused_with_the_list_of_dialects(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="one of spring2019, spring2020, fall2022, fall2023, hw2, not 'summer'"):
         load(master_toml(tmp_path, 'dialect = "summer"\n'), MasterSettings)
 
 
-def test_durations_that_are_not_given_are_the_native_members_own(tmp_path: Path) -> None:
+def test_unset_durations_are_left_to_the_native_member(tmp_path: Path) -> None:
     table = "[consensus]\ndisk_stall_ms = 700\n"
     given = load(master_toml(tmp_path, ""), MasterSettings).consensus
     assert given.durations_ms == {}

@@ -67,7 +67,7 @@ def test_proposals_before_there_is_a_leader_wait_for_one(tmp_path: Path, peers: 
         until(lambda: all(member.commands == [b"early"] for member in members), members)
 
 
-def test_a_read_sees_what_was_written_before_it(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_a_read_sees_earlier_writes(tmp_path: Path, peers: dict[int, str]) -> None:
     with three(tmp_path, peers) as members:
         leader(members)
         for number, writer in enumerate(members, 1):
@@ -107,7 +107,7 @@ def test_an_election_is_reported_with_its_cause_and_its_first_commit(tmp_path: P
         assert all(began_at < event.at - event.asked_ms / 1000 + 0.001 for event in losses)
 
 
-def test_too_much_is_refused_at_once_and_has_no_effect(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_an_overload_is_refused_at_once_and_has_no_effect(tmp_path: Path, peers: dict[int, str]) -> None:
     with running(Member(tmp_path, 1, peers)) as (alone,):  # no quorum: everything waits
         megabyte = bytes(1 << 20)
         taken = 0
@@ -159,7 +159,7 @@ def test_entries_of_others_may_wait_before_python_is_woken(tmp_path: Path, peers
 # -- starting ----------------------------------------------------------------------------------------------------------
 
 
-def test_founding_happens_once(tmp_path: Path) -> None:
+def test_a_member_is_created_only_once(tmp_path: Path) -> None:
     peers = free_addresses(1)
     log = str(tmp_path / "1")
     raftnode.found(log, [1])
@@ -176,7 +176,7 @@ def test_founding_happens_once(tmp_path: Path) -> None:
         raftnode.found(log, [1])
 
 
-def test_a_log_that_was_never_founded_is_not_opened(tmp_path: Path) -> None:
+def test_a_log_that_was_never_created_is_not_opened(tmp_path: Path) -> None:
     with pytest.raises(raftnode.Unusable, match="never created, or was lost"):
         Member(tmp_path, 1, free_addresses(1))
 
@@ -221,7 +221,7 @@ def test_unusable_certificates_are_reported(tmp_path: Path, peers: dict[int, str
 # -- members that are behind -------------------------------------------------------------------------------------------
 
 
-def test_a_member_that_was_away_gets_what_it_missed_from_the_log(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_a_returning_member_catches_up_from_the_log(tmp_path: Path, peers: dict[int, str]) -> None:
     with running(Member(tmp_path, 1, peers), Member(tmp_path, 2, peers)) as members:
         leads = leader(members)
         commands = [b"%04d" % number * 25_000 for number in range(240)]  # 24 MB; 16 are kept in memory
@@ -232,7 +232,7 @@ def test_a_member_that_was_away_gets_what_it_missed_from_the_log(tmp_path: Path,
             assert late.commands == commands
 
 
-def test_a_member_that_is_behind_the_others_logs_needs_their_state(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_a_member_behind_the_start_of_all_logs_needs_a_snapshot(tmp_path: Path, peers: dict[int, str]) -> None:
     with running(Member(tmp_path, 1, peers), Member(tmp_path, 2, peers)) as members:
         leads = leader(members)
         for number in range(50):
@@ -302,7 +302,7 @@ def test_a_killed_leader_is_replaced_and_comes_back(tmp_path: Path, count: int, 
             member.kill()
 
 
-def test_a_leader_whose_python_stands_still_goes_on_leading(tmp_path: Path) -> None:
+def test_a_leader_whose_python_pauses_keeps_leading(tmp_path: Path) -> None:
     with processes(tmp_path, 3, durations_ms=UNHURRIED) as members:
         leads = leading(members)
         others = [member for member in members if member is not leads]

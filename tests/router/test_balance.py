@@ -62,7 +62,7 @@ def test_a_herd_is_spread_while_reports_come_that_lack_its_last_clients() -> Non
     assert cluster.spread()[3] <= 110
 
 
-def test_who_asks_several_routers_and_takes_any_answer_is_balanced_by_the_reports() -> None:
+def test_clients_that_take_any_answer_of_several_routers_are_balanced() -> None:
     cluster, chance = Cluster(routers=4), Random(5)
     for _ in range(400):
         answers = [cluster.ask(router) for router in range(4)]
@@ -97,7 +97,7 @@ def test_ties_go_at_random_by_the_seed() -> None:
     assert {Cluster(seed=seed).ask() for seed in range(40)} == set(MASTERS)
 
 
-def test_who_says_where_it_is_stays_there_and_takes_no_place() -> None:
+def test_a_client_that_names_its_master_stays_there_and_is_not_counted_again() -> None:
     cluster = Cluster()
     cluster.streams.update({MASTERS[0]: 100})
     cluster.report()
@@ -105,18 +105,18 @@ def test_who_says_where_it_is_stays_there_and_takes_no_place() -> None:
     assert Counter(cluster.ask() for _ in range(300)) == dict.fromkeys(MASTERS[1:], 100)
 
 
-def test_who_cannot_stay_gets_a_place_elsewhere() -> None:
+def test_a_client_that_cannot_stay_gets_another_master() -> None:
     cluster = Cluster()
     cluster.routers[0].table.ended(MASTERS[0], 1)
     assert Counter(cluster.ask(stay=MASTERS[0]) for _ in range(300)) == dict.fromkeys(MASTERS[1:], 100)
 
 
-def test_under_available_nobody_is_counted_and_all_go_to_the_leader() -> None:
+def test_under_available_all_clients_go_to_the_leader_uncounted() -> None:
     cluster = Cluster(policy="available")
     assert {cluster.ask(stay=MASTERS[0]) for _ in range(10)} == {MASTERS[2]}
 
 
-def test_clients_that_never_came_are_forgotten_after_some_reports() -> None:
+def test_clients_that_never_arrive_are_dropped_after_some_reports() -> None:
     cluster = Cluster()
     cluster.streams.update(dict.fromkeys(MASTERS[1:], 2))
     cluster.report()

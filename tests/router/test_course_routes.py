@@ -66,7 +66,7 @@ async def test_every_family_is_sent_to_the_same_server(to: str, first: str, seco
             assert (f"{server.hostname}:{server.port}", server.serverID, server.type) == (first, 1, "master")
 
 
-async def test_what_a_client_asks_with_matters_to_nobody() -> None:
+async def test_the_content_of_a_routing_request_is_ignored() -> None:
     async with served() as router:
         for request in (b"", b"\xff\xff", b"\x0a\x03ann"):
             assert await router.ask("/csce438.SNSRouter/GetConnectInfo", request)
@@ -85,7 +85,7 @@ async def test_the_only_endpoint_is_given_twice() -> None:
 
 
 @pytest.mark.parametrize("to", [PROXY, MASTER])
-async def test_before_the_first_master_a_client_is_told(to: str) -> None:
+async def test_a_routing_call_fails_before_the_first_master_has_reported(to: str) -> None:
     async with served(masters=0, to=to) as router:
         found = tsnsr_pb2.Response.FromString(await router.ask("/tsnsr.snsRoute/GetAvailable"))
         assert (found.result, found.msg) == (tsnsr_pb2.Response.FAILURE, "")
@@ -137,12 +137,12 @@ async def test_a_heartbeat_is_answered_and_changes_nothing(service: str) -> None
         ),
     ],
 )
-async def test_who_gives_no_address_is_refused_in_words(path: str, raw: bytes, reason: str) -> None:
+async def test_a_report_without_an_address_is_refused_with_a_reason(path: str, raw: bytes, reason: str) -> None:
     async with served() as router:
         assert await fails(router.channel.unary_unary(path)(raw, timeout=60), "INVALID_ARGUMENT") == (reason, True)
 
 
-async def test_a_ping_stream_is_told_the_available_master_whatever_it_says() -> None:
+async def test_a_ping_stream_gets_the_leader_and_its_reports_are_ignored() -> None:
     """Also what a master reports to routers: a wrong leader, and the death of all others."""
     async with served() as router:
         before = router.routing.table.known()
@@ -159,7 +159,7 @@ async def test_a_ping_stream_is_told_the_available_master_whatever_it_says() -> 
         assert router.routing.table.known() == before
 
 
-async def test_a_ping_stream_of_a_stranger_is_refused_in_words() -> None:
+async def test_a_ping_stream_of_a_stranger_is_refused_with_a_reason() -> None:
     async with served() as router:
         call = router.channel.stream_stream("/tsnsr.snsRoute/DualPing")(timeout=60)
         await call.write(tsnsr_pb2.Message(text="10.0.0.9:3011").SerializeToString())

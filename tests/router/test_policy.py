@@ -26,7 +26,7 @@ def masters(*streams: int, unwell: tuple[int, ...] = ()) -> list[KnownMaster]:
     ]
 
 
-def test_available_puts_the_leader_first_and_behind_it_the_list_which_is_the_line_of_its_successors() -> None:
+def test_available_puts_the_leader_first_and_then_its_successors() -> None:
     assert available(masters(0, 0, 0, 0), "h3") == ("h3", "h1", "h2", "h4")
 
 
@@ -35,7 +35,7 @@ def test_available_without_a_leader_begins_with_the_first_of_the_list() -> None:
     assert available(masters(0, 0, 0)[1:], "h1") == ("h2", "h3"), "a leader that is not connected does not count"
 
 
-def test_who_does_not_serve_comes_behind_all_who_do() -> None:
+def test_masters_that_do_not_serve_come_last() -> None:
     assert available(masters(0, 0, 0, unwell=(2,)), "h2") == ("h1", "h3", "h2")
     assert balanced(masters(5, 0, 4, unwell=(2,)), NONE, Random(1)) == ("h3", "h1", "h2")
 
@@ -153,7 +153,7 @@ async def test_a_crowd_stays_with_a_leader_that_was_only_late(monkeypatch: pytes
         assert (route.term, route.dead) == (2, [])
 
 
-def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master() -> None:
+def test_course_clients_are_sent_to_the_proxy_or_to_the_leader() -> None:
     for proxy, named in (("10.0.0.1:3010", "10.0.0.1:3010"), ("", "10.0.0.2:3011")):
         routing = new_routing(2, listen=proxy, course_clients="proxy" if proxy else "master")
         assert routing.for_course_client() == "", "no master has ever been heard of"
@@ -165,7 +165,7 @@ def test_clients_of_the_course_are_sent_to_the_proxy_or_to_the_available_master(
         assert routing.for_course_client() == proxy, "a proxy waits for masters"
 
 
-def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believed() -> None:
+def test_with_tls_a_report_without_a_certificate_is_answered_but_ignored() -> None:
     routing = new_routing(2, tls=Tls(Path("ca.pem"), Path("own.pem"), Path("own.pem")))
     report(routing, 1, leader=1, term=1)
     assert not routing.table.known()
@@ -179,7 +179,7 @@ def test_where_there_are_certificates_who_shows_none_is_answered_and_not_believe
     assert routing.table.known()
 
 
-def test_of_peers_without_number_a_few_are_read() -> None:
+def test_only_a_limited_number_of_lost_peers_is_read() -> None:
     routing = new_routing(2)
     state = pb.MasterState(name="h1", lost_peers=[pb.LostPeer()] * 1000)
     routing.record(pb.Message(text="10.0.0.1:3011", state=state), 1)

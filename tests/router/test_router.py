@@ -107,7 +107,7 @@ async def test_course_clients_are_sent_to_this_router_and_others_to_the_leader()
         assert (await router.stub.GetRoute(pb.RouteRequest(), timeout=60)).primary == "10.0.0.2:3011"
 
 
-async def test_before_the_first_master_it_says_so_and_clients_keep_what_they_have(router: Router) -> None:
+async def test_a_router_without_masters_reports_that_and_clients_keep_their_route(router: Router) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match="no master has reported yet") as refused:
         await router.stub.GetRoute(pb.RouteRequest(), timeout=60)
     assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
@@ -115,7 +115,7 @@ async def test_before_the_first_master_it_says_so_and_clients_keep_what_they_hav
     assert nobody.result == pb.NOT_FOUND
 
 
-async def test_the_leader_comes_first_and_the_routers_are_told_too(router: Router, watch: Watcher) -> None:
+async def test_a_route_has_the_leader_first_and_lists_the_routers(router: Router, watch: Watcher) -> None:
     async with group(router.address, leader=2):
         route = await watch.until(whole)
         assert route.primary == route.leader == "10.0.0.2:3011"
@@ -198,7 +198,7 @@ async def test_masters_of_the_original_kind_have_only_addresses_and_streams(rout
     assert (await router.stub.GetAvailable(pb.Message(text=addresses[1]), timeout=60)).msg == addresses[1]
 
 
-async def test_no_second_in_line_contradicts_the_consensus_group(router: Router, watch: Watcher) -> None:
+async def test_the_elected_leader_overrides_the_first_in_line(router: Router, watch: Watcher) -> None:
     async with group(router.address, leader=3) as masters:
         await watch.until(whole)
         await masters[2].disconnect()
@@ -215,7 +215,7 @@ async def test_no_second_in_line_contradicts_the_consensus_group(router: Router,
         assert (await router.stub.GetAvailable(pb.Message(), timeout=60)).msg == masters[1].address
 
 
-async def test_the_word_of_most_others_counts_before_the_stream_ends(router: Router, watch: Watcher) -> None:
+async def test_a_master_lost_by_most_others_is_removed_before_its_stream_ends(router: Router, watch: Watcher) -> None:
     async with group(router.address) as masters:
         await watch.until(whole)
         for master in masters[1:]:
@@ -224,7 +224,7 @@ async def test_the_word_of_most_others_counts_before_the_stream_ends(router: Rou
         assert (route.primary, list(route.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
 
 
-async def test_a_master_that_stops_speaking_is_taken_off() -> None:
+async def test_a_silent_master_is_removed_from_the_route() -> None:
     async with running(silence_seconds=4.0) as router, group(router.address):
         watch = Watcher(router.stub)
         await watch.until(whole)
@@ -236,7 +236,7 @@ async def test_a_master_that_stops_speaking_is_taken_off() -> None:
         silent.cancel()
 
 
-async def test_when_all_are_gone_watchers_keep_the_last_route_and_new_clients_are_told(
+async def test_without_masters_watchers_keep_their_route_and_new_clients_get_an_error(
     router: Router, watch: Watcher
 ) -> None:
     async with group(router.address, size=1) as masters:
@@ -264,7 +264,7 @@ async def test_masters_of_another_cluster_are_refused(router: Router, watch: Wat
         assert error.value.code() is grpc.StatusCode.FAILED_PRECONDITION
 
 
-async def test_strangers_and_liars_change_nothing_for_long(router: Router, watch: Watcher) -> None:
+async def test_false_reports_do_not_change_the_route_for_long(router: Router, watch: Watcher) -> None:
     """A made-up leader, lives and losses that nobody had, 200 strangers: clients are sent to the true leader."""
     beyond = 1 << 63
     async with group(router.address):

@@ -48,7 +48,7 @@ def router() -> Router:
     return router
 
 
-def test_it_learns_the_leader_only_from_somebody_and_only_if_that_one_is_connected() -> None:
+def test_a_leader_is_named_only_if_it_is_reported_and_connected() -> None:
     router = Router()
     router.receive(2, leader=1, term=5)
     assert router.table.leader == ""
@@ -63,13 +63,13 @@ def test_the_newest_term_wins_and_an_older_one_changes_nothing(router: Router) -
     assert (router.table.leader, router.table.term) == ("a2", 6)
 
 
-def test_a_new_leader_whose_own_news_is_late_stays_leader(router: Router) -> None:
+def test_a_new_leader_whose_own_report_is_late_stays_leader(router: Router) -> None:
     router.receive(3, leader=2, term=6)
     router.receive(2, leader=1, term=5)
     assert router.table.leader == "a2"
 
 
-def test_a_leader_that_resigns_is_believed_and_others_cannot_bring_it_back(router: Router) -> None:
+def test_others_cannot_bring_back_a_leader_that_has_resigned(router: Router) -> None:
     router.receive(1, term=5)
     assert router.table.leader == ""
     router.receive(2, leader=1, term=5)
@@ -78,7 +78,7 @@ def test_a_leader_that_resigns_is_believed_and_others_cannot_bring_it_back(route
     assert router.table.leader == "a1"
 
 
-def test_the_end_of_a_stream_takes_a_master_off_until_it_speaks_again(router: Router) -> None:
+def test_the_end_of_a_stream_removes_a_master_until_its_next_report(router: Router) -> None:
     router.table.ended("a1", 1)
     assert router.connected == ["a2", "a3"]
     assert router.table.leader == ""
@@ -86,13 +86,13 @@ def test_the_end_of_a_stream_takes_a_master_off_until_it_speaks_again(router: Ro
     assert router.table.leader == "a1"
 
 
-def test_the_end_of_an_old_stream_means_nothing(router: Router) -> None:
+def test_the_end_of_an_old_stream_is_ignored(router: Router) -> None:
     router.receive(1, leader=1, term=5, stream=9)
     router.table.ended("a1", 1)
     assert router.table.leader == "a1"
 
 
-def test_silence_takes_a_master_off_but_is_no_death(router: Router) -> None:
+def test_a_silent_master_is_removed_but_not_reported_as_dead(router: Router) -> None:
     assert router.table.next_expiry() == SILENCE_SECONDS
     router.receive(2, leader=1, term=5, at=0.5)
     router.table.expire(1.0)
@@ -130,14 +130,14 @@ def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(rou
     assert router.table.leader == "a1"
 
 
-def test_that_others_lost_an_earlier_life_means_nothing(router: Router) -> None:
+def test_the_loss_of_an_earlier_incarnation_is_ignored(router: Router) -> None:
     router.receive(1, leader=1, term=5, stream=9, incarnation=2)
     for host in (2, 3):
         router.receive(host, leader=1, term=5, lost="h1")
     assert router.table.leader == "a1"
 
 
-def test_those_who_are_lost_themselves_have_no_word(router: Router) -> None:
+def test_reports_of_lost_masters_are_ignored(router: Router) -> None:
     """Two of four are cut off from the other two, and the router hears all."""
     router.receive(4)
     for host, lost in ((1, "h2 h3 h4"), (2, "h1"), (3, "h1"), (4, "h1")):
@@ -145,7 +145,7 @@ def test_those_who_are_lost_themselves_have_no_word(router: Router) -> None:
     assert router.connected == ["a2", "a3", "a4"]
 
 
-def test_when_all_have_lost_most_nobody_is_off(router: Router) -> None:
+def test_an_even_split_removes_no_master(router: Router) -> None:
     """Two and two: none has a quorum, and there is nobody better."""
     router.receive(4)
     for host, lost in ((1, "h3 h4"), (2, "h3 h4"), (3, "h1 h2"), (4, "h1 h2")):
@@ -154,7 +154,7 @@ def test_when_all_have_lost_most_nobody_is_off(router: Router) -> None:
     assert list(router.table.dead()) == []
 
 
-def test_only_what_clients_care_about_is_a_change(router: Router) -> None:
+def test_only_differences_that_affect_clients_count_as_changes(router: Router) -> None:
     changes = router.changes
     router.receive(2, leader=1, term=5, open_streams=40)
     assert router.changes == changes
@@ -168,7 +168,7 @@ def test_masters_of_another_cluster_are_refused_with_a_reason(router: Router) ->
     assert router.connected == ["a1", "a2", "a3"]
 
 
-def test_a_bare_address_neither_erases_what_is_known_nor_is_lost(router: Router) -> None:
+def test_a_report_with_only_an_address_is_kept_and_erases_nothing(router: Router) -> None:
     router.table.record(KnownMaster(address="a1"), 7, 0.0)
     assert router.table.leader == "a1"
     router.table.record(KnownMaster(address="a4"), 8, 0.0)
@@ -186,14 +186,14 @@ def test_a_stranger_is_refused_with_a_reason_and_nothing_of_it_is_kept(router: R
     assert (router.table.leader, router.table.term, router.changes) == ("a1", 5, changes)
 
 
-def test_a_term_that_only_one_speaks_of_and_that_is_far_ahead_is_not_believed(router: Router) -> None:
+def test_a_far_higher_term_that_only_one_master_reports_is_ignored(router: Router) -> None:
     for host in (1, 2, 3):
         router.receive(host, leader=2, term=1 << 63, stream=9)
         assert (router.table.leader, router.table.term) == ("a1", 5)
         router.receive(host, leader=1, term=5)
 
 
-def test_what_was_said_in_a_masters_name_is_over_when_it_speaks_itself() -> None:
+def test_the_report_of_a_master_replaces_forged_ones_in_its_name() -> None:
     """Before the others have spoken there is nothing to hold it against."""
     router = Router()
     router.receive(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
@@ -205,7 +205,7 @@ def test_what_was_said_in_a_masters_name_is_over_when_it_speaks_itself() -> None
     assert (router.table.leader, router.table.term) == ("a1", 5)
 
 
-def test_a_wrong_cluster_id_that_is_spoken_first_locks_nobody_out() -> None:
+def test_a_wrong_cluster_id_in_the_first_report_locks_no_master_out() -> None:
     router = Router()
     router.receive(4, cluster_id="other")
     for host in (1, 2, 3):
@@ -225,7 +225,7 @@ def test_literal_addresses_are_taken(text: str) -> None:
     ["", ":", "h1:3011", "10.0.0.1", "10.0.0.1:", "10.0.0.1:0", "10.0.0.1:65536", "10.0.0.1:03011", "fd00::1:3011",
      "[10.0.0.1]:3011", "10.0.0.1:3011 ", "10.0.0.1:²", "10.0.0.1:" + "9" * 5000, "10.0.0.1:00000" + "1" * 5000],
 )  # fmt: skip
-def test_anything_else_is_refused_in_one_sentence(text: str) -> None:
+def test_other_addresses_are_refused_in_one_sentence(text: str) -> None:
     with pytest.raises(BadAddress, match=r"like 10\.0\.0\.1:3010") as refused:
         check_address(text)
     assert len(str(refused.value)) < 300
