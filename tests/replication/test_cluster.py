@@ -120,7 +120,10 @@ async def test_a_survivor_learns_of_the_death_from_the_others(
     pytest.fail("every failover needed Raft's timer")
 
 
-async def test_one_broken_link_does_not_depose_a_healthy_leader(tmp_path: Path) -> None:
+async def test_one_broken_link_does_not_depose_a_healthy_leader(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO)
     # The links pass through this process. If it waits for the processor, all of them are silent.
     async with running(tmp_path, with_network=True, election_ms=4000) as cluster:
         leader = await cluster.settled()
@@ -132,6 +135,8 @@ async def test_one_broken_link_does_not_depose_a_healthy_leader(tmp_path: Path) 
             await cluster.settled()
         assert leader.replica.view.leads
         assert leader.replica.view.term == term
+    elections = [record.msg for record in caplog.records if isinstance(record.msg, Elected)]
+    assert [e for e in elections if e.lost_term == e.term] == [], "a leader that is back was not elected"
 
 
 async def test_commands_that_are_lost_on_the_way_are_submitted_again(tmp_path: Path) -> None:

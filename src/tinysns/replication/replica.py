@@ -322,6 +322,8 @@ class Replica:
             case raftnode.StateWanted():
                 self._wanted_index = event.index
                 self._reconsider()
+            case raftnode.Elected() if event.lost and event.lost_term == event.term:
+                log.info("leader %s is back after %.1f ms (%s)", self._name(event.lost), event.lost_ms, event.why)
             case raftnode.Elected():
                 elected = Elected(
                     leader=self._name(event.leader),
