@@ -69,7 +69,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Where everything must have been tried (CI=true), a test of the lab that skips itself has failed."""
+    """With CI=true, a test of the lab that skips itself fails."""
     report = yield
     if report.skipped and os.environ.get("CI") == "true" and item.get_closest_marker("lab") is not None:
         why = report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr

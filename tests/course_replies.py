@@ -1,4 +1,4 @@
-"""What the interfaces of the course answer, word for word: written here once more, so that no test asks the service."""
+"""The replies of the course interfaces. They are a second copy, so that tests do not take them from the service."""
 
 from dataclasses import dataclass
 

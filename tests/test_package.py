@@ -1,4 +1,4 @@
-"""What pip installs works outside a checkout, with the lowest versions of the libraries that it allows."""
+"""The installed package works outside a checkout, with the lowest library versions that it allows."""
 
 import os
 import re

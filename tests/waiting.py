@@ -1,4 +1,4 @@
-"""Waiting for what nobody tells a test."""
+"""Wait for a condition that sends no event."""
 
 import asyncio
 import time

@@ -82,7 +82,7 @@ class Terminal:
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, env=environment(more_environment))
 
     def interrupt(self) -> None:
-        """As ^C does while no line is being edited, from wherever it comes."""
+        """Interrupt the program, as Ctrl-C does while no line is being edited."""
         os.killpg(self._process.pid, signal.SIGINT)
 
     def ended(self, seconds: float = 60.0) -> int:

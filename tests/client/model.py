@@ -96,7 +96,7 @@ class Model:
         ][:most]
 
     def newest(self, user: str, most: int) -> list[sns_pb2.TimelinePost]:
-        """Of those whom the user follows now."""
+        """Return the newest posts of the users that this user follows now."""
         return [
             post
             for post in self.posts

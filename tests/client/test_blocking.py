@@ -86,7 +86,7 @@ def test_a_timeline_that_outlives_its_client_ends_without_warnings(cluster: Clus
 
 
 def test_collecting_a_timeline_does_not_block_the_event_loop(cluster: Cluster) -> None:
-    """It may do that on the thread that serves all clients of the process."""
+    """The garbage collector can run on the thread that serves all clients of the process."""
     with BlockingClient(cluster.router_addresses) as client:
         posts = [_begun(client)]
         posts.append(posts)  # type: ignore[arg-type]  # in a cycle with itself: only the collector finds it

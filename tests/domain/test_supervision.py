@@ -277,7 +277,7 @@ def test_a_busy_master_is_logged_once_and_killed_only_when_stuck() -> None:
 
 @dataclass(frozen=True)
 class World:
-    """What is really the case: who lives, and what the slave has yet to do."""
+    """The true state: the processes that run, and the pending actions of the slave."""
 
     living: int = 0  # pid, 0: nobody
     born: int = 0

@@ -1,4 +1,4 @@
-"""Clients of the course's interfaces as anybody can make them: from the proto files alone, with nothing of the service.
+"""Course clients that are made from the proto files alone, without code of the service.
 
 protoc compiles the files into a folder that is gone at once; messages and stubs are made from its output, in a pool of
 descriptors of their own, because those of the service, loaded by other tests of this process, have the same names.
@@ -29,7 +29,7 @@ HALF_LETTER = "\x7f"
 
 @dataclass(frozen=True)
 class Interface:
-    """What who writes such a client reads in the proto file, and in the course's handout."""
+    """The facts about an interface from its proto file and the course's handout."""
 
     package: str
     service: str
@@ -131,7 +131,7 @@ class Stream:
             await self.write(line + self._user.interface.line_end)
 
     async def type_blindly(self, *lines: str, pause_seconds: float = 0.0) -> None:
-        """The same as many clients of the course do it: what becomes of a write, or of the stream, they do not see."""
+        """Post like many course clients: ignore the result of each write, and the end of the stream."""
         for line in lines:
             with contextlib.suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):
                 await self.type(line)

@@ -1,4 +1,4 @@
-"""What users of the course's interfaces do and have to see, at whatever address answers them: a master, or port 3010.
+"""Actions of course clients and their expected results, at a master or at a router.
 
 Each scenario takes `prefix`, which makes its users' names its own, so that many can run on one service.
 """
@@ -127,7 +127,7 @@ async def refusals(interface: Interface, address: str, prefix: str) -> None:
 
 
 async def set_stream_as_a_post(address: str, prefix: str) -> None:
-    """Who types Set Stream in timeline mode sends it with the newline: a post like any other."""
+    """A user who types Set Stream in a timeline sends it with a newline, so it is a post."""
     async with users(SNS, address, prefix + "ann", prefix + "bob") as (ann, bob):
         await bob.follow(ann.name)
         async with ann.timeline() as stream, bob.timeline() as reader:
@@ -181,7 +181,7 @@ async def after_a_restart(interface: Interface, dialect: str, address: str, pref
 
 
 async def follower_info(addresses: Sequence[str], prefix: str) -> None:
-    """What GetFollowerInfo says at each address right after a write is the same: no master is behind."""
+    """Right after a write, GetFollowerInfo returns the same at each address."""
     ann, bob = prefix + "ann", prefix + "bob"
     async with users(SNS, addresses[0], ann, bob) as (asking, _):
         await asking.follow(bob)

@@ -127,7 +127,7 @@ def _command(data: bytes) -> Command:
 
 
 def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[_State, _Node]:
-    """As tinysns.master.member_data has it, with a fault in both."""
+    """Wrap `open_member` of tinysns.master.member_data, and add the faults to both results."""
     state, node = member_data.open_member(settings, cluster_id, incarnation)
     fault = Fault(settings.data.parent, incarnation)
     return _State(state, node, fault), _Node(node, fault)

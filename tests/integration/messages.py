@@ -1,4 +1,4 @@
-"""Messages that anybody could send: bytes as protobuf has them on the wire, and others."""
+"""Random messages: valid Protobuf encodings, and arbitrary bytes."""
 
 from collections.abc import Iterable
 
@@ -10,7 +10,7 @@ def varint(number: int) -> bytes:
 
 
 def encode(fields: Iterable[tuple[int, int | bytes]]) -> bytes:
-    """Of the number of each field, and its value."""
+    """Encode pairs of a field number and a value."""
     return b"".join(
         varint(number << 3) + varint(value)
         if isinstance(value, int)

@@ -1,4 +1,4 @@
-"""Backup routers, with real processes: with the router dead, nobody is kept out, and nobody who is in notices."""
+"""While the router is dead, new clients use the backup routers, and connected clients are unaffected."""
 
 import asyncio
 import socket

@@ -1,4 +1,4 @@
-"""What a person can get wrong is told in one sentence, with a status other than 0, and nothing half-done."""
+"""An operator's mistake is reported in one sentence, with an exit status other than 0."""
 
 import shutil
 import subprocess
@@ -9,10 +9,13 @@ from pathlib import Path
 import grpc
 import pytest
 
+from tests.integration import conftest
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import sns_pb2 as v1
 from tinysns.wire.v1 import sns_pb2_grpc as v1_grpc
+
+CLUSTER = conftest.CLUSTER | {"hosts": 1}
 
 
 def run(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -33,7 +36,7 @@ def test_a_missing_settings_file_is_reported(process: str, tmp_path: Path) -> No
 
 @pytest.mark.parametrize("process", ["master", "slave", "router"])
 def test_a_misspelt_setting_is_reported(process: str, make_service: Callable[..., LocalCluster]) -> None:
-    service = make_service(3)
+    service = make_service(1)
     path = service.folder / ("router.toml" if process == "router" else f"h1/{process}.toml")
     path.write_text("lisen = 1\n" + path.read_text())
     assert_one_sentence(run(f"tinysns.{process}", str(path)), "lisen")
@@ -42,7 +45,7 @@ def test_a_misspelt_setting_is_reported(process: str, make_service: Callable[...
 @pytest.fixture
 def created(make_service: Callable[..., LocalCluster]) -> Path:
     """The folder of a cluster that has never run."""
-    service = make_service(3)
+    service = make_service(2)
     service.create()
     return service.folder
 

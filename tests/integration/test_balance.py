@@ -28,7 +28,7 @@ CLUSTER = {"settings": {"router": {"policy": "balanced"}}}
 
 
 class RawClients:
-    """Clients of the course with timelines that stay open; they share connections, as nothing here depends on those."""
+    """Course clients with open timelines. They share connections, because no test depends on those."""
 
     def __init__(self, service: LocalCluster, stack: AsyncExitStack) -> None:
         self._service = service
@@ -79,7 +79,7 @@ class RawClients:
 
 @pytest.fixture
 async def balanced(service: LocalCluster) -> LocalCluster:
-    """The same for all tests, each of which finds it without a single timeline."""
+    """The shared cluster, without any open timeline."""
     await open_streams(service, 0)
     return service
 
@@ -94,7 +94,7 @@ async def raw_clients(service: LocalCluster) -> AsyncIterator[RawClients]:
 
 
 async def open_streams(service: LocalCluster, all_in_all: int) -> dict[str, int]:
-    """Of each master, by name, as soon as there are so many."""
+    """Return the open streams of each master by name, once their sum has been reached."""
     found: dict[str, int] = {}
 
     async def so_many() -> bool:

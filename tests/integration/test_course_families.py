@@ -21,7 +21,7 @@ CLUSTER = {"hosts": 3, "settings": {kind: {"single_login": True} for kind in ("m
 
 @dataclass(frozen=True)
 class Family:
-    """How its clients come in, and what they then speak."""
+    """The routing call and the interface of a family of course clients."""
 
     name: str
     interface: Interface

@@ -12,6 +12,7 @@ import grpc
 import pytest
 
 from tests.course_replies import REPLIES
+from tests.integration import conftest
 from tests.integration.course_clients import (
     CALL_SECONDS,
     EDITION2026,
@@ -27,6 +28,7 @@ from tests.integration.course_scenarios import reply_table, users
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.server import VANISHED_SECONDS
 
+CLUSTER = conftest.CLUSTER | {"hosts": 3}
 LINES = [f"{n:0250}" for n in range(2000)]
 _numbers = itertools.count()
 

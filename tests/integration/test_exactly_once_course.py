@@ -1,4 +1,4 @@
-"""The same for clients of the course's interface, which know neither sessions nor retries: who serves them does that.
+"""Writes of course clients take effect once. The gateway has the sessions and retries that these clients lack.
 
 Through a standby, the router or a backup router the death of the leader is not seen: every reply is the one that
 belongs to a write executed once ("Follow Successful", not "Already Following"), and every timeline stays open.
@@ -137,7 +137,7 @@ def posts(author: str, lines: list[str]) -> list[Write]:
 
 
 def model_of(*writes: Write) -> Model:
-    """What is there after these, each executed once, in this order."""
+    """Return the state after these writes, each executed once and in order."""
     model = Model()
     for number, write in enumerate(writes, start=1):
         model.apply(command_to_wire(Command(1, number, write)))

@@ -12,7 +12,7 @@ REPOSITORY = Path(__file__).parents[2]
 
 
 def test_no_release_has_a_fault_point() -> None:
-    """Neither the file nor anything that looks at a trigger; judged from the very tar that deploy unpacks."""
+    """The archive that a deploy unpacks has neither the faulty master nor code that reads its trigger."""
     built = subprocess.run([sys.executable, REPOSITORY / "scripts/build_release"], stdout=subprocess.PIPE, check=True)
     with tarfile.open(json.loads(built.stdout)["archive"]) as release:
         ours = [member for member in release if "/site/tinysns/" in member.name]

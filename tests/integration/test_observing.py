@@ -1,5 +1,4 @@
-"""What people on call look at: metrics, read by a real Prometheus with our alerts and our dashboard's queries; and what
-all hosts said, in one order."""
+"""Metrics, alerts and the dashboard work with a real Prometheus, and `sns logs` merges the logs of all hosts."""
 
 import json
 import os
@@ -31,7 +30,7 @@ CLUSTER = {"hosts": 3, "metrics": True}
 
 @pytest.fixture
 def told(service: LocalCluster) -> dict[str, str]:
-    """Where each process tells its metrics."""
+    """Return the address of the metrics of each process."""
     return {f"{name}/{kind}": at for name, host in service.hosts.items() for kind, at in host.metrics.items()}
 
 

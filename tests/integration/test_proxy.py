@@ -1,4 +1,4 @@
-"""Clients of the course that take port 3010 for the server: what their users see while everything behind it is killed.
+"""Course clients use a router as their server, while the processes behind it are killed.
 
 They are made from the proto files alone, and heed neither what becomes of a write nor the end of a stream.
 """
@@ -147,7 +147,7 @@ class Writers:
         await until(reached, f"{calls} more calls were answered")
 
     async def _write(self, number: int) -> None:
-        """Of one interface or the other, at one router or another."""
+        """Send a write, through varying interfaces and routers."""
         interface = (SNS, MESSENGER)[number % 2]
         router = self._service.routers[number % len(self._service.routers)]
         async with user(interface, router, f"{self._tag}user{number}") as writer:

@@ -26,7 +26,7 @@ async def stop(service: LocalCluster, host: str) -> Path:
 
 
 def begin_as(service: LocalCluster, host: str, node: int) -> None:
-    """What deploy does on a host with an empty disk. The settings of the others stay: they learn of it by the log."""
+    """Prepare an empty host as a deploy does. The other masters learn of it from the log, not from their settings."""
     for file in (service.folder / host).glob("*.toml"):
         file.write_text(re.sub(rf'(name = "{host}"\nnode = )\d+', rf"\g<1>{node}", file.read_text()))
     join = ["-m", "tinysns.master", "found", "--join", "local", str(service.folder / host / "master.toml")]
@@ -66,7 +66,7 @@ async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(
 
 
 async def replace(service: LocalCluster, host: str, old: int, new: int) -> None:
-    """What playbooks/replace.yml does when the data of a host is to be thrown away."""
+    """Replace a host and discard its data, as playbooks/replace.yml does."""
     data = await stop(service, host)
     shutil.rmtree(data)
     data.mkdir()
@@ -76,7 +76,7 @@ async def replace(service: LocalCluster, host: str, old: int, new: int) -> None:
 
 
 async def copy_while_it_runs(service: LocalCluster, host: str) -> Path:
-    """As a snapshot of a virtual machine or a file system takes it: all files of one moment."""
+    """Copy all files at one moment, like a snapshot of a virtual machine or a file system."""
     data, pid = service.folder / host / "data", service.master_pid(host)
     os.kill(pid, signal.SIGSTOP)
     try:

@@ -18,7 +18,8 @@ from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Limits
 from tinysns.local.local_cluster import LocalCluster
 
-CLUSTER = {"settings": {"slave": {"silence_seconds": 600.0}}, "run_slave": FORGIVING}  # stopped masters stay
+# The slaves do not kill stopped masters.
+CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 600.0}}, "run_slave": FORGIVING}
 _friends = itertools.count(1)
 
 

@@ -1,4 +1,4 @@
-"""Who counts as a process of ours in a cluster without certificates. (With them: tests/integration/test_access.py.)"""
+"""The permitted callers in a cluster without certificates. tests/integration/test_access.py covers those with them."""
 
 from collections.abc import AsyncIterator, Callable
 from types import SimpleNamespace
@@ -15,7 +15,7 @@ class Ended(Exception):
 
 
 class Call:
-    """One that comes from there, as gRPC names it."""
+    """A call from this peer, in the notation of gRPC."""
 
     def __init__(self, peer: str) -> None:
         self._peer = peer
@@ -64,7 +64,7 @@ async def test_a_stranger_is_refused_with_the_remedy(peer: str) -> None:
 
 
 def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> None:
-    """Whatever else the table comes to say: tests/integration/test_access.py holds the processes to it."""
+    """This checks the table. tests/integration/test_access.py checks that the processes obey it."""
     router, master = "/tinysns.v1.Router", "/tinysns.v1.Master"
     assert {method: caller for method, caller in CALLERS.items() if caller != ANYBODY} == {
         f"{router}/AddMaster": MASTER,
@@ -90,7 +90,7 @@ async def test_the_request_of_a_stream_has_a_size_limit() -> None:
 
 
 async def test_a_stream_handler_must_not_be_a_generator() -> None:
-    """One that waits for its next answer when its call is dropped cannot be closed: "already running"."""
+    """A generator cannot be closed while it waits for its next answer: "already running"."""
 
     async def serve(_request: object, _context: Call) -> AsyncIterator[str]:
         yield "answered"

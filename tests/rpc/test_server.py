@@ -1,4 +1,4 @@
-"""What a server does about clients that are gone without a word, and about too many."""
+"""A server disconnects clients that have vanished, and limits calls and connections."""
 
 import asyncio
 import resource
@@ -191,7 +191,7 @@ async def test_connections_beyond_the_limit_of_a_port_end_at_once(monkeypatch: p
 
 
 async def test_a_server_does_not_buffer_messages_that_it_has_not_read() -> None:
-    """Also when the stream was fast before: gRPC would have made room for many MiB by then."""
+    """The stream is fast at first, so that gRPC would enlarge its window to many MiB."""
     read, stops = 0, asyncio.Event()
 
     async def stream(_: object, context: grpc.aio.ServicerContext) -> None:

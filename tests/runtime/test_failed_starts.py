@@ -13,7 +13,7 @@ from tinysns.runtime import failed_starts
 
 @pytest.fixture
 def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
-    """What was waited; nothing really waits."""
+    """Record the waits instead of sleeping."""
     waited: list[float] = []
     monkeypatch.setattr(failed_starts.time, "sleep", waited.append)
     return waited

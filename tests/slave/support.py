@@ -26,7 +26,7 @@ SILENCE_SECONDS = 3.0  # a master speaks each 0.2 s, and a busy machine may keep
 
 
 def environment(**more: str) -> dict[str, str]:
-    """That of a process of ours."""
+    """Return the environment for a process of the service."""
     return {**os.environ, "PYTHONPATH": str(SOURCES), **more}
 
 
@@ -61,7 +61,7 @@ class Host:
         self.write_config()
 
     def behave(self, behaviour: str) -> None:
-        """How masters behave that start from now on."""
+        """Set the behaviour of the masters that start after this call."""
         (self.folder / "behaviour").write_text(behaviour)
 
     def write_config(self, **settings: object) -> None:
@@ -124,7 +124,7 @@ class Host:
         return await self.serving()
 
     async def come_up_seconds(self) -> float:
-        """How long a master takes on this machine, as busy as it is, from its first line until it serves."""
+        """Return the time from a master's first line until it serves, at the present load of this machine."""
         await self.start()
         seconds = time.monotonic() - self.starts()[-1].at
         self.kill_slave(signal.SIGTERM)

@@ -41,7 +41,7 @@ async def running(address: str) -> AsyncIterator[None]:
 
 
 async def ask(address: str) -> pb.Masters:
-    """As soon as it answers."""
+    """Ask the backup router as soon as it answers."""
     async with asyncio.timeout(DEADLINE_SECONDS):
         while True:
             with contextlib.suppress(grpc.aio.AioRpcError):

@@ -13,7 +13,7 @@ ENTRIES = 3000
 
 
 def long_log() -> Iterator[Entry]:
-    """The same one each time."""
+    """Return a long log, which is the same in each call."""
     chance = random.Random(4)
     users = [f"u{i}" for i in range(6)]
     numbers = [0] * 3

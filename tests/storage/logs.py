@@ -19,7 +19,7 @@ Entry = tuple[int, bytes]
 
 
 def entry(index: int, *commands: Command, time_unix_ns: int = 7) -> Entry:
-    """As the native member makes it."""
+    """Encode an entry as the native member does."""
     items = [log_pb2.Item(origin=1, ticket=n, command=encode_command(c)) for n, c in enumerate(commands, 1)]
     return index, log_pb2.Entry(time_unix_ns=time_unix_ns, items=items).SerializeToString()
 
@@ -33,7 +33,7 @@ def post(session: int, number: int, author: str, *texts: str) -> Command:
 
 
 def lose_first_page(database: Path, table: str) -> None:
-    """Of a table in a file that nobody has open."""
+    """Destroy the first page of a table. The file must not be open."""
     with contextlib.closing(sqlite3.connect(database)) as opened:
         roots = dict(opened.execute("SELECT name, rootpage FROM sqlite_schema")) | {"sqlite_schema": 1}
         (page_bytes,) = opened.execute("PRAGMA page_size").fetchone()

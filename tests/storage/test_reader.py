@@ -1,4 +1,4 @@
-"""What readers see: timelines from a cursor, lists, and all of it at one position."""
+"""Timelines from a cursor and lists are read at one position of the log."""
 
 import sqlite3
 import threading

@@ -27,7 +27,7 @@ def begin(machine: StateMachine) -> None:
 
 
 def seen(machine: StateMachine) -> list[str]:
-    """What eve reads from the beginning."""
+    """Return the texts of eve's whole timeline."""
     reader = Reader(machine)
     try:
         return [post.text for post in reader.timeline("eve", 0, 10_000).posts]
@@ -162,7 +162,7 @@ def test_an_expiry_brings_no_post_back_and_drops_no_later_one(machine: StateMach
 
 
 def test_a_member_that_has_skipped_an_expiry_is_equal_after_two_marks(machine: StateMachine) -> None:
-    """As one that returns to release 0.2.0 before it has applied the entry."""
+    """A member skips it if it returns to release 0.2.0 before it has applied the entry."""
     _, commands = posts([("ann", 1)] * 40, keep=10)
     with empty_state() as skipping:
         for member in (machine, skipping):

@@ -1,4 +1,4 @@
-"""What each write does, and what becomes of sessions: the rules of domain/writes.py on the real file."""
+"""Writes and sessions follow the rules of domain/writes.py in the real database."""
 
 import sqlite3
 from contextlib import closing
