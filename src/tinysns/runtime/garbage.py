@@ -10,6 +10,9 @@ import gc
 from collections.abc import Mapping
 
 _OLDEST_GENERATION = 2
+# With Python's (700, 10, 10), every post to a few hundred timelines starts collections, which find nothing. The
+# objects between two full collections are about as many with both.
+_THRESHOLDS = (10_000, 1, 2)
 _CHECK_SECONDS = 60.0
 _OBJECTS_PER_TASK = 100  # about those of an open call
 
@@ -18,6 +21,8 @@ async def keep_pauses_short() -> None:
     """Run until cancelled."""
     gc.freeze()  # the imported modules
     needed = gc.get_freeze_count()
+    thresholds = gc.get_threshold()
+    gc.set_threshold(*_THRESHOLDS)
     gc.callbacks.append(_freeze_survivors)
     try:
         while True:
@@ -28,6 +33,7 @@ async def keep_pauses_short() -> None:
                 needed = gc.get_freeze_count()
     finally:
         gc.callbacks.remove(_freeze_survivors)
+        gc.set_threshold(*thresholds)
 
 
 def _freeze_survivors(phase: str, info: Mapping[str, int]) -> None:
