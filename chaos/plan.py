@@ -4,7 +4,7 @@ import itertools
 import json
 import random
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 import msgspec
@@ -19,6 +19,11 @@ LASTS = 0.25
 def target_name(target: str) -> str:
     """Return a target as people read it. Files and options also have the assignment's name for the leader."""
     return "leader" if target == "available" else target
+
+
+def stored_target(name: str) -> str:
+    """Return a target as files and the registry of faults have it."""
+    return "available" if name == "leader" else name
 
 
 def fault_name(kind: str, target: str) -> str:
@@ -81,7 +86,8 @@ def read_plan(path: Path) -> Plan:
     """Read a plan.json, or the plan in the report.json of an earlier run. Raises CannotRun."""
     try:
         found = json.loads(path.read_text())
-        return msgspec.convert(found.get("plan", found), Plan)
+        plan = msgspec.convert(found.get("plan", found), Plan)
+        return replace(plan, steps=tuple(replace(step, target=stored_target(step.target)) for step in plan.steps))
     except OSError as e:
         raise CannotRun(f"cannot read the plan {path}: {e.strerror}") from e
     except (ValueError, AttributeError) as e:

@@ -6,7 +6,7 @@ from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, Target
 from chaos.inventory import ANY, Inventory
-from chaos.plan import KILLS, Plan, fault_name, target_name
+from chaos.plan import KILLS, Plan, fault_name, stored_target, target_name
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, retry
 
@@ -26,7 +26,7 @@ def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
     found: dict[Name, None] = {}
     for word in text.split(","):
         kind, _, target = word.strip().partition(":")
-        target = Target.AVAILABLE if target == "leader" else target
+        target = stored_target(target)
         of_kind = [name for name in FAULTS if kind in ("all", name[0])]
         if target:
             names = [name for name in of_kind if name[1] == target]

@@ -9,7 +9,7 @@ import itertools
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 import grpc
 
@@ -17,7 +17,7 @@ from chaos.history import text_of
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages
 
-Stream: TypeAlias = "grpc.aio.StreamStreamCall[Message, Message]"
+Stream: TypeAlias = "grpc.aio.StreamStreamCall[Any, Message]"
 
 
 class Family(NamedTuple):

@@ -57,7 +57,7 @@ def cluster(leader: int = 2, term: int = 5, readers: int = 0) -> ClusterView:
     return ClusterView(routers[:1], masters, slaves, routers[1:])
 
 
-class Here:
+class FakeHosts:
     """Stands for the connections to all hosts. `cgroup`: of the unit, as systemd would say; that of this process."""
 
     def __init__(self, main_pid: int = 0, cgroup: str = "", user: str = HOSTS[0].service_user) -> None:
@@ -66,7 +66,7 @@ class Here:
         self._cgroup = cgroup or max((line.split(":", 2)[2] for line in own), key=len)
         self.inventory = Inventory(Path("inventory.yml"), HOSTS)
 
-    def __getitem__(self, name: str) -> "Here":
+    def __getitem__(self, name: str) -> "FakeHosts":
         return self
 
     def run(self, command: str, *, seconds: float = 60) -> str:

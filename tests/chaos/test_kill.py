@@ -18,7 +18,7 @@ from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victi
 from chaos.faults.signals import KillAgain
 from chaos.preflight import read_faults
 from chaos.remotes import RemoteError
-from tests.chaos.fake_hosts import HOSTS, Here, cluster
+from tests.chaos.fake_hosts import HOSTS, FakeHosts, cluster
 from tinysns.client.status import MasterState, RouterState, SlaveState
 
 
@@ -37,8 +37,8 @@ def sleeper() -> Iterator["subprocess.Popen[bytes]"]:
 
 
 def inject(kind: str, target: str, pid: int, **host: object) -> Injection:
-    """Inject a fault into this process. `host`: see Here."""
-    return FAULTS[kind, target].inject(Here(**{"main_pid": pid} | host), Victim("h1", ProcessIdentity(pid)))
+    """Inject a fault into this process. `host`: see FakeHosts."""
+    return FAULTS[kind, target].inject(FakeHosts(**{"main_pid": pid} | host), Victim("h1", ProcessIdentity(pid)))
 
 
 def test_a_healthy_cluster_has_no_problems() -> None:
@@ -59,7 +59,7 @@ def test_a_reader_is_a_target_of_its_own_and_loses_its_power_in_a_blackout() -> 
     assert {FAULTS["kill", "standby"].choose(view, choice / 10).host for choice in range(10)} == {"h1", "h3"}
     assert FAULTS["kill", "reader"].choose(view, 0.0).host == "h4"
     assert FAULTS["blackout", "available"].choose(view, 0.0).together_with == ("h1", "h3", "h4")
-    assert FAULTS["kill", "reader"].available(Here()) == "the cluster has no readers"
+    assert FAULTS["kill", "reader"].available(FakeHosts()) == "the cluster has no readers"
 
 
 def test_only_a_cluster_with_readers_gets_their_faults_without_asking() -> None:
@@ -126,7 +126,7 @@ def test_a_process_without_a_successor_was_killed_all_the_same(
     sleeper: "subprocess.Popen[bytes]", monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(on_host, "_SUCCESSORS_SECONDS", 0.1)
-    _, cgroup = Here().run("systemctl show").split()
+    _, cgroup = FakeHosts().run("systemctl show").split()
     on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), cgroup, "0")
     assert sleeper.wait(60) == -9
     assert capsys.readouterr().out.endswith("no other successor came within 0.1 s\n")
@@ -137,7 +137,7 @@ def test_a_process_that_has_no_command_line_yet_is_waited_for(
 ) -> None:
     read, calls = on_host.command_line, itertools.count()
     monkeypatch.setattr(on_host, "command_line", lambda pid: read(pid) if next(calls) >= 3 else [""])
-    _, cgroup = Here().run("systemctl show").split()
+    _, cgroup = FakeHosts().run("systemctl show").split()
     on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), cgroup)
     assert sleeper.wait(60) == -9
 

@@ -10,7 +10,7 @@ from msgspec import structs
 from chaos.checks.phases import Phases, phases
 from chaos.journal import Journal, JournalEntry, fetch_journals, read_journal
 from tests.chaos.factories import MS, WRITERS, silent
-from tests.chaos.fake_hosts import HOSTS, Here
+from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event
 
 HOUR_NS = 3600 * 10**9
@@ -31,7 +31,7 @@ def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
     assert phases(Journal([JournalEntry(308 * MS, "h3", "", event)]), WRITERS, 300 * MS, 900 * MS) is None
 
 
-class HourAhead(Here):
+class HourAhead(FakeHosts):
     """Hosts with another clock, and with a journal."""
 
     def as_root(self, script: str, *, seconds: float = 60) -> str:

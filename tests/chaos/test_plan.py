@@ -37,6 +37,12 @@ def test_a_plan_can_be_read_from_its_file_and_from_a_report(tmp_path: Path) -> N
     assert read_plan(tmp_path / "report.json") == plan
 
 
+def test_a_plan_may_call_its_target_leader(tmp_path: Path) -> None:
+    plan = make_plan(5, 4, 2.5)
+    (tmp_path / "plan.json").write_text(plan.to_json().replace('"available"', '"leader"'))
+    assert read_plan(tmp_path / "plan.json") == plan
+
+
 @pytest.mark.parametrize("content", ["", "[]", '{"steps": 3}', '{"seed": 1, "window_seconds": 1, "steps": [{}]}'])
 def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str) -> None:
     (tmp_path / "plan.json").write_text(content)

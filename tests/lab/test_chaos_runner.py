@@ -104,10 +104,9 @@ def test_host_keys_that_ssh_rejects_are_rejected(remotes: Remotes, folder: Path,
 @pytest.mark.parametrize("kind", [ParamikoRemote, ProgramRemote])
 def test_commands_run_side_by_side_despite_max_sessions(remotes: Remotes, folder: Path, kind: type[Remote]) -> None:
     with contextlib.closing(kind(configured(remotes, folder, KEY, KNOWN))) as remote:
-        running = remote.start(remote.root_command("echo ready; read line; echo $$; exec cat"), "ready")
+        running = remote.start(remote.root_command("echo ready; echo $$; exec cat"), "ready")
         with pytest.raises(RemoteError, match=r"exit status 3: locked$"):
             remote.start("echo locked >&2; exit 3", "ready")
-        running.send("go\n")
         remote.as_root(f"kill {next(running.output)}", seconds=60)
         assert running.wait() > 0, "a killed command is not a lost connection"
         running.close()
