@@ -116,8 +116,8 @@ chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the a
 evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
 	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
 
-figures: setup-lab  ## measure all figures and write docs/figures.md
-	lab/hosts exec $(VENV)/python -m chaos.figures $(FIGURES)
+figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
+	$(VENV)/python -m chaos.figures $(FIGURES)
 
 bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
 	lab/hosts exec $(VENV)/python -m chaos.bench $(BENCH)

@@ -200,7 +200,7 @@ def checks(run: Run) -> list[Check]:
         ),
         Check(
             "stopped reader",
-            "a reader that was stopped receives every post afterwards",
+            "a course client that was stopped receives every post afterwards",
             _count(sum(len(reader.received) for reader in seen.stopped_readers if reader.caught_up), "post"),
             "; ".join(verdict.stopped_readers),
             _stopped_reader_needs(run),

@@ -69,9 +69,9 @@ def _why(run: Run, checked: CheckedFault) -> str:
     elected = [one.host for one in leaderships(run.record) if fault.asked_ns < one.since_ns <= end_ns]
     if phases := checked.phases:
         steps = (
-            *([f"the masters noticed the fault after {duration(phases.noticed)}"] * (phases.noticed < phases.elected)),
+            *([f"masters noticed the fault after {duration(phases.noticed)}"] * (phases.noticed < phases.elected)),
             f"{elected[-1] if elected else 'a new leader'} was elected after {duration(phases.elected)}",
-            f"posts were acknowledged again after {duration(phases.first_answer)}",
+            f"writers continued after {duration(phases.first_answer)}",
         )
         return f"Failover: {', '.join(steps)}."
     if not elected:

@@ -1,0 +1,85 @@
+"""A finished measurement: its files, and the stamp that says how, when and where it was made."""
+
+import json
+import shutil
+from dataclasses import dataclass, replace
+from datetime import date
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from chaos.cannot_run import CannotRun
+from chaos.checks.verdict import Word
+from chaos.report.rendering import machine
+from chaos.run import revision
+from tinysns import __version__
+
+KEPT = Path("build/figures")
+_STAMP = "stamp.json"
+
+
+@dataclass(frozen=True, slots=True)
+class Stamp:
+    command: str
+    day: str
+    version: str
+    commit: str
+    machine: str
+
+    def __str__(self) -> str:
+        return (
+            f"    {self.command}\n\n"
+            f"Measured on {self.day} with version {self.version}, commit {self.commit}.\nMachine: {self.machine}."
+        )
+
+
+def stamp_now(command: str) -> Stamp:
+    return Stamp(command, str(date.today()), __version__, revision() or "unknown", machine())
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    file: Path
+    content: dict[str, Any]  # of the JSON file
+    stamp: Stamp
+
+
+def keep(part: str, files: list[Path], stamp: Stamp) -> Path:
+    """Copy the files of a measurement to the folder of its part, because later ones overwrite them. Return it."""
+    folder = KEPT / part
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    for file in files:
+        if file.is_dir():
+            shutil.copytree(file, folder, dirs_exist_ok=True)
+        else:
+            shutil.copy(file, folder)
+    (folder / _STAMP).write_bytes(msgspec.json.encode(stamp))
+    return folder
+
+
+def read_result(path: Path, name: str, command: str) -> Result:
+    """Read the file `name`, given by its path or its folder. Raises CannotRun.
+
+    A result without a stamp counts as one of this checkout and machine, and of `command` with its own options.
+    """
+    file = path / name if path.is_dir() else path
+    try:
+        content = msgspec.json.decode(file.read_bytes(), type=dict[str, Any])
+    except (OSError, ValueError, msgspec.MsgspecError) as e:
+        raise CannotRun(f"cannot read {file} ({e}); pass the {name} of a finished run") from e
+    if ("verdict" in content) != (name == "report.json"):
+        raise CannotRun(f"{file} is not a {name}")
+    if content.get("verdict") == Word.FAIL:
+        raise CannotRun(f"the run of {file} has failed, so its figures are invalid")
+    if (kept := file.with_name(_STAMP)).exists():
+        return Result(file, content, Stamp(**json.loads(kept.read_text())))
+    stamp = replace(stamp_now(command), day=str(date.fromtimestamp(file.stat().st_mtime)))
+    if content.get("options"):
+        stamp = replace(stamp, command=f'{command} BENCH="{content["options"]}"')
+    if "verdict" in content:
+        lab = "" if "--local" in content["command"] else "lab/hosts exec "
+        stamp = replace(stamp, command=f"{lab}.venv/bin/{content['command']}", day=content["started"][:10])
+        stamp = replace(stamp, commit=content["revision"] or "unknown")
+    return Result(file, content, stamp)
