@@ -17,6 +17,7 @@ _MEASURES = {
     "leader_kill_write_gap": "Downtime of a writer that posts every 5 ms, when the leader is killed",
     "leader_kill_timeline_gap": "Downtime of its follower",
     "floor_kill": "Baseline: downtime when its server is killed and a spare is ready",
+    "post_acknowledged_ms": "Time until a post is acknowledged, at 100 posts/s",
     "post_to_follower_ms": "Time until a post reaches a follower on another master, at 100 posts/s",
     "post_to_follower_ms_500": "Time until a post reaches a follower on another master, at 500 posts/s",
     "floor_echo": "Baseline: a round trip to its server",

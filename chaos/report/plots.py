@@ -19,7 +19,7 @@ _OTHER = "#566573"
 _MIN_GAP_MS = 1.0
 _MAX_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
 _MAX_LEVEL_NAMES = 8  # more are slanted
-_MAX_LABELS = 12  # of longest waits
+_MAX_LABELS = 12  # of longest waits; more would overlap
 _MAX_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
 _MOMENTS = 800  # about the width of the picture in pixels
 _MIN_SECONDS = 0.1
@@ -128,13 +128,13 @@ def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str, colour: st
 
 
 def _longest_waits(axes: Axes, run: Run) -> None:
-    """Mark the longest wait of any client at each fault. If there are many faults, label only the longest waits."""
+    """Mark the longest wait of any client at each fault. If there are many faults, label only the longest wait."""
     faults = sorted(run.verdict.faults, key=lambda checked: -longest_wait(checked)[1])
     marks = [(run.seconds(checked.fault.asked_ns), longest_wait(checked)[1]) for checked in faults]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
     axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the longest wait of any client after a fault")
-    for (at, ms), colour in zip(marks[:_MAX_LABELS], colours, strict=False):
+    for (at, ms), colour in zip(marks if len(marks) <= _MAX_LABELS else marks[:1], colours, strict=False):
         axes.annotate(duration(ms), (at, ms), xytext=(6, 4), textcoords="offset points", color=colour, weight="bold")
     axes.set_yscale("log")
     axes.set_ylim(_MIN_GAP_MS, 2 * max(axes.get_ylim()[1], 50))  # with room for the labels

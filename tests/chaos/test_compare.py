@@ -29,7 +29,7 @@ def test_three_times_as_long_is_worse_and_the_other_way_round_better() -> None:
     assert difference(waits(1), waits(2, 3), more_is_better=True).change is Trend.BETTER
 
 
-def test_four_values_tell_nothing() -> None:
+def test_four_values_are_too_few_to_compare() -> None:
     assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
 
 
@@ -50,7 +50,7 @@ def report(path: Path, factor: float) -> str:
     return str(path)
 
 
-def test_the_table_names_what_got_worse_and_so_does_the_exit_status(tmp_path: Path) -> None:
+def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None:
     one, slower = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 4)
     found = CliRunner().invoke(cli, ["compare", one, slower])
     writes, timelines = (line.rstrip() for line in found.output.splitlines() if "kill of leader" in line)
@@ -60,7 +60,7 @@ def test_the_table_names_what_got_worse_and_so_does_the_exit_status(tmp_path: Pa
     assert CliRunner().invoke(cli, ["compare", slower, one]).exit_code == 0
 
 
-def test_what_is_no_report_is_refused_in_a_sentence(tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_report_is_refused(tmp_path: Path) -> None:
     with pytest.raises(Exception, match=r"`sns-chaos report .*` makes it"):
         CliRunner().invoke(
             cli, ["compare", str(tmp_path), str(tmp_path)], catch_exceptions=False, standalone_mode=False

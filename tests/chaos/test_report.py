@@ -21,7 +21,7 @@ from tests.chaos.fake_hosts import cluster
 from tinysns.domain.events import Elected
 
 
-def test_report_json_says_what_programs_need(reported: Path) -> None:
+def test_report_json_has_the_fields_that_programs_need(reported: Path) -> None:
     report = json.loads((reported / "report.json").read_text())
     assert report["reasons"] == []
     assert report["verdict"] == "pass"
@@ -98,7 +98,7 @@ def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(reported: 
     assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("10", "0", "0")
 
 
-def test_what_a_crashed_runner_left_can_be_reported_but_does_not_pass(tmp_path: Path) -> None:
+def test_the_run_of_a_crashed_runner_can_be_reported_but_does_not_pass(tmp_path: Path) -> None:
     write_run(tmp_path)
     for name in ("run.jsonl", "history/writer-1.jsonl", "history/follower-1.jsonl"):
         text = (tmp_path / name).read_text()
@@ -116,14 +116,14 @@ def test_a_run_that_had_hardly_begun_can_be_reported(tmp_path: Path) -> None:
     assert (tmp_path / "report.html").exists()
 
 
-def test_latest_is_switched_to_the_newest(tmp_path: Path) -> None:
+def test_latest_points_to_the_newest_run(tmp_path: Path) -> None:
     for name in ("one", "two"):
         (tmp_path / name).mkdir()
         publish(tmp_path / name)
         assert (tmp_path / "latest").readlink() == Path(name)
 
 
-def test_a_folder_of_something_else_is_refused(tmp_path: Path) -> None:
+def test_a_folder_without_a_run_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CannotRun, match="is not a run directory"):
         build(tmp_path)
 
