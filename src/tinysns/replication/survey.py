@@ -51,6 +51,7 @@ class Survey:
         self._problems, self._changed = problems, changed
         self._peers = [member for member in settings.members if member != settings.me]
         self._open_channel: Opener = opener(settings.tls, MASTER)
+        self._idle_channels: dict[Member, grpc.aio.Channel] = {}  # to the peers that answered last time
         self._wanted = asyncio.Event()
         self._waits_for = ""
 
@@ -60,6 +61,13 @@ class Survey:
 
     async def run(self) -> None:
         """Run for ever."""
+        try:
+            await self._repeat()
+        finally:
+            while self._idle_channels:
+                await self._idle_channels.popitem()[1].close()
+
+    async def _repeat(self) -> None:
         near_bytes = reserve_bytes(self._settings) + _NEAR_BYTES
         is_urgent = True
         while True:
@@ -68,7 +76,7 @@ class Survey:
                     await self._wanted.wait()
             self._wanted.clear()
             found = await self._ask()
-            self._note_room(found)
+            self._note_space(found)
             await self._expire(found)
             is_near = any(status.free_bytes < near_bytes for status in found.values())
             is_urgent = is_near or self._problems.is_short or self._needs_expiry
@@ -100,10 +108,25 @@ class Survey:
         """Return the status of each peer that answers."""
         readers = self._readers()
         peers = [peer for peer in self._peers if peer.node not in readers]
-        replies = await asyncio.gather(*(_status(self._open_channel, peer) for peer in peers))
+        replies = await asyncio.gather(*(self._status(peer) for peer in peers))
         return {peer: reply for peer, reply in zip(peers, replies, strict=True) if reply is not None}
 
-    def _note_room(self, found: dict[Member, pb.MasterStatus]) -> None:
+    async def _status(self, peer: Member) -> pb.MasterStatus | None:
+        """Ask one peer. Keep its channel if it answers: TLS handshakes would be an eighth of an idle cluster's work."""
+        channel = self._idle_channels.pop(peer, None) or self._open_channel(peer.inner or peer.address)
+        try:
+            stub = services.MasterStub(channel)
+            status: pb.MasterStatus = await stub.GetStatus(pb.StatusRequest(), timeout=_ANSWER_SECONDS)
+        except grpc.aio.AioRpcError:
+            return None
+        else:
+            self._idle_channels.setdefault(peer, channel)
+            return status
+        finally:
+            if self._idle_channels.get(peer) is not channel:
+                await channel.close()
+
+    def _note_space(self, found: dict[Member, pb.MasterStatus]) -> None:
         problems = self._problems
         # A peer that does not answer keeps its state: a master ends if its disk is full.
         silent = problems.short_peers - {peer.name for peer in found}
@@ -134,14 +157,3 @@ class Survey:
             log.info("master_retention_posts (%d) applies to existing posts once it runs on %s", keep_posts, waits_for)
         self._waits_for = waits_for
         return not missing
-
-
-async def _status(open_channel: Opener, peer: Member) -> pb.MasterStatus | None:
-    async with open_channel(peer.inner or peer.address) as channel:
-        try:
-            reply: pb.MasterStatus = await services.MasterStub(channel).GetStatus(
-                pb.StatusRequest(), timeout=_ANSWER_SECONDS
-            )
-        except grpc.aio.AioRpcError:
-            return None
-        return reply
