@@ -16,7 +16,7 @@ from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import make_room
 from tinysns.replication import applier, room, survey
 from tinysns.replication.interface import NotServing
-from tinysns.replication.room import Room
+from tinysns.replication.room import DiskSpace
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 
@@ -63,7 +63,7 @@ async def restart(cluster: Cluster, node: int) -> None:
     ("free_mb", "reusable_mb", "is_short"), [(64, 0, False), (63, 0, True), (32, 32, False), (31, 1000, True)]
 )
 def test_free_pages_count_for_up_to_half_of_the_reserve(free_mb: int, reusable_mb: int, is_short: bool) -> None:
-    assert Room(free_mb * MIB, reusable_mb * MIB, 64 * MIB).is_short is is_short
+    assert DiskSpace(free_mb * MIB, reusable_mb * MIB, 64 * MIB).is_short is is_short
 
 
 async def test_an_idle_member_on_a_tight_disk_empties_its_logs(tmp_path: Path, free, monkeypatch) -> None:

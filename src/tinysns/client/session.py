@@ -79,7 +79,7 @@ class Session:
         self._rests = rests
         self._rest_seconds = limits.try_seconds if rests else timing.IDLE_SESSION_SECONDS
         self._closed = False
-        self._room = asyncio.Event()
+        self._window_changed = asyncio.Event()
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
         self._queued = 0  # callers that wait in `room`
         self._stream: SessionStream | None = None
@@ -147,8 +147,8 @@ class Session:
             # The lock is fair: a new caller waits for its turn, even if there is room at the moment.
             async with asyncio.timeout(deadline_seconds or self._limits.deadline_seconds), self._queue:
                 while len(self._outbox) >= self._window:
-                    self._room.clear()
-                    await self._room.wait()
+                    self._window_changed.clear()
+                    await self._window_changed.wait()
         except TimeoutError:
             raise Unreachable(f"the service has not answered earlier writes in time{self._because()}") from None
         finally:
@@ -194,8 +194,8 @@ class Session:
     async def drain(self) -> None:
         """Wait until all submitted writes are answered or have failed, at the latest at their deadlines."""
         while self._outbox.awaited:
-            self._room.clear()
-            await self._room.wait()
+            self._window_changed.clear()
+            await self._window_changed.wait()
 
     async def close(self) -> None:
         """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
@@ -216,7 +216,7 @@ class Session:
 
     def _settled(self) -> None:
         """Wake the callers that wait, after a write was answered or has failed."""
-        self._room.set()
+        self._window_changed.set()
         if not self._outbox.awaited:
             self._waiting.end()
 
@@ -263,7 +263,7 @@ class Session:
             error = e
         finally:
             self._stream = None
-            self._room.set()
+            self._window_changed.set()
             stream.close()
         if stream.moved:
             self._tries.avoid.clear()

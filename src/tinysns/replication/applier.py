@@ -30,7 +30,7 @@ COMMIT_SECONDS = 0.1
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
 LOCKED_AGAIN_SECONDS = 0.01
-NAMELESS_TRIES = 200  # then an unknown process is reported; our own checkpoint holds the lock for less time
+RETRIES_BEFORE_LOCK_WARNING = 200  # if the holder is unknown; our own checkpoint holds the lock for less time
 MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 _TIGHT_LOG_BYTES = 64 * 1024 * 1024  # the limit on a tight disk; the native member removes no file of a shorter log
 CHECKPOINT_SECONDS = 1.0
@@ -69,7 +69,7 @@ class Applier:
         self.disk_is_good = True
         """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
-    def turn(self) -> None:
+    def apply_next(self) -> None:
         """Apply the next committed batch, or start to apply it in the thread. Do nothing while the thread is busy."""
         if self._closed or not self._idle.is_set():
             return
@@ -100,7 +100,7 @@ class Applier:
             await self._loop.run_in_executor(self._thread, function)
         finally:
             self._idle.set()
-            self.turn()
+            self.apply_next()
 
     async def close(self) -> None:
         """Make no more callbacks, and wait until the running transaction has ended."""
@@ -140,9 +140,9 @@ class Applier:
             self._idle.set()
             self._report_lock("")
             self._applied(effects, batch.index)
-            self.turn()
+            self.apply_next()
         except StateLocked as e:  # SQLite does not report when the lock is released, so try again
-            if e.by or tries > NAMELESS_TRIES:
+            if e.by or tries > RETRIES_BEFORE_LOCK_WARNING:
                 self._report_lock(str(e))
             self._loop.call_later(LOCKED_AGAIN_SECONDS, self._hand_over, batch, tries + 1)
         except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
@@ -168,22 +168,22 @@ class Compactor:
         self._keep_entries = settings.consensus.keep_entries
         self._durable = -1
         self._sweeps = False
-        self.room = measure(settings, state)
-        """the measurement at the end of the last turn"""
+        self.space = measure(settings, state)
+        """the measurement at the end of the last run"""
 
     @property
     def pause_seconds(self) -> float:
-        """The time until the next turn."""
+        """The time until the next run."""
         if self._sweeps:
             return _SWEEPING_PAUSE_SECONDS
-        return _TIGHT_PAUSE_SECONDS if self.room.is_tight else CHECKPOINT_SECONDS
+        return _TIGHT_PAUSE_SECONDS if self.space.is_tight else CHECKPOINT_SECONDS
 
-    async def turn(self) -> None:
+    async def run_once(self) -> None:
         """Write a checkpoint, and compact the log if it is long enough. Tidy the state if it is idle or needs room.
 
         Do not call this while the state is being replaced.
         """
-        state, is_tight = self._state, self.room.is_tight
+        state, is_tight = self._state, self.space.is_tight
         is_idle = state.applied_index == self._durable
         if not is_idle:
             self._durable = await self._applier.beside(state.checkpoint)
@@ -192,14 +192,14 @@ class Compactor:
         self._sweeps = state.has_dropped_rows and (is_idle or is_tight)
         if self._sweeps or is_tight:
             await self._applier.beside(state.tidy)
-        self.room = await asyncio.to_thread(measure, self._settings, state)
+        self.space = await asyncio.to_thread(measure, self._settings, state)
 
     def _compact(self, limit_bytes: int) -> None:
         status = self._node.status()
-        held = self._durable - status.first
-        if held > 1 and status.log_bytes > limit_bytes:
+        entries = self._durable - status.first
+        if entries > 1 and status.log_bytes > limit_bytes:
             # A tight disk keeps as many entries: a member that misses them needs a snapshot, which needs far more room.
-            in_a_quarter = held * (MAX_LOG_BYTES // 4) // status.log_bytes
-            self._node.compact(self._durable, min(self._keep_entries, in_a_quarter))
-        elif held >= self._threshold_entries:
+            quarter_entries = entries * (MAX_LOG_BYTES // 4) // status.log_bytes
+            self._node.compact(self._durable, min(self._keep_entries, quarter_entries))
+        elif entries >= self._threshold_entries:
             self._node.compact(self._durable, self._keep_entries)

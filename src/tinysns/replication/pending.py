@@ -106,18 +106,18 @@ class Reads:
 
     def __init__(self, ask: Callable[[], int]) -> None:
         self._ask = ask
-        self._turn: asyncio.Future[None] | None = None  # shared by all reads of this event loop turn
+        self._batch: asyncio.Future[None] | None = None  # shared by all reads of this event loop turn
         self._asked: dict[int, asyncio.Future[None]] = {}  # by ticket, until it is confirmed
         # Confirmed reads, with the index that the state must reach.
         self._confirmed: deque[tuple[int, asyncio.Future[None]]] = deque()
 
     async def wait(self) -> None:
         """Wait until the state is new enough for a read that begins at this moment."""
-        if self._turn is None:
+        if self._batch is None:
             loop = asyncio.get_running_loop()
-            self._turn = loop.create_future()
+            self._batch = loop.create_future()
             loop.call_soon(self._ask_for_all)
-        await asyncio.shield(self._turn)
+        await asyncio.shield(self._batch)
 
     def confirmed(self, tickets: Sequence[int], index: int) -> None:
         """Let the reads of these tickets continue when the state has reached `index`."""
@@ -131,12 +131,12 @@ class Reads:
     def fail(self, error: Exception) -> None:
         """Fail all waiting reads with `error`."""
         self._ask_for_all()  # include the reads of this turn; later reads start a new one
-        for turn in (*self._asked.values(), *(turn for _, turn in self._confirmed)):
-            turn.set_exception(error)
-            turn.exception()  # without this, asyncio logs an error if all readers were cancelled
+        for batch in (*self._asked.values(), *(batch for _, batch in self._confirmed)):
+            batch.set_exception(error)
+            batch.exception()  # without this, asyncio logs an error if all readers were cancelled
         self._asked.clear()
         self._confirmed.clear()
 
     def _ask_for_all(self) -> None:
-        if self._turn is not None:
-            self._asked[self._ask()], self._turn = self._turn, None
+        if self._batch is not None:
+            self._asked[self._ask()], self._batch = self._batch, None

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from raftnode import Disk, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
-from tinysns.replication.room import Room, reserve_bytes
+from tinysns.replication.room import DiskSpace, reserve_bytes
 from tinysns.runtime.settings import MasterSettings
 
 log = logging.getLogger(__name__)
@@ -31,7 +31,7 @@ class Problems:
         self._node, self._changed = node, changed
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._fetching = self._lacks_room = False
+        self._fetching = self._lacks_space = False
         self._disk: int = Disk.GOOD
         self._contact = self._outside() or f"{self._name} has just started and has not found a leader yet"
         self.stopping = ""
@@ -47,7 +47,7 @@ class Problems:
     @property
     def is_short(self) -> bool:
         """Whether this master is short of disk space (room.py)."""
-        return self._lacks_room or self._disk in (Disk.SCARCE, Disk.FULL)
+        return self._lacks_space or self._disk in (Disk.SCARCE, Disk.FULL)
 
     @property
     def no_space(self) -> str:
@@ -87,11 +87,11 @@ class Problems:
         else:
             self._describe_space(status.free_bytes, status.free_inodes, is_news=True)
 
-    def measured(self, room: Room, status: Status) -> None:
-        """Update `disk` after a measurement of the room."""
-        was_short, self._lacks_room = self.is_short, room.is_short
+    def measured(self, space: DiskSpace, status: Status) -> None:
+        """Update `disk` after a measurement of the free space."""
+        was_short, self._lacks_space = self.is_short, space.is_short
         if self._disk != Disk.STALLED:
-            free_bytes = room.free_bytes if self._disk == Disk.GOOD else status.free_bytes
+            free_bytes = space.free_bytes if self._disk == Disk.GOOD else status.free_bytes
             self._describe_space(free_bytes, status.free_inodes, is_news=self.is_short != was_short)
 
     def _describe_space(self, free_bytes: int, free_inodes: int, *, is_news: bool) -> None:

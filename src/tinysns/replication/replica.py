@@ -97,7 +97,7 @@ class Replica:
         self.no_space = ""
         """Why this master refuses posts, although it serves; empty if it accepts them."""
         self._space = (False, "", "")  # the last state that `_note_space` has reported
-        self._note_room()
+        self._note_measurement()
         node.lazy(LAZY_MS)
         self._loop.add_reader(node.fileno(), self._poll)
 
@@ -242,8 +242,8 @@ class Replica:
                 if self._wanted_index:
                     await self._restore(self._wanted_index)
                 else:
-                    await self._compactor.turn()
-                    self._note_room()
+                    await self._compactor.run_once()
+                    self._note_measurement()
         finally:
             await tasks.stop()
 
@@ -291,7 +291,7 @@ class Replica:
         try:
             for event in self._node.poll():
                 self._on_event(event)
-            self._applier.turn()
+            self._applier.apply_next()
         except Exception as e:  # an internal error: this member must not continue (ARCHITECTURE.md, G7)
             self._crash(e)
 
@@ -389,8 +389,8 @@ class Replica:
         self._reads.reached(self._visible)
         self._reconsider()
 
-    def _note_room(self) -> None:
-        self._problems.measured(self._compactor.room, self._node.status())
+    def _note_measurement(self) -> None:
+        self._problems.measured(self._compactor.space, self._node.status())
         self._note_space()
 
     def _note_space(self) -> None:

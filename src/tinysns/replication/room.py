@@ -21,7 +21,7 @@ _TIGHT_BYTES = WAL_LIMIT_BYTES * 3 // 2
 
 
 @dataclass(frozen=True, slots=True)
-class Room:
+class DiskSpace:
     """One measurement. `reusable_bytes`: the free pages of the database."""
 
     free_bytes: int
@@ -41,7 +41,7 @@ def reserve_bytes(settings: MasterSettings) -> int:
     return max(settings.reserve_mb, _MIN_RESERVE_MB) << 20
 
 
-def measure(settings: MasterSettings, state: StateMachine) -> Room:
+def measure(settings: MasterSettings, state: StateMachine) -> DiskSpace:
     """Ask the file system and the database, which blocks."""
     found = os.statvfs(settings.data)
-    return Room(found.f_bavail * found.f_frsize, state.reusable_bytes(), reserve_bytes(settings))
+    return DiskSpace(found.f_bavail * found.f_frsize, state.reusable_bytes(), reserve_bytes(settings))

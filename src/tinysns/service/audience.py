@@ -22,7 +22,7 @@ class Following:
     """The authors that one user follows. `authors` is complete and up to date once `known` is true."""
 
     user: str
-    since_index: int  # `apply_follow` gets all later follows, so `authors` must not be read at an older index
+    min_read_index: int  # `apply_follow` gets all later follows, so `authors` must not be read at an older index
     known: bool = False
     authors: set[str] = field(default_factory=set)
     index: int = 0  # log index at which `authors` was read
@@ -42,7 +42,7 @@ class Audience:
         yield from (following for following in self._not_indexed if author in following.authors)
 
     def learn(self, following: Following, index: int, authors: set[str]) -> None:
-        """Set the followed authors, as read at log index `index`. It must not be before `since_index`.
+        """Set the followed authors, as read at log index `index`. It must not be before `min_read_index`.
 
         The audience changes the set `authors` afterwards: do not use it again.
         """

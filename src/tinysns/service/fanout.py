@@ -208,7 +208,7 @@ class Hub:
             self._audience.forget(following)
 
     def join(self, subscription: Subscription, index: int, authors: set[str]) -> None:
-        """Set the authors that the user follows, as read at log index `index`. It must not be before `since_index`."""
+        """Set the followed authors, as read at log index `index`, which is at least `min_read_index`."""
         if not subscription.following.known:  # otherwise another timeline of this user joined first
             self._audience.learn(subscription.following, index, authors)
 

@@ -29,7 +29,7 @@ class ReadQueue:
         self._last_return_at = 0.0
 
     @asynccontextmanager
-    async def turn(self, *, may_refuse: bool = False) -> AsyncIterator[None]:
+    async def slot(self, *, may_refuse: bool = False) -> AsyncIterator[None]:
         """Run the block after those that came earlier.
 
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.

@@ -137,7 +137,7 @@ class Timeline:
         while (index := self._stored_index) is not None:
             self._subscription.check()
             if page is None:
-                async with self._queue.turn():
+                async with self._queue.slot():
                     page = await self._reads.run(Reader.timeline, self._user, self._cursor, page_posts)
             batches = self._not_sent(split(page.posts))
             for batch in batches[:-1]:
@@ -173,7 +173,7 @@ class Timeline:
     async def _join(self, start: Start, call: "Context | None") -> Sequence[StoredPost]:
         """Check the reader's token, read the first page, and join the hub. Return the backlog. Raise CallFailed."""
         subscription = self._subscription
-        async with self._queue.turn(may_refuse=call is not None):
+        async with self._queue.slot(may_refuse=call is not None):
             opening, active = await self._read_opening(start, call)
         index = opening.page.applied_index
         check_token(self._user, opening.token, self._proof)

@@ -34,7 +34,7 @@ from tinysns.storage.facts import Facts, NothingStored, Stored
 from tinysns.storage.retention import Expiry, Retention
 from tinysns.storage.sessions import Sessions
 
-_FORGET_AT_MOST = 64
+_MAX_FORGOTTEN = 64
 
 
 @dataclass(slots=True)
@@ -111,7 +111,7 @@ class Ledger:
             effects.append(Effect(entry_index, command, answer, fresh, time_unix_ns))
         # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
         if any(effect.command.since for effect in effects):
-            changes.forget(self.sessions.make_room())
+            changes.forget(self.sessions.drop_excess())
         return effects
 
     def remove(self, removal: Expiry | Deletion, entry_index: int, changes: Changes) -> None:
@@ -122,8 +122,8 @@ class Ledger:
             changes.deleted.append((removal.author, removal.position))
 
     def forget_expired(self, entry_index: int, changes: Changes) -> None:
-        """Drop up to _FORGET_AT_MOST sessions that are expired at this index."""
-        changes.forget(self.sessions.forget_expired(entry_index, _FORGET_AT_MOST))
+        """Drop up to _MAX_FORGOTTEN sessions that are expired at this index."""
+        changes.forget(self.sessions.forget_expired(entry_index, _MAX_FORGOTTEN))
 
     def committed(self) -> None:
         """Call this when all changes are stored."""

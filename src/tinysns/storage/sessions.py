@@ -55,14 +55,14 @@ class Sessions:
             return self._recall_unknown(number, entry_index, since)
         if record.owner != proof:
             return Answer(Outcome.DENIED)
-        behind = record.last - number
-        if behind == -1:
+        if number == record.last + 1:
             return None
-        if behind < 0:
+        if number > record.last:
             return Answer(Outcome.GAP, expected=record.last + 1)
-        if _ANSWER.size * behind >= len(record.answers):
+        offset = len(record.answers) - _ANSWER.size * (record.last - number + 1)
+        if offset < 0:
             return Answer(Outcome.SESSION_EXPIRED)
-        (packed,) = _ANSWER.unpack_from(record.answers, len(record.answers) - _ANSWER.size * (behind + 1))
+        (packed,) = _ANSWER.unpack_from(record.answers, offset)
         return Answer(Outcome(packed & _OUTCOME_MASK), packed >> _OUTCOME_BITS)
 
     def remember(self, session: int, number: int, entry_index: int, answer: Answer, proof: bytes = b"") -> None:
@@ -77,7 +77,7 @@ class Sessions:
             record.answers = (record.answers + packed)[-_ANSWER.size * SESSION_WINDOW :]
         self._sessions.move_to_end(session)
 
-    def make_room(self) -> list[int]:
+    def drop_excess(self) -> list[int]:
         """Drop the least recently used sessions beyond MAX_SESSIONS, and return them. Call this after each entry.
 
         Sessions that the same entry used last are dropped together, because their order is not stored.
