@@ -17,8 +17,10 @@ from tests.docs.pages import ROOT
         ("program.py", 'state = "unwell"\n', 'print(f"{host} is unwell")'),
         ("tasks.yml", "- when: state == 'founded'\n", "  name: The cluster is founded"),
         ("link.rs", "let lifeline = 1;\n", 'note("the lifeline has ended");'),
+        ("test_riddle.py", 'def test_a_kill_ends_it(): "nobody"\n', "def test_what_fails_is_told(): ..."),
+        ("test_long.py", f"def test{'_abc' * 19}(): ...\n", f"def test{'_abc' * 20}(): ..."),
     ],
-    ids=["markdown", "long sentence", "python", "yaml", "rust"],
+    ids=["markdown", "long sentence", "python", "yaml", "rust", "name of a test", "long name"],
 )
 def test_only_the_unclear_line_is_reported(tmp_path: Path, name: str, allowed: str, reported: str) -> None:
     (tmp_path / name).write_text(allowed + reported)
