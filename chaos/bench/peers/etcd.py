@@ -22,6 +22,8 @@ _TUNED = ("--election-timeout=50", "--heartbeat-interval=10", "--pre-vote=true")
 _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),  # otherwise, all channels of a process share one connection
     ("grpc.enable_retries", 0),  # they cost the client CPU time for each call
+    ("grpc.http2.bdp_probe", 0),  # with the next one, as in the client of Tiny SNS: the pings cost the server CPU time
+    ("grpc.http2.lookahead_bytes", 4 * 2**20),
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
 )

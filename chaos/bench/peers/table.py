@@ -20,12 +20,13 @@ class Plan:
     every_seconds: float = 0.005  # between two posts of a single writer
     samples: int = 3
     sample_seconds: float = 1.0
+    single_seconds: float = 2.0  # without clients, and then with a single writer
     silent_seconds: float = 10.0  # the longest interval between heartbeats to a subscriber
     faults: int = 10  # of each kind, at most
-    faults_seconds: float = 12.0  # after this time, no further fault of a kind begins
+    faults_seconds: float = 10.0  # after this time, no further fault of a kind begins
 
 
-QUICK = Plan(writers=4, subscribers=6, samples=1, sample_seconds=0.2, silent_seconds=0.2, faults=1)
+QUICK = Plan(writers=4, subscribers=6, samples=1, sample_seconds=0.2, single_seconds=0.2, silent_seconds=0.2, faults=1)
 
 
 @dataclass(slots=True)

@@ -33,14 +33,14 @@ def single(cluster: Cluster, plan: Plan) -> Samples:
     """Measure a cluster without clients. Then one writer posts at a slow pace, and one subscriber reads."""
     leader = _prepare(cluster, [_AUTHOR], 1)
     time.sleep(plan.sample_seconds)  # the nodes finish their start
-    idle = watch(cluster.pids(), plan.samples * plan.sample_seconds)
+    idle = watch(cluster.pids(), plan.single_seconds)
     with (
         _subscribed(cluster, _AUTHOR, 1, leader) as reading,
         _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
     ):
         writing.call(Writers.start, plan.every_seconds)
         writing.call(Writers.wait_for_posts, _WARM_POSTS)
-        span = _while_posting(writing, cluster.pids(), plan.samples * plan.sample_seconds)
+        span = _while_posting(writing, cluster.pids(), plan.single_seconds)
         (posted,) = writing.call(Writers.stop)
         reading.call(Subscribers.wait_for_post, len(posted.sent_ns) - 1)
         delivered_ns = reading.call(Subscribers.delivered_ns)
