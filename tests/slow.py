@@ -14,7 +14,7 @@ SLOW = (
     "play",
     "replication",
     "chaos/test_bench_crowd.py::test_a_tiny_run_goes_on_after_a_failed_row",
-    "chaos/test_bench_peers.py::test_a_run_measures_pauses_checks_all_posts_and_leaves_only_results",
+    "chaos/test_bench_peers.py::test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results",
     "chaos/test_kill.py",
     "chaos/test_local.py",
     "chaos/test_not_excused.py",

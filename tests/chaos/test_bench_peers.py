@@ -32,9 +32,9 @@ def test_the_table_shows_one_sample_as_one_number_and_omits_empty_rows() -> None
     }
     columns = {"a": Column("A", "", ours), "b": Column("B", "", {"kill_ms": [1218]}), "c": Column("C", "")}
     assert table(Results(Plan(), 2, columns)).splitlines() == [
-        "| p50 (max; samples) | A | B |",
+        "| median (maximum; samples) | A | B |",
         "|---|--:|--:|",
-        "| writer's pause, leader killed, ms | 15 (20; 3) | 1,218 |",
+        "| writer's downtime, leader killed, ms | 15 (20; 3) | 1,218 |",
         "| no clients, CPU, % of a core | 4.2 | – |",
         "| all faults, posts lost / duplicated / acknowledged | 0 / 2 / 1,200 | – |",
     ]
@@ -93,7 +93,7 @@ def test_a_nats_server_without_fsync_is_refused(tmp_path: Path) -> None:
     assert "2.10 or newer" in done.stderr
 
 
-def test_a_run_measures_pauses_checks_all_posts_and_leaves_only_results(
+def test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
     output = tmp_path_factory.mktemp("p")  # short enough for the sockets in it

@@ -4,7 +4,7 @@ import os
 import resource
 import shutil
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,15 +26,16 @@ class System(NamedTuple):
     title: str
     cluster: type[Cluster]
     tuned: bool = False
+    workloads: Collection[str] = WORKLOADS
 
 
 SYSTEMS = {
     "tiny": System("Tiny SNS", TinySns),
+    "tiny-tuned": System("Tiny SNS, tuned", TinySns, tuned=True, workloads=("stop", "single")),
     "etcd": System("etcd", Etcd),
-    "etcd-tuned": System("etcd, tuned", Etcd, tuned=True),
+    "etcd-tuned": System("etcd, tuned", Etcd, tuned=True, workloads=("kill", "stop", "single")),
     "nats": System("NATS JetStream", JetStream),
 }
-_TIMERS_MATTER = ("kill", "stop", "single")  # the workloads for tuned systems
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
@@ -52,7 +53,7 @@ def bench(only: Sequence[str], system: Sequence[str], quick: bool, output: Path)
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
     folder, results = output.resolve() / "peers", Results(QUICK if quick else Plan(), len(os.sched_getaffinity(0)))
-    for name, (title, cluster, tuned) in SYSTEMS.items():
+    for name, (title, cluster, tuned, _) in SYSTEMS.items():
         try:
             if name in (system or SYSTEMS):
                 results.columns[name] = Column(title, cluster(folder, tuned).conditions())
@@ -82,7 +83,7 @@ def _take_turns(workloads: Sequence[str], folder: Path, results: Results) -> boo
     began, finished = time.monotonic(), True
     for workload in workloads:
         for name, column in results.columns.items():
-            if SYSTEMS[name].tuned and workload not in _TIMERS_MATTER:
+            if workload not in SYSTEMS[name].workloads:
                 continue
             click.echo(f"{time.monotonic() - began:4.0f} s  {workload}: {column.title}")
             cluster = SYSTEMS[name].cluster(folder / f"{workload}-{name}", SYSTEMS[name].tuned)

@@ -47,9 +47,9 @@ class Results:
 
 
 _HEADLINES = {
-    "kill_ms": "writer's pause, leader killed, ms",
-    "stop_ms": "writer's pause, leader stopped, ms",
-    "course_stop_ms": "course client's pause, leader stopped, ms",
+    "kill_ms": "writer's downtime, leader killed, ms",
+    "stop_ms": "writer's downtime, leader stopped, ms",
+    "course_stop_ms": "course client's downtime, leader stopped, ms",
     "posts_per_second": "{writers} unbatched writers, posts/s",
     "silent_percent": "{subscribers} silent subscribers, CPU, % of a core",
     "deliveries_per_cpu_second": "{subscribers} subscribers, deliveries per CPU-second",
@@ -79,7 +79,7 @@ def table(results: Results, *, headline: bool = False) -> str:
     }
     if not headline:
         rows["all faults, posts lost / duplicated / acknowledged"] = [_counts(column.samples) for column in columns]
-    lines = [_line("p50 (max; samples)", [column.title for column in columns]), "|---|" + "--:|" * len(columns)]
+    lines = [_line("median (maximum; samples)", [column.title for column in columns]), "|---|" + "--:|" * len(columns)]
     return "\n".join(lines + [_line(label, cells) for label, cells in rows.items() if any(cells)])
 
 
@@ -93,12 +93,12 @@ def conditions(results: Results) -> str:
         "All clients use Python with asyncio and uvloop. The unbatched writers share one process and one client, "
         "and each has one post in flight. If that process takes most of a core, it limits the rate: compare the CPU "
         "per post. Each subscriber has a client of its own.",
-        f"A single writer posts every {1000 * plan.every_seconds:g} ms. Its pause is the longest time between two "
+        f"A single writer posts every {1000 * plan.every_seconds:g} ms. Its downtime is the longest time between two "
         "acknowledgements, from the SIGKILL or SIGSTOP until all nodes are healthy again. A sample is one fault. "
         f"The samples of a rate are successive spans of about {plan.sample_seconds:g} s on one cluster.",
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
         "ms, over open connections. A transaction or a message id prevents duplicates. A killed node starts again "
-        "after the pause. Tuned systems skip the workloads with many clients.",
+        "when writes continue. Tuned systems run only the workloads that their timers affect.",
         *(f"**{column.title}:** {column.conditions}" for column in results.columns.values()),
         *results.omissions,
     ]

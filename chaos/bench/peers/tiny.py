@@ -21,20 +21,25 @@ from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438.sns_pb2 import Message
 from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 
+_TUNED_SUSPECT_MS = 40
+
 
 class TinySns(Cluster):
     def conditions(self) -> str:
+        if self.tuned:
+            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`, and otherwise like Tiny SNS."
         return (
             f"Version {tinysns.__version__} with default settings, and TLS on all links. "
             "CPU time and memory include the router and the three slaves. A slave restarts a killed master at once. "
             "The client is the Python library: each subscriber connects to a router and two masters. "
-            "Course clients use the router without TLS. They get no acknowledgements, so their pause is that between "
+            "Course clients use the router without TLS. They get no acknowledgements, so their downtime is between "
             "two deliveries. They run beside the writer."
         )
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        with LocalCluster(self.folder, hosts=len(NODES)) as self._local:
+        settings = {"master": {"consensus": {"suspect_ms": _TUNED_SUSPECT_MS}}} if self.tuned else None
+        with LocalCluster(self.folder, hosts=len(NODES), settings=settings) as self._local:
             self._local.start()
             complete(self._local.ready())
             yield

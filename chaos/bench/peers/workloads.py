@@ -107,8 +107,8 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
 def kill(cluster: Cluster, plan: Plan) -> Samples:
     """Kill the leader again and again, while one writer posts."""
     authors = {_AUTHOR: cluster.writer(faults=True)}
-    pauses_ms, counts = _faults(cluster, plan, authors, signal.SIGKILL)
-    return {"kill_ms": pauses_ms[_AUTHOR]} | counts
+    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGKILL)
+    return {"kill_ms": downtimes_ms[_AUTHOR]} | counts
 
 
 def stop(cluster: Cluster, plan: Plan) -> Samples:
@@ -116,8 +116,8 @@ def stop(cluster: Cluster, plan: Plan) -> Samples:
     authors = {_AUTHOR: cluster.writer(faults=True)}
     if course := cluster.course_writer():
         authors[_COURSE_AUTHOR] = course
-    pauses_ms, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
-    return {"stop_ms": pauses_ms[_AUTHOR], "course_stop_ms": pauses_ms.get(_COURSE_AUTHOR, [])} | counts
+    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
+    return {"stop_ms": downtimes_ms[_AUTHOR], "course_stop_ms": downtimes_ms.get(_COURSE_AUTHOR, [])} | counts
 
 
 WORKLOADS: Mapping[str, Callable[[Cluster, Plan], Samples]] = {
