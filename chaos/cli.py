@@ -52,7 +52,7 @@ def cli() -> None:
     "--faults",
     default="kill",
     show_default=True,
-    help="Inject these faults: KIND[:TARGET],... or all. `sns-chaos faults` lists them.",
+    help="Inject these faults: KIND[:TARGET],... as in kill:leader, or all. `sns-chaos faults` lists them.",
 )
 @click.option("--windows", type=click.IntRange(1), help="Run this many windows.  [default: one per fault, at least 12]")
 @click.option("--each", type=click.IntRange(1), help="Inject each kind of fault this many times. Overrides --windows.")
@@ -152,7 +152,9 @@ def run_command(
         _show_plan(console, plan)
         return
     load = _fit_to_machine(console, Load(writers, followers, Pace(every_ms)))
-    load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families, readers=readers)
+    load = dataclasses.replace(
+        load, mixers=1, visitors=1, course_families=families, stopped_reader=True, readers=readers
+    )
     options = Options(plan, load, recover_seconds, left_out)
     sys.exit(_run(console, remotes, options, new_folder(output)))
 

@@ -87,8 +87,8 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
             )
             for n, step in steps
         )
-        course_routers = inventory.router_addresses if options.load.course_families else ()
-        suspension, meter = Suspension(traffic, course_routers, on_progress), IdleMeter()
+        routers = inventory.router_addresses if options.load.stopped_reader else ()
+        suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
             recorder.write("problem", sentence=f"the run ended early: {why}")
             on_progress(f"the run ends early: {why}")

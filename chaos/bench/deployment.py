@@ -68,6 +68,7 @@ def new_client(session: BenchContext) -> None:
     session.sink.on_progress(f"new clients: {_LOGINS} logins in {_DEAD_SECONDS:g} s, with the router stopped")
     with _router_stopped(session.cluster.remotes):
         session.sink.add("new_client_without_router", "ms", complete(_come(inventory, _DEAD_SECONDS)))
+    session.cluster.wait_healthy()  # for the next benchmark
 
 
 @contextmanager

@@ -32,6 +32,7 @@ class Load:
     visitors: int = 0  # read all the time, and log in again and again as new clients
     course_families: tuple[str, ...] = ()  # one course client for each; the second follows the first, which is fast
     course_changes_router: bool = True  # False: course clients know only the first router
+    stopped_reader: bool = False  # see suspension.py
     readers: int = 0  # the crowd
 
     def __str__(self) -> str:

@@ -34,6 +34,8 @@ def test_a_run_on_five_voters_and_a_reader_ends_with_a_verdict_and_a_report(monk
     assert report["verdict"] in ("pass", "no verdict"), printed  # a busy machine may do too little for a result
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
     assert [by_kind[kind]["problem"] for kind in ("kill", "pause", "restart", "minority")] == [""] * 4
+    assert all(fault["course_ms"] for fault in report["faults"])
+    assert by_kind["restart"]["course_disconnected"]
     assert by_kind["pause"]["host"] == "h6"
     assert by_kind["minority"]["evidence"].count("is down") == 2
     assert report["crowd"]["received"] >= 5 * report["crowd"]["acknowledged"] > 0
