@@ -155,8 +155,8 @@ class PeerCluster(Cluster):
 class PeerWriter(Writer):
     """Posts to the leader, and keeps a connection to each node.
 
-    The peers' libraries wait for seconds before they try another node. So with `faults`, this class retries instead:
-    after one short try, it tries all nodes side by side, and stays with the first that acknowledges.
+    The peers' clients do not send a post again by themselves. With `faults`, this class does that: after one short try,
+    it tries all nodes side by side, and stays with the first that acknowledges.
     """
 
     def __init__(self, ports: Sequence[int], faults: bool) -> None:

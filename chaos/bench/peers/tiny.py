@@ -1,4 +1,4 @@
-"""Tiny SNS as users get it: the servers of a deploy, and the client library with its own retries and default limits."""
+"""Tiny SNS as users get it: the servers of a deploy, and the client library with its own retries and timeouts."""
 
 import asyncio
 import contextlib
