@@ -7,7 +7,10 @@
   become: true
   tasks:
     - name: Compare the processes with the installed files
-      ansible.builtin.import_role:
+      ansible.builtin.include_role:
         name: tinysns.cluster.cluster
         tasks_from: current.yml
-      when: not ansible_check_mode
+      when: not ansible_check_mode and not (check_router_was_current and check_slave_was_current)
+      vars:  # then the playbook has not started or restarted the process
+        check_router_was_current: "{{ router_compared is not defined or router_compared.stdout | default('?') == '' }}"
+        check_slave_was_current: "{{ slave_compared is not defined or slave_compared.stdout | default('?') == '' }}"

@@ -17,9 +17,8 @@ description:
 options:
   _terms:
     description:
-      - Dictionaries with C(dest), and optionally C(src), C(mode) and C(owner). The owner is root by default.
+      - Dictionaries with C(dest) and C(mode), and optionally C(src) and C(owner). The owner is root by default.
       - A C(src) that ends in C(.j2) is a template. An entry without C(src) is a folder.
-      - An entry without C(mode) only has to exist.
 """
 RETURN = """
 _list:
@@ -40,4 +39,4 @@ class LookupModule(LookupBase):
 
 
 def differs(wanted: Mapping[str, str], found: Mapping[str, str] | None) -> bool:
-    return found is None or ("mode" in wanted and any(wanted[key] != found[key] for key in ("sha256", "owner", "mode")))
+    return found is None or any(wanted[key] != found[key] for key in ("sha256", "owner", "mode"))

@@ -88,4 +88,3 @@ def test_content_owner_and_mode_each_make_a_file_differ() -> None:
     wanted = {"sha256": "1", "owner": "root", "mode": "0644"}
     assert not differs(wanted, wanted)
     assert all(differs(wanted, found) for found in (None, *(wanted | {key: "other"} for key in wanted)))
-    assert not differs({"sha256": "", "owner": "root"}, wanted)  # a folder of the system only has to exist

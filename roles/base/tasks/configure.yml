@@ -1,11 +1,16 @@
-- name: Create the folders
+- name: Create the missing folders of root  # in one step, because `file` starts Python once for each folder
+  ansible.builtin.command: install --directory --mode=00755 {{ base_missing | join(' ') }}
+  changed_when: true
+  when: base_missing | length > 0
+
+- name: Create the data folder, and correct owners and modes
   ansible.builtin.file:
     path: "{{ item.dest }}"
     state: directory
     owner: "{{ item.owner }}"
     group: "{{ item.owner }}"
-    mode: "{{ item.mode | default('0755') }}"
-  loop: "{{ query('tinysns.cluster.differing', *base_folders) }}"
+    mode: "{{ item.mode }}"
+  loop: "{{ query('tinysns.cluster.differing', *base_folders) | rejectattr('dest', 'in', base_missing) }}"
   loop_control:
     label: "{{ item.dest }}"
 

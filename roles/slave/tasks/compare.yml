@@ -6,3 +6,4 @@
   register: slave_compared
   changed_when: false
   check_mode: false
+  when: cluster_seen.runs or 'tinysns-slave' in cluster_seen.units

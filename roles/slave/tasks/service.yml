@@ -8,5 +8,6 @@
     state: started
     daemon_reload: true
   when:
-    - slave_compared.stdout is search('(?m)^(disabled|stopped)') or slave_written.changed | default(false)
+    - slave_compared is skipped or slave_compared.stdout is search('(?m)^(disabled|stopped)')
+      or slave_written.changed | default(false)
     - not ansible_check_mode or 'tinysns-slave' in cluster_seen.units
