@@ -84,16 +84,8 @@
             name: tinysns.cluster.release
             tasks_from: give_up.yml
 
-- name: Find the leader
-  hosts: slaves:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Inspect the masters
-      ansible.builtin.import_role:
-        name: tinysns.cluster.slave
-        tasks_from: revive.yml
+- name: Restart outdated masters that do not serve, and find the leader
+  ansible.builtin.import_playbook: parts/revive_masters.yml
 
 - name: Upgrade the masters, the leader last
   hosts: "{{ slave_turns }}"

@@ -11,7 +11,7 @@
 
     # On all hosts or on none. Otherwise, the next rollback would give them different releases.
     - name: Mark an interrupted upgrade as finished
-      ansible.builtin.import_role:
+      ansible.builtin.include_role:
         name: tinysns.cluster.release
         tasks_from: kept.yml
       when: cluster_seen.upgrading and ansible_limit is not defined and groups['left_out'] is not defined

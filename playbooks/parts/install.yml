@@ -8,7 +8,7 @@
   become: true
   tasks:
     - name: Inspect the hosts again if this playbook has changed them
-      ansible.builtin.import_role:
+      ansible.builtin.include_role:
         name: tinysns.cluster.cluster
         tasks_from: inspect.yml
       when: base_written is defined
@@ -69,7 +69,7 @@
       run_once: true
 
     - name: Remove a router that has moved to another host
-      ansible.builtin.import_role:
+      ansible.builtin.include_role:
         name: tinysns.cluster.router
         tasks_from: remove.yml
         rolespec_validate: false

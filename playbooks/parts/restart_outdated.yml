@@ -13,15 +13,7 @@
         tasks_from: refresh.yml
 
 - name: Restart outdated masters that do not serve
-  hosts: slaves:&taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
-    - name: Revive the slave
-      ansible.builtin.import_role:
-        name: tinysns.cluster.slave
-        tasks_from: revive.yml
+  ansible.builtin.import_playbook: revive_masters.yml
 
 - name: Restart outdated masters one at a time
   hosts: "{{ slave_turns }}"

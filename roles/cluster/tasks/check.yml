@@ -1,13 +1,10 @@
 # Runs the checks in plugins/plugin_utils/preflight, with all that is known so far: settings, facts and the CA folder.
-- name: Run the preflight checks
-  ansible.builtin.set_fact:
-    cluster_problems: >-
-      {{ hostvars | tinysns.cluster.problems(groups, cluster_purpose | default('deploy'), pki_ca.path | default('')) }}
-  run_once: true
-
-- name: Require that all checks pass
+- name: Require that all preflight checks pass
   ansible.builtin.assert:
     that: cluster_problems == []
     fail_msg: "{{ cluster_problems | join('\n') }}"
     quiet: true
   run_once: true
+  vars:
+    cluster_problems: >-
+      {{ hostvars | tinysns.cluster.problems(groups, cluster_purpose | default('deploy'), pki_ca.path | default('')) }}

@@ -46,7 +46,9 @@
     name: tinysns.cluster.members
     rolespec_validate: false
 
-- name: Record the node ids
+- name: Record the node ids and the addresses
   ansible.builtin.set_fact:
     cluster_members: "{{ members_plan.members }}"
+    cluster_layout: >-
+      {{ members_plan.members | tinysns.cluster.layout(hostvars, groups['router'][0], cluster_member_ports) }}
   run_once: true

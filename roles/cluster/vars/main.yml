@@ -47,7 +47,6 @@ cluster_endpoints: |
   {{ [hostvars[host].service_ip] | product(ports) | map('join', ':') | join(' ') }}
   {% endfor %}
 
-cluster_layout: "{{ cluster_members | tinysns.cluster.layout(hostvars, groups['router'][0], cluster_member_ports) }}"
 cluster_member_ports: >-
   {{ dict(address=master_port, slave=slave_port, peers=master_peer_port)
      | combine(dict(inner=master_inner_port, tls=master_tls_port) if tinysns_mutual_tls | bool else {}) }}

@@ -1,11 +1,11 @@
-# Restarts a voter that does not serve, if it is outdated. Clients lose nothing, and the other voters can
+# Runs on outdated hosts, and restarts a voter that does not serve. Clients lose nothing, and the other voters can
 # restart one by one only after it serves again.
 - name: Read the status of the masters
   ansible.builtin.command: /usr/local/bin/sns status --json
   register: slave_status
   changed_when: false
   failed_when: not slave_health.answered
-  when: slave_outdated and slave_votes and not ansible_check_mode
+  when: slave_votes and not ansible_check_mode
 
 - name: Restart the master if it does not serve
   ansible.builtin.systemd_service:

@@ -1,0 +1,13 @@
+# Prepares the restarts of the masters. A part of restart_outdated.yml and upgrade.yml.
+- name: Restart outdated masters that do not serve
+  hosts: slaves:&taking_part
+  vars_files: ../../roles/slave/vars/main.yml
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Revive the slave
+      ansible.builtin.include_role:
+        name: tinysns.cluster.slave
+        tasks_from: revive.yml
+      when: slave_outdated
