@@ -67,3 +67,41 @@ tinysns_cluster_toml: |
     {{ member }},
   {% endfor %}
   ]
+
+# The settings of the router, and of the backup routers.
+tinysns_router_toml: |
+  listen = "{{ service_ip }}:{{ router_port }}"
+  policy = "{{ router_policy }}"
+  course_clients = "{{ router_course_clients }}"
+  dialect = "{{ master_dialect }}"
+  single_login = {{ master_single_login | bool | lower }}
+  plaintext = {{ tinysns_plaintext | bool | lower }}
+  hold_seconds = {{ router_hold_seconds }}
+  {% if router_zookeeper %}
+  zookeeper = "{{ router_zookeeper }}"
+  {% endif %}
+tinysns_router_tls_toml: |
+  ca = "{{ tinysns_config }}/tls/ca.pem"
+  certificate = "{{ tinysns_config }}/tls/router.pem"
+  key = "{{ tinysns_config }}/tls/router.pem"
+  listen = "{{ service_ip }}:{{ router_inner_port }}"
+
+# The limits that both units have in common.
+cluster_sandbox: |
+  PrivateDevices=yes
+  ProtectKernelTunables=yes
+  ProtectKernelModules=yes
+  ProtectControlGroups=yes
+  ProtectKernelLogs=yes
+  ProtectClock=yes
+  ProtectHostname=yes
+  NoNewPrivileges=yes
+  CapabilityBoundingSet=
+  RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+  RestrictNamespaces=yes
+  RestrictRealtime=yes
+  RestrictSUIDSGID=yes
+  LockPersonality=yes
+  MemoryDenyWriteExecute=yes
+  SystemCallArchitectures=native
+  SystemCallFilter=@system-service
