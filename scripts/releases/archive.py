@@ -4,7 +4,7 @@ Its id is a hash over all inputs: the sources, the locked requirements, and the 
 unchanged tree builds nothing, and has the same id on every control machine.
 
 Byte code must come from the hosts' own Python. If this machine runs another one, the archive is not `compiled`, and the
-hosts compile it themselves (roles/release/tasks/install.yml).
+hosts compile it themselves (roles/release/tasks/main.yml).
 """
 
 import os
