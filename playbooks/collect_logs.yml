@@ -25,36 +25,31 @@
       register: collect_logs_journal
       changed_when: false
 
-    - name: Create the log folder
-      ansible.builtin.file:
-        path: "{{ collect_logs_path }}"
-        state: directory
-        mode: "0755"
-      run_once: true
+    - name: Write the logs on this machine
       delegate_to: localhost
-      become: false
-      vars: &here  # overrides the values of the inventory, which are for the hosts
+      vars:  # override the values of the inventory, which are for the hosts
         ansible_become: false
         ansible_connection: local
+      block:
+        - name: Create the log folder
+          ansible.builtin.file:
+            path: "{{ collect_logs_path }}"
+            state: directory
+            mode: "0755"
+          run_once: true
 
-    - name: Save the journal
-      ansible.builtin.copy:
-        content: "{{ collect_logs_journal.stdout }}\n"
-        dest: "{{ collect_logs_path }}/{{ inventory_hostname }}.log"
-        mode: "0644"
-      delegate_to: localhost
-      become: false
-      vars: *here
+        - name: Save the journal
+          ansible.builtin.copy:
+            content: "{{ collect_logs_journal.stdout }}\n"
+            dest: "{{ collect_logs_path }}/{{ inventory_hostname }}.log"
+            mode: "0644"
 
-    - name: Merge the journals by time
-      ansible.builtin.shell:
-        cmd: LC_ALL=C sort --merge {{ ansible_play_hosts | map('regex_replace', '$', '.log') | join(' ') }} > all.log
-        chdir: "{{ collect_logs_path }}"
-      delegate_to: localhost
-      become: false
-      vars: *here
-      run_once: true
-      changed_when: true
+        - name: Merge the journals by time
+          ansible.builtin.shell:
+            cmd: LC_ALL=C sort -m {{ ansible_play_hosts | map('regex_replace', '$', '.log') | join(' ') }} > all.log
+            chdir: "{{ collect_logs_path }}"
+          run_once: true
+          changed_when: true
 
     - name: Show the result
       ansible.builtin.debug:

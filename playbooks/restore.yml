@@ -28,8 +28,7 @@
         path: "{{ restore_path }}"
         checksum_algorithm: sha256
       delegate_to: localhost
-      become: false
-      vars: &here
+      vars:
         ansible_become: false
         ansible_connection: local
       run_once: true
@@ -116,7 +115,7 @@
 - name: Stop the service
   ansible.builtin.import_playbook: stop.yml
 
-- name: Move the old data aside
+- name: Move the old data aside, and create the new cluster
   hosts: slaves
   gather_facts: false
   any_errors_fatal: true
@@ -126,12 +125,6 @@
       ansible.builtin.command: /usr/local/bin/sns restore replace --cluster "{{ restore_replaces | default('') }}"
       changed_when: true
 
-- name: Create the new cluster
-  hosts: slaves
-  gather_facts: false
-  any_errors_fatal: true
-  become: true
-  tasks:
     - name: Start the log after the backup
       ansible.builtin.command: /usr/local/bin/sns restore confirm
       changed_when: true

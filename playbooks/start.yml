@@ -9,27 +9,19 @@
 - name: Check that the service is deployed
   ansible.builtin.import_playbook: parts/require_deployed.yml
 
-- name: Start slaves and masters
-  hosts: slaves
+- name: Start the service
+  hosts: tinysns_hosts
   gather_facts: false
   become: true
+  vars:
+    start_units: {slaves: tinysns-slave, router: tinysns-router}
   tasks:
-    - name: Start the slave, which starts its master
+    - name: Start the slave, which starts its master, and the router
       ansible.builtin.systemd_service:
-        name: tinysns-slave
+        name: "{{ item }}"
         state: started
         daemon_reload: true
-
-- name: Start the router
-  hosts: router
-  gather_facts: false
-  become: true
-  tasks:
-    - name: Start the router
-      ansible.builtin.systemd_service:
-        name: tinysns-router
-        state: started
-        daemon_reload: true
+      loop: "{{ start_units | select('in', group_names) | map('extract', start_units) }}"
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml

@@ -9,8 +9,8 @@
 - name: Check that the service is deployed
   ansible.builtin.import_playbook: parts/require_deployed.yml
 
-- name: Stop slaves and masters
-  hosts: slaves
+- name: Stop the service
+  hosts: tinysns_hosts
   gather_facts: false
   become: true
   tasks:
@@ -18,21 +18,14 @@
       ansible.builtin.systemd_service:
         name: tinysns-slave
         state: stopped
+      when: inventory_hostname in groups['slaves']
 
-- name: Stop the router
-  hosts: router
-  gather_facts: false
-  become: true
-  tasks:
     - name: Stop the router
       ansible.builtin.systemd_service:
         name: tinysns-router
         state: stopped
+      when: inventory_hostname in groups['router']
 
-- name: Report the stop
-  hosts: tinysns_hosts
-  gather_facts: false
-  tasks:
     - name: Show the result
       ansible.builtin.debug:
         msg:

@@ -11,7 +11,6 @@
   when: not ansible_check_mode
   run_once: true
   delegate_to: localhost
-  become: false
   vars:
     pki_stepwise: "{{ ['--step', pki_step] if pki_step is defined else [] }}"
     ansible_become: false

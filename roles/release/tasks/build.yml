@@ -11,7 +11,6 @@
   failed_when: false  # the next task fails on the hosts without a release
   run_once: true
   delegate_to: localhost
-  become: false
   vars:
     ansible_become: false
     ansible_connection: local
