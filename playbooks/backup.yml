@@ -10,7 +10,6 @@
   gather_facts: false
   vars:
     backup_path: "{{ backup_folder | default(cluster_home ~ '/backups') | realpath }}"
-    backup_remote_folder: "{{ backup_room | default('/var/tmp') }}"
     backup_answers: >-
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.stdout', 'defined') }}
     backup_cluster: >-
@@ -20,7 +19,7 @@
       {{ backup_cluster.serving | select('in', backup_answers | map(attribute='inventory_hostname'))
          | reject('eq', backup_cluster.leader if groups['masters'] | length > 1 else '') }}
     backup_host: "{{ backup_sources | last }}"
-    backup_found: "{{ backup_made.stdout | from_json }}"
+    backup_found: "{{ master_copied.stdout | from_json }}"
     backup_name: "{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}-{{ backup_found.applied_index }}.db"
     backup_is_offline: >-
       {{ 'unsupported' in backup_answers | map(attribute='backup_status.stdout') and not backup_cluster.leader }}
@@ -57,46 +56,19 @@
       run_once: true
 
     - name: Create and download the backup
+      ansible.builtin.import_role:
+        name: tinysns.cluster.master
+        tasks_from: download.yml
       delegate_to: "{{ backup_host }}"
       run_once: true
-      block:
-        - name: Check root access
-          tinysns.cluster.check_root: {}
-          become: true
-
-        - name: Create a private folder on the standby
-          ansible.builtin.tempfile:
-            state: directory
-            path: "{{ backup_remote_folder }}"
-            prefix: tinysns-backup-
-          become: false
-          register: backup_remote
-
-        - name: Copy the data and check the copy
-          ansible.builtin.command: >-
-            /usr/local/bin/sns backup --at-least {{ backup_cluster.commit_index }} {{ backup_remote.path }}/sns.db
-          become: true
-          register: backup_made
-          changed_when: true
-
-        - name: Download the backup
-          tinysns.cluster.download:
-            src: "{{ backup_remote.path }}/sns.db"
-            dest: "{{ backup_path }}/{{ backup_name }}"
-          become: false
-          register: backup_file
-      always:
-        - name: Remove the copy from the standby
-          ansible.builtin.file:
-            path: "{{ backup_remote.path }}"
-            state: absent
-          become: true
-          when: backup_remote.path is defined
+      vars:
+        master_copy_command: /usr/local/bin/sns backup --at-least {{ backup_cluster.commit_index }}
+        master_copy_dest: "{{ backup_path }}/{{ backup_name }}"
 
     - name: Show the result
       ansible.builtin.debug:
         msg:
-          - "file      {{ backup_file.dest }}"
+          - "file      {{ master_downloaded.dest }}"
           - "from      {{ backup_host }}, cluster {{ backup_found.cluster_id }}"
           - "users     {{ backup_found.users }}, with {{ backup_found.follows }} follows"
           - "posts     {{ backup_found.posts }}"

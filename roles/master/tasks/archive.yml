@@ -1,9 +1,5 @@
 # Part of playbooks/backup.yml: saves the data folder of every master. The folders are consistent only if all masters
 # are stopped.
-- name: Check root access
-  tinysns.cluster.check_root: {}
-  become: true
-
 - name: Check whether the master runs  # noqa: command-instead-of-module (the module cannot only read a state)
   ansible.builtin.command: systemctl is-active tinysns-slave
   register: master_unit
@@ -29,35 +25,11 @@
   run_once: true
 
 - name: Archive and download the data folder
+  ansible.builtin.import_tasks: download.yml
   when: inventory_hostname in groups['masters']
-  block:
-    - name: Create a private folder
-      ansible.builtin.tempfile:
-        state: directory
-        path: "{{ backup_remote_folder }}"
-        prefix: tinysns-backup-
-      become: false
-      register: master_room
-
-    - name: Archive the data folder
-      ansible.builtin.shell:
-        cmd: umask 022 && tar --create --gzip --file data.tar.gz --directory {{ tinysns_data | quote }} .
-        chdir: "{{ master_room.path }}"
-      become: true
-      changed_when: true
-
-    - name: Download the archive
-      tinysns.cluster.download:
-        src: "{{ master_room.path }}/data.tar.gz"
-        dest: "{{ master_archives }}/{{ inventory_hostname }}.tar.gz"
-      become: false
-  always:
-    - name: Remove the archive from the host
-      ansible.builtin.file:
-        path: "{{ master_room.path }}"
-        state: absent
-      become: true
-      when: master_room.path is defined
+  vars:
+    master_copy_command: tar --create --gzip --directory {{ tinysns_data | quote }} . --file
+    master_copy_dest: "{{ master_archives }}/{{ inventory_hostname }}.tar.gz"
 
 - name: Show the result
   ansible.builtin.debug:
