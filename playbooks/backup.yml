@@ -10,6 +10,7 @@
   gather_facts: false
   vars:
     backup_path: "{{ backup_folder | default(cluster_home ~ '/backups') | realpath }}"
+    backup_remote_folder: "{{ backup_room | default('/var/tmp') }}"
     backup_answers: >-
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.stdout', 'defined') }}
     backup_cluster: >-

@@ -13,15 +13,20 @@
   hosts: tinysns_hosts
   gather_facts: false
   become: true
-  vars:
-    start_units: {slaves: tinysns-slave, router: tinysns-router}
   tasks:
-    - name: Start the slave, which starts its master, and the router
+    - name: Start the slave, which starts its master
       ansible.builtin.systemd_service:
-        name: "{{ item }}"
+        name: tinysns-slave
         state: started
         daemon_reload: true
-      loop: "{{ start_units | select('in', group_names) | map('extract', start_units) }}"
+      when: "'slaves' in group_names"
+
+    - name: Start the router
+      ansible.builtin.systemd_service:
+        name: tinysns-router
+        state: started
+        daemon_reload: true
+      when: "'router' in group_names"
 
 - name: Verify
   ansible.builtin.import_playbook: verify.yml

@@ -18,13 +18,13 @@
       ansible.builtin.systemd_service:
         name: tinysns-slave
         state: stopped
-      when: inventory_hostname in groups['slaves']
+      when: "'slaves' in group_names"
 
     - name: Stop the router
       ansible.builtin.systemd_service:
         name: tinysns-router
         state: stopped
-      when: inventory_hostname in groups['router']
+      when: "'router' in group_names"
 
     - name: Show the result
       ansible.builtin.debug:

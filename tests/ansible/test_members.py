@@ -11,8 +11,19 @@ from itertools import islice
 
 import pytest
 
-from plugins.plugin_utils.members import Consensus, Host, Member, Plan, Refused, Step, Wish, change, keep
-from plugins.plugin_utils.members.model import MAX_VOTERS, VOTER_COUNTS
+from plugins.plugin_utils.members.changes import change
+from plugins.plugin_utils.members.model import (
+    MAX_VOTERS,
+    VOTER_COUNTS,
+    Consensus,
+    Host,
+    Member,
+    Plan,
+    Refused,
+    Step,
+    Wish,
+)
+from plugins.plugin_utils.members.unchanged import keep
 from plugins.plugin_utils.members.variables import plan_members, witness
 
 NAMES = "abcdefghijkl"

@@ -10,9 +10,3 @@ A process reads its list of members once, and connects only to hosts in that lis
 
 The plan is never stored. After an interruption, the next deploy plans again from the state that it finds.
 """
-
-from .changes import change
-from .model import Consensus, Host, Member, Plan, Refused, Step, Wish
-from .unchanged import keep
-
-__all__ = ["Consensus", "Host", "Member", "Plan", "Refused", "Step", "Wish", "change", "keep"]

@@ -15,7 +15,6 @@ cluster_system_files:
   - /usr/local/bin/sns-sql
   - /usr/local/share/bash-completion/completions/sns
 cluster_system_folders: [/etc/ansible/facts.d, /etc/update-motd.d, /usr/local/share/bash-completion/completions]
-cluster_system_paths: "{{ cluster_system_files + cluster_system_folders }}"
 
 # The SHA-256 of each file that the roles have written. With --check, tasks compare the processes with these.
 cluster_written: >-

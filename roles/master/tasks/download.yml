@@ -8,7 +8,7 @@
     - name: Create a private folder on the host
       ansible.builtin.tempfile:
         state: directory
-        path: "{{ backup_room | default('/var/tmp') }}"
+        path: "{{ backup_remote_folder }}"
         prefix: tinysns-backup-
       become: false
       register: master_room
