@@ -19,6 +19,10 @@ class Deployed:
         play("deploy.yml", "-e", f"router_policy={policy}").succeeded()
         self.policy = policy
 
+    def under_any_policy(self) -> None:
+        """For tests that do not depend on routing. A change of the policy would restart all processes."""
+        self.under(self.policy or "available")
+
 
 @pytest.fixture(scope="session")
 def deployed_on_the_lab() -> Deployed:

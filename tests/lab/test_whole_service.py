@@ -160,5 +160,5 @@ def newest_before(crowd: Crowd, user: str, at_ns: int) -> int:
 
 def test_four_hosts_run_nine_processes_and_the_leader_is_killed_by_its_name(deployed_on_the_lab: Deployed) -> None:
     run(LAB, "up")
-    deployed_on_the_lab.under(deployed_on_the_lab.policy or "available")
+    deployed_on_the_lab.under_any_policy()
     assert census.count_and_kill_the_leader(lambda host, script: run(*ssh_to(host), script), HOSTS, "tinysns") == 9

@@ -115,7 +115,7 @@ DAMAGES = {
 @pytest.fixture(scope="module")
 def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
     run(LAB, "up")
-    deployed_on_the_lab.under("available")
+    deployed_on_the_lab.under_any_policy()
     with Inside() as inside:
         service = Service(inside)
         service.healthy()
