@@ -69,7 +69,7 @@
       run_once: true
 
     - name: Remove a router that has moved to another host
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: tinysns.cluster.router
         tasks_from: remove.yml
         rolespec_validate: false
