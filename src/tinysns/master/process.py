@@ -19,6 +19,7 @@ from tinysns.master.member_changes import Members
 from tinysns.master.member_data import make_room, mark_damage, open_member, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
+from tinysns.rpc.channels import SMALL_WINDOWS
 from tinysns.rpc.server import Server
 from tinysns.rpc.tls import ROUTER, opener
 from tinysns.runtime import metrics, recent_log
@@ -52,7 +53,8 @@ class Master:
         self._cluster_id = ""
         self._heartbeats = Heartbeats(settings.runtime / "slave.sock")
         routers = settings.tls.routers if settings.tls else settings.routers
-        self._router_links = RouterLinks(routers, opener(settings.tls, ROUTER), self._state, settings.tls is not None)
+        to_router = opener(settings.tls, ROUTER, SMALL_WINDOWS)  # else gRPC follows each answer with a ping
+        self._router_links = RouterLinks(routers, to_router, self._state, settings.tls is not None)
 
     async def run(self) -> None:
         """Serve until the process is asked to stop. Raise CannotStart."""
