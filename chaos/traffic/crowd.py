@@ -14,7 +14,7 @@ from tinysns.client import Client, Unreachable
 READERS_PER_PROCESS = 250
 AUTHOR_PACE = Pace(every_ms=1000)
 _CONNECT_ATTEMPTS = 20  # of each reader; on a busy machine, the default limit can be too short
-_LOOK_SECONDS = 0.1
+_POLL_SECONDS = 0.1
 _FLUSH_SECONDS = 1.0
 
 
@@ -101,4 +101,4 @@ class CrowdReaders(LibraryUser):
                 return
             if now_missing != missing:
                 missing, since = now_missing, time.monotonic()
-            await asyncio.sleep(_LOOK_SECONDS)  # an event for each delivery would slow the readers down
+            await asyncio.sleep(_POLL_SECONDS)  # an event for each delivery would slow the readers down

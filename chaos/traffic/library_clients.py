@@ -20,7 +20,7 @@ from tinysns.wire.v1 import sns_pb2
 
 _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
-_LOOK_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
+_POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
 SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 _MIXER_SESSIONS = 2
 _LIST_SECONDS = 2.0
@@ -62,7 +62,7 @@ class PacedWriter(LibraryUser):
         number, due = 0, loop.time()
         while not self.stopped.done() or (self.pace.steady and due < self.stopped.result()):
             try:
-                await self.session.room(_LOOK_SECONDS)  # posts that have passed their deadline still count as in flight
+                await self.session.room(_POLL_SECONDS)  # posts that have passed their deadline still count as in flight
             except Unreachable:
                 continue
             number += 1

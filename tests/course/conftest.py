@@ -22,7 +22,7 @@ class Port(CourseClient):
 
     @property
     def held_bytes(self) -> int:
-        return self.streams._room.held_bytes
+        return self.streams._pool.held_bytes
 
     @asynccontextmanager
     async def outage(self) -> AsyncIterator[None]:

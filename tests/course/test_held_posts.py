@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tinysns.course import held_posts
-from tinysns.course.held_posts import MAX_HELD_BYTES, MAX_HELD_POSTS, HeldPosts, Room
+from tinysns.course.held_posts import MAX_HELD_BYTES, MAX_HELD_POSTS, HeldPosts, PostPool
 from tinysns.domain.writes import Answer, Outcome, Post, check_write
 from tinysns.rpc.failures import CallFailed, denied
 from tinysns.runtime.tasks import Tasks
@@ -44,10 +44,10 @@ def service() -> Service:
 
 
 @pytest.fixture
-async def shared(service: Service) -> AsyncIterator[Room]:
+async def shared(service: Service) -> AsyncIterator[PostPool]:
     crashes: list[BaseException] = []
     tasks = Tasks(crashes.append)
-    shared = Room(service.session, tasks)
+    shared = PostPool(service.session, tasks)
     yield shared
     await tasks.stop()
     assert not crashes
@@ -68,7 +68,7 @@ async def typing(posts: HeldPosts, *texts: str) -> asyncio.Task[None]:
 
 @pytest.mark.parametrize(("size", "most"), [(3, MAX_HELD_POSTS), (60_000, MAX_HELD_BYTES // 60_000)])
 async def test_a_client_waits_while_there_is_no_room_for_its_next_post(
-    service: Service, shared: Room, size: int, most: int
+    service: Service, shared: PostPool, size: int, most: int
 ) -> None:
     texts = [str(n).ljust(size, "x") for n in range(2 * most)]
     posts = HeldPosts("ann", shared)
@@ -83,7 +83,7 @@ async def test_a_client_waits_while_there_is_no_room_for_its_next_post(
 
 @pytest.mark.parametrize("size", [3, 60_000])
 async def test_a_post_that_waits_for_room_is_stored_although_its_client_hangs_up(
-    service: Service, shared: Room, size: int
+    service: Service, shared: PostPool, size: int
 ) -> None:
     texts = [str(n).ljust(size, "x") for n in range(MAX_HELD_POSTS + 1)]
     posts = HeldPosts("ann", shared)
@@ -97,7 +97,7 @@ async def test_a_post_that_waits_for_room_is_stored_although_its_client_hangs_up
 
 
 async def test_all_streams_together_are_bounded_and_none_waits_for_others(
-    service: Service, shared: Room, monkeypatch: pytest.MonkeyPatch
+    service: Service, shared: PostPool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(held_posts, "MAX_TOTAL_HELD_BYTES", 10)
     one, other = HeldPosts("ann", shared), HeldPosts("bob", shared)
@@ -109,7 +109,7 @@ async def test_all_streams_together_are_bounded_and_none_waits_for_others(
     await waiting
 
 
-async def test_no_post_after_a_refused_one_is_stored(service: Service, shared: Room) -> None:
+async def test_no_post_after_a_refused_one_is_stored(service: Service, shared: PostPool) -> None:
     posts = HeldPosts("ann", shared)
     for text in ("1", "2"):  # each in a write of its own
         await typing(posts, text)
@@ -123,7 +123,7 @@ async def test_no_post_after_a_refused_one_is_stored(service: Service, shared: R
 
 
 async def test_posts_continue_after_one_with_an_unknown_outcome(
-    service: Service, shared: Room, caplog: pytest.LogCaptureFixture
+    service: Service, shared: PostPool, caplog: pytest.LogCaptureFixture
 ) -> None:
     service.error = CallFailed(denied("ann").code, "GONE", "the session is forgotten", definite=False)
     posts = HeldPosts("ann", shared)
@@ -136,7 +136,7 @@ async def test_posts_continue_after_one_with_an_unknown_outcome(
 
 
 async def test_a_process_that_ends_reports_what_it_has_not_stored(
-    service: Service, shared: Room, caplog: pytest.LogCaptureFixture
+    service: Service, shared: PostPool, caplog: pytest.LogCaptureFixture
 ) -> None:
     posts = HeldPosts("ann", shared)
     for text in ("1", "2"):
@@ -146,7 +146,7 @@ async def test_a_process_that_ends_reports_what_it_has_not_stored(
 
 
 async def test_posts_wait_while_the_disks_are_full(
-    service: Service, shared: Room, monkeypatch: pytest.MonkeyPatch
+    service: Service, shared: PostPool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(held_posts, "NO_SPACE_PAUSE_SECONDS", 0)
     service.outcome = Outcome.NO_SPACE

@@ -309,11 +309,11 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
         await until(lambda: waits._long)
         await ann.say("one\n", "two\n")
         streams = router.gateway.streams
-        await until(lambda: streams._room.held_bytes == len("one\ntwo\n"))
+        await until(lambda: streams._pool.held_bytes == len("one\ntwo\n"))
     await until(lambda: not streams._open)
     await cluster.start_masters()
     await until(lambda: cluster.posted == ["one\n", "two\n"])
-    await until(lambda: not streams._room.writers)
+    await until(lambda: not streams._pool.writers)
     await until(lambda: not any(link.timelines or link.calls for link in router.proxy._masters._links.values()))
     assert not waits._long
 
@@ -333,7 +333,7 @@ async def test_an_idle_timeline_opens_no_write_stream(
         assert master.streams == 0
         for n in range(3):
             await ann.say(f"{n}\n", f"{n}, again\n")
-            await until(lambda n=n: len(cluster.posted) == 2 * n + 2 and not router.gateway.streams._room.writers)
+            await until(lambda n=n: len(cluster.posted) == 2 * n + 2 and not router.gateway.streams._pool.writers)
             assert master.streams == n + 1
             (session,) = sessions
             session._stream._rest_seconds = 0.0  # the time in which it might have been used is over

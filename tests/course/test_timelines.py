@@ -203,13 +203,13 @@ async def test_a_client_that_ends_its_side_without_a_post_reads_on(
 
 async def test_a_client_that_types_more_than_is_held_waits(master: Member, port: Port) -> None:
     size = 60 * 1024
-    texts, most_bytes = [f"{n} ".ljust(size, "x") for n in range(100)], MAX_HELD_BYTES // size * size
+    texts, max_bytes = [f"{n} ".ljust(size, "x") for n in range(100)], MAX_HELD_BYTES // size * size
     async with port.timeline("ann") as ann:
         async with port.outage():
             typing = asyncio.create_task(ann.say(*texts))
-            await until(lambda: port.held_bytes == most_bytes)
+            await until(lambda: port.held_bytes == max_bytes)
             await asyncio.sleep(0.3)
-            assert (port.held_bytes, typing.done()) == (most_bytes, False)
+            assert (port.held_bytes, typing.done()) == (max_bytes, False)
         await typing
         await until(lambda: stored(master) == texts)
 
@@ -241,7 +241,7 @@ async def test_posts_of_a_client_that_hangs_up_are_stored(master: Member, port: 
         ann.call.cancel()
         await until(lambda: not port.streams._open)
     await until(lambda: stored(master) == ["one\n", "two\n"])
-    await until(lambda: not port.streams._room.writers)
+    await until(lambda: not port.streams._pool.writers)
 
 
 async def test_an_orderly_stop_first_stores_the_received_posts(master: Member, port: Port) -> None:

@@ -13,7 +13,7 @@ from tests.storage.logs import entry
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
 from tinysns.master.member_data import ROLLED_BACK
-from tinysns.master.restoring import held
+from tinysns.master.restoring import host_data
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups, disk, layout
@@ -49,7 +49,7 @@ def backup(tmp_path: Path) -> Path:
 
 def restore(host: MasterSettings, backup: Path, named: str = "") -> None:
     """All phases, each done only as far as need be, as the playbook does them."""
-    if held(host).plan is None and held(host).cluster_id != NEW:
+    if host_data(host).plan is None and host_data(host).cluster_id != NEW:
         upload = host.data / "upload.db"
         upload.write_bytes(backup.read_bytes())
         backups.prepare(host.data, upload, NEW, BEGIN)
@@ -79,7 +79,7 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
     assert (node.status().first, node.status().last) == (BEGIN + 1, BEGIN)
     node.stop()
     backups.end(host.data)
-    assert held(host) == restoring.HostData("founded", NEW, 2, BEGIN, None)
+    assert host_data(host) == restoring.HostData("founded", NEW, 2, BEGIN, None)
     assert posts(host) == ["hello"]
 
 
@@ -99,7 +99,7 @@ def test_a_damaged_host_is_replaced_when_it_is_named(tmp_path: Path, backup: Pat
     (host.data / "cluster.json").write_text("{")
     (host.data / "state/current").write_text("nowhere\n")
     (host.data / ROLLED_BACK).write_text("said its peers\n")
-    assert (held(host).state, held(host).users) == ("damaged", -1)
+    assert (host_data(host).state, host_data(host).users) == ("damaged", -1)
     restore(host, backup, "unknown")
     assert posts(host) == ["hello"]
     assert founding.membership(host).cluster_id == NEW
@@ -151,4 +151,4 @@ def test_an_incomplete_backup_is_refused(tmp_path: Path, backup: Path) -> None:
     backup.write_bytes(b"posts\n" * 100)
     with pytest.raises(StateError, match="use another backup"):
         backups.prepare(host.data, backup, NEW, BEGIN)
-    assert held(host) == restoring.HostData("empty", "", 0, 0, None)
+    assert host_data(host) == restoring.HostData("empty", "", 0, 0, None)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.play.slow_motion import Failover, Logs, Moment, What, failover, last_outage, logged_failover
+from tinysns.play.slow_motion import Failover, Logs, Moment, StepKind, failover, last_outage, logged_failover
 from tinysns.play.state import MASTER, Host, Report, Role, overview
 from tinysns.play.users import Measured
 
@@ -17,7 +17,7 @@ LOGS: Logs = {
     ],
     "h3": [BEFORE, Elected(leader="h2", term=3, at=100.015, lost="h1", lost_term=2, lost_ms=10.0)],
 }
-KILL = [Moment(100.0, What.KILLED, "h1"), Moment(100.1, What.STARTED, "h1")]
+KILL = [Moment(100.0, StepKind.KILLED, "h1"), Moment(100.1, StepKind.STARTED, "h1")]
 WRITES = [Measured(1, 99.9, 4.0), Measured(2, 100.0, 16.0)]
 _SIGNS = {"leader": "L", "standby": ".", "searching": "?", "candidate": "!", "starting": "^", "silent": "-"}
 
@@ -51,7 +51,10 @@ def test_a_kill_is_replayed_in_order_with_one_step_for_all_losses_of_the_leader(
 
 
 def test_a_kill_that_was_seen_late_was_before_the_first_loss() -> None:
-    assert replay(LOGS, [Moment(100.005, What.KILLED, "h1")], WRITES)[1:3] == ["0 x.. killed h1", "0 x?? lost h2 h3"]
+    assert replay(LOGS, [Moment(100.005, StepKind.KILLED, "h1")], WRITES)[1:3] == [
+        "0 x.. killed h1",
+        "0 x?? lost h2 h3",
+    ]
 
 
 def test_a_master_that_asks_for_votes_at_once_has_lost_the_leader_first() -> None:
@@ -61,11 +64,11 @@ def test_a_master_that_asks_for_votes_at_once_has_lost_the_leader_first() -> Non
 
 def test_there_is_no_replay_without_an_answer_or_after_a_harmless_fault() -> None:
     assert replay(LOGS, KILL, WRITES[:1]) == []
-    assert replay(LOGS, [Moment(99.8, What.KILLED, "h3")], WRITES) == []
+    assert replay(LOGS, [Moment(99.8, StepKind.KILLED, "h3")], WRITES) == []
 
 
 def test_a_replay_ends_at_the_next_fault() -> None:
-    assert replay(LOGS, [*KILL, Moment(100.5, What.PAUSED, "h3")], WRITES)[-1] == "100 ^L. started h1"
+    assert replay(LOGS, [*KILL, Moment(100.5, StepKind.PAUSED, "h3")], WRITES)[-1] == "100 ^L. started h1"
 
 
 def test_hosts_that_were_down_stay_down_and_a_leader_without_a_quorum_does_not_lead() -> None:
@@ -74,9 +77,9 @@ def test_hosts_that_were_down_stay_down_and_a_leader_without_a_quorum_does_not_l
         "h2": [BEFORE, Elected(leader="h1", term=3, at=105.001)],
         "h3": [BEFORE],
     }
-    off = [Moment(80.0, What.SWITCHED_OFF, "h3"), Moment(100.0, What.SWITCHED_OFF, "h2")]
+    off = [Moment(80.0, StepKind.SWITCHED_OFF, "h3"), Moment(100.0, StepKind.SWITCHED_OFF, "h2")]
     writes = [WRITES[0], Measured(2, 100.0, 5010.0)]
-    assert replay(logs, [*off, Moment(104.0, What.STARTED, "h2")], writes) == [
+    assert replay(logs, [*off, Moment(104.0, StepKind.STARTED, "h2")], writes) == [
         "0 L.x led h1",
         "0 Lxx switched_off h2",
         "0 ?xx no_quorum",
@@ -88,7 +91,7 @@ def test_hosts_that_were_down_stay_down_and_a_leader_without_a_quorum_does_not_l
 
 
 def test_a_paused_leader_may_acknowledge_one_more_write() -> None:
-    assert replay(LOGS, [Moment(99.89, What.PAUSED, "h1")], WRITES)[1] == "0 x.. paused h1"
+    assert replay(LOGS, [Moment(99.89, StepKind.PAUSED, "h1")], WRITES)[1] == "0 x.. paused h1"
 
 
 def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:

@@ -13,10 +13,10 @@ import pytest
 from tests.replication.cluster import Cluster, running, until
 from tests.storage.logs import Log
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
-from tinysns.master.member_data import make_room
-from tinysns.replication import applier, room, survey
+from tinysns.master.member_data import reclaim_space
+from tinysns.replication import applier, disk_space, survey
+from tinysns.replication.disk_space import DiskSpace
 from tinysns.replication.interface import NotServing
-from tinysns.replication.room import DiskSpace
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 
@@ -27,7 +27,9 @@ MIB = 1 << 20
 def free(monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:
     """The free bytes on each host. The reserve is 64 MiB."""
     free = dict.fromkeys(("h1", "h2", "h3", "h4"), 1000 * MIB)
-    monkeypatch.setattr(applier, "measure", lambda s, state: replace(room.measure(s, state), free_bytes=free[s.name]))
+    monkeypatch.setattr(
+        applier, "measure", lambda s, state: replace(disk_space.measure(s, state), free_bytes=free[s.name])
+    )
     monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
     monkeypatch.setattr(survey, "SHORT_PAUSE_SECONDS", 0.1)
     return free
@@ -146,7 +148,7 @@ def test_a_start_on_a_full_disk_removes_the_write_ahead_log(tmp_path: Path, monk
     for free_mb, is_left in ((1, True), (10, False)):  # with 1 MiB, the database could not take the posts
         disk = os.statvfs_result((MIB, MIB, 400, free_mb, free_mb, 0, 0, 0, 0, 255))
         monkeypatch.setattr(os, "statvfs", lambda _, disk=disk: disk)
-        make_room(killed)
+        reclaim_space(killed)
         assert (killed / "state/0/sns.db-wal").exists() is is_left
     state = StateMachine.open(killed / "state", "cluster")
     assert state.applied_index == 2

@@ -53,9 +53,9 @@ async def test_a_failure_reaches_all_callers_and_later_ones_are_served() -> None
 async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     read, users = list[int](), Reader.users
 
-    def counted(self: Reader, most_bytes: int) -> tuple[str, ...] | None:
-        read.append(most_bytes)
-        return users(self, most_bytes)
+    def counted(self: Reader, max_bytes: int) -> tuple[str, ...] | None:
+        read.append(max_bytes)
+        return users(self, max_bytes)
 
     monkeypatch.setattr(Reader, "users", counted)
     await master.login("ann", "bob")

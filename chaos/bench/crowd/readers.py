@@ -61,7 +61,7 @@ class Crowd(ABC):
         self._tasks = Tasks(lambda _: os._exit(EXIT_CRASH))
         self._arrivals = defaultdict[int, Arrival](Arrival)
         self._complete = defaultdict[int, asyncio.Event](asyncio.Event)
-        self._room = asyncio.Semaphore(self._AT_ONCE)
+        self._slots = asyncio.Semaphore(self._AT_ONCE)
         self._problem = ""
 
     async def start(self, count: int, tag: str, cursor: int) -> None:
@@ -89,7 +89,7 @@ class Crowd(ABC):
 
     async def _open_all(self, cursor: int) -> None:
         for reader in range(len(self._expected)):
-            await self._room.acquire()
+            await self._slots.acquire()
             self._tasks.start(fan(reader), self._read(reader, cursor))
 
     def _receive(self, reader: int, text: str) -> None:
@@ -102,7 +102,7 @@ class Crowd(ABC):
         self._expected[reader] = number + 1
         arrival = self._arrivals[number] = Arrival(self._arrivals[number].readers + 1, time.monotonic())
         if number == 0:
-            self._room.release()
+            self._slots.release()
         if arrival.readers == len(self._expected):
             self._complete[number].set()
 

@@ -50,6 +50,6 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
             founding.confirm(master)
         elif phase == "end":
             backups.end(master.data)
-        return asdict(restoring.held(master)) | {"data": str(master.data)}
+        return asdict(restoring.host_data(master)) | {"data": str(master.data)}
     except (CannotStart, StateError, OSError, sqlite3.Error) as e:
         raise click.ClickException(str(e)) from None

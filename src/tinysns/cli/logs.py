@@ -18,7 +18,7 @@ from msgspec import to_builtins
 
 from tinysns.cli.client_config import host_settings
 from tinysns.client.errors import Unreachable
-from tinysns.client.status import diary_of
+from tinysns.client.status import recent_log_of
 from tinysns.runtime import recent_log
 from tinysns.runtime.settings import SlaveSettings
 
@@ -53,7 +53,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
 
     async def ask(host: str) -> list[LogLine]:
         try:
-            entries = recent_log.read(here.runtime) if host == here.name else await diary_of(slaves[host])
+            entries = recent_log.read(here.runtime) if host == here.name else await recent_log_of(slaves[host])
         except Unreachable as e:
             missing.append(f"{host} is missing: {e}")
             return []

@@ -45,7 +45,7 @@ transfer_leadership = _unary(
 )
 change_member = _unary("Master/ChangeMember", master_pb2.ChangeMemberRequest, master_pb2.ChangeMemberReply)
 slave_status = _unary("Slave/GetStatus", slave_pb2.SlaveStatusRequest, slave_pb2.SlaveStatus)
-slave_diary = _unary("Slave/GetDiary", slave_pb2.DiaryRequest, slave_pb2.Diary)
+slave_recent_log = _unary("Slave/GetDiary", slave_pb2.DiaryRequest, slave_pb2.Diary)
 
 
 def health(channel: Channel) -> UnaryUnaryMultiCallable[bytes, bytes]:

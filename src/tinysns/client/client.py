@@ -97,7 +97,7 @@ class Client(Reads):
         async with self._changing_state:
             self._state = "closed"
             await asyncio.gather(*(session.close() for session in self._sessions))
-            self._masters.leave("the client was closed before the answer")
+            self._masters.close("the client was closed before the answer")
             await self._tasks.stop()
 
     async def __aenter__(self) -> Self:
@@ -192,4 +192,4 @@ class Client(Reads):
         sentence = f"the client has crashed: {error!r}"
         for session in self._sessions:
             session.fail(sentence)
-        self._masters.leave(sentence)
+        self._masters.close(sentence)

@@ -65,7 +65,7 @@ class Masters:
             self._links[address].lose()
         self._notify()
 
-    def leave(self, sentence: str) -> None:
+    def close(self, sentence: str) -> None:
         """Make pending and later calls of `pick` raise Definite with this sentence, and end all links."""
         self._left = sentence
         for link in tuple(self._links.values()):
@@ -175,7 +175,7 @@ class Masters:
             if links := self.connected(only):
                 return [link for link in links if link not in avoid] or links
             self.dial_another(only)
-            await self.changed(self._patience_seconds)
+            await self.changed(self._timeout_seconds)
 
     async def _reader_links(self, avoid: Collection[Link]) -> list[Link]:
         """Return `_homes`. If there are none, connect to another reader, but wait only once for silent ones."""
@@ -185,7 +185,7 @@ class Masters:
             self._notify()
         if choice.readers and not choice.readers_silent and not self._homes(avoid):
             try:
-                async with asyncio.timeout(self._patience_seconds):
+                async with asyncio.timeout(self._timeout_seconds):
                     while choice.readers and not self._homes(avoid):
                         self.dial_another(choice.readers)
                         if not self._is_connecting(choice.readers):
@@ -201,12 +201,12 @@ class Masters:
         return [link for link in links if link not in avoid][: None if self._primary else LINKS]
 
     def _is_connecting(self, only: Collection[str]) -> bool:
-        since = asyncio.get_running_loop().time() - self._patience_seconds
+        since = asyncio.get_running_loop().time() - self._timeout_seconds
         links = (self._links.get(address) for address in self._choice.among(only))
         return any(link and not link.ready and link.used_at > since for link in links)
 
     @property
-    def _patience_seconds(self) -> float:
+    def _timeout_seconds(self) -> float:
         return answer_seconds(self._answer_seconds, self.route.crowd_seconds)
 
     async def connect(self, seconds: float) -> None:

@@ -21,7 +21,7 @@ from tinysns.rpc.failures import info
 from tinysns.wire.v1 import master_pb2
 
 ANSWER_SECONDS = 10.0
-LOOK_SECONDS = 0.1
+POLL_SECONDS = 0.1
 
 
 async def dismiss(
@@ -88,14 +88,14 @@ class _MemberCalls:
             raise Indefinite(f"not done within {seconds:g} s: {self._obstacle}; try again") from None
 
     async def status(self) -> ClusterStatus:
-        return (await self._look())[0]
+        return (await self._read_status())[0]
 
     async def admit(self, node: int) -> ClusterStatus:
         """The leader checks the log of a learner. This also waits for its database, so that it can serve at the end."""
-        found, leader = await self._look()
+        found, leader = await self._read_status()
         if _part(leader, node) is Part.NONE:
             await self.give(node, Part.LEARNER)
-            found, leader = await self._look()
+            found, leader = await self._read_status()
         while _part(leader, node) is Part.LEARNER and node not in _reached(found, leader.commit_index):
             self._obstacle = f"node {node} has not caught up yet"
             found = await self.status()
@@ -105,7 +105,7 @@ class _MemberCalls:
         """Ask the leader for the change until a majority of the voters has applied it."""
         index = None
         while True:
-            found, leader = await self._look()
+            found, leader = await self._read_status()
             if _part(leader, node) is not part:
                 index = None
                 await self._ask(leader.address, node, part)
@@ -116,10 +116,10 @@ class _MemberCalls:
                 return found
             self._obstacle = "no majority of the voters has applied the change yet"
 
-    async def _look(self) -> tuple[ClusterStatus, MasterState]:
+    async def _read_status(self) -> tuple[ClusterStatus, MasterState]:
         """Query the status until there is a leader. An election or a busy master can delay this."""
         while True:
-            await asyncio.sleep(LOOK_SECONDS)
+            await asyncio.sleep(POLL_SECONDS)
             try:
                 found = await cluster_status(self._routers, self._ca)
             except Unreachable as e:

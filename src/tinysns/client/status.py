@@ -173,10 +173,10 @@ async def router_state(router: str, ca: str | Path | None = None, name: str = ""
     )
 
 
-async def diary_of(slave: str) -> tuple[Entry, ...]:
+async def recent_log_of(slave: str) -> tuple[Entry, ...]:
     """Return the recent logs of a slave and its master, oldest entries first. Raise Unreachable."""
     try:
-        reply = await _ask(slave, calls.slave_diary, slave_pb2.DiaryRequest(), _RECENT_LOG_SECONDS)
+        reply = await _ask(slave, calls.slave_recent_log, slave_pb2.DiaryRequest(), _RECENT_LOG_SECONDS)
     except grpc.aio.AioRpcError as e:
         raise Unreachable(f"the slave {slave} did not return its recent log: {reason(e)}") from None
     return tuple(Entry(e.at, e.kind, e.pid, e.level, e.text, e.leader, e.term) for e in reply.entries)

@@ -80,7 +80,7 @@ class Waiting:
         self.reason = ""
         # Messages can arrive fast, so do not create a timer for each. An existing one checks `_since` when it is due.
         if self._timer is None:
-            self._timer = self._loop.call_later(self._after_seconds, self._look)
+            self._timer = self._loop.call_later(self._after_seconds, self._check)
 
     def end(self) -> None:
         self._since = None
@@ -96,7 +96,7 @@ class Waiting:
             self._timer.cancel()
             self._timer = None
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         self._timer = None
         if self._since is None:
             return
@@ -105,4 +105,4 @@ class Waiting:
         if left_seconds <= 0:
             self._waits.add(self, self._since, now)
         else:
-            self._timer = self._loop.call_later(left_seconds, self._look)
+            self._timer = self._loop.call_later(left_seconds, self._check)

@@ -32,7 +32,7 @@ class SessionStream:
         self._loop = asyncio.get_running_loop()
         # Each stream has its own queue: the reader of an old stream could still take a command from a shared one.
         self._outgoing: asyncio.Queue[sns_pb2.Command] = asyncio.Queue()
-        self._leaving = False
+        self._draining = False
         self._waiting_since = self._loop.time()
         for item in chain(outbox.again(), outbox.first_time()):
             self._send(item)
@@ -44,11 +44,11 @@ class SessionStream:
     @property
     def moved(self) -> bool:
         """Whether all writes are answered, and the stream should end: another master leads, or the session is idle."""
-        return self._leaving and not self._outbox.on_the_way
+        return self._draining and not self._outbox.on_the_way
 
     def pump(self) -> None:
         """Send the waiting writes."""
-        if self._leaving:
+        if self._draining:
             return
         if not self._outbox.on_the_way:
             self._waiting_since = self._loop.time()
@@ -95,12 +95,12 @@ class SessionStream:
             if self._outbox.on_the_way:
                 self.link.probe()
             else:
-                self._leaving = True
+                self._draining = True
             self.call.cancel()
 
     def _look_for_leader(self) -> None:
         leader = self._masters.leader
-        if leader is not None and leader is not self.link and not self._leaving:
-            self._leaving = True
+        if leader is not None and leader is not self.link and not self._draining:
+            self._draining = True
             if self.moved:
                 self.call.cancel()

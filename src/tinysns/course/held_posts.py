@@ -24,7 +24,7 @@ MAX_TOTAL_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
 NO_SPACE_PAUSE_SECONDS = 5.0
 
 
-class Room:
+class PostPool:
     """State that all streams of a process share."""
 
     def __init__(self, new_session: Callable[[], WriteSession], tasks: Tasks) -> None:
@@ -44,8 +44,8 @@ class HeldPosts:
     _stored: asyncio.Event
     """set after each write"""
 
-    def __init__(self, user: str, room: Room) -> None:
-        self._user, self._room = user, room
+    def __init__(self, user: str, pool: PostPool) -> None:
+        self._user, self._pool = user, pool
         self._waiting: list[str] = []
         self._session: WriteSession | None = None
         self._writer: asyncio.Task[None] | None = None
@@ -61,7 +61,7 @@ class HeldPosts:
         """Hold a post, once there is room for it. Raise CallFailed if an earlier post was refused."""
         size_bytes = len(text.encode())
         try:
-            while self._failure is None and not self._has_room(size_bytes):
+            while self._failure is None and not self._has_capacity(size_bytes):
                 self._stored.clear()
                 await self._stored.wait()
         finally:  # also write this post if the client hangs up while it waits for room
@@ -81,27 +81,27 @@ class HeldPosts:
         if self._failure is not None:
             raise self._failure
 
-    def _has_room(self, size_bytes: int) -> bool:
+    def _has_capacity(self, size_bytes: int) -> bool:
         return not self.count or (
             self.count < MAX_HELD_POSTS
             and self.size_bytes + size_bytes <= MAX_HELD_BYTES
-            and self._room.held_bytes + size_bytes <= MAX_TOTAL_HELD_BYTES
+            and self._pool.held_bytes + size_bytes <= MAX_TOTAL_HELD_BYTES
         )
 
     def _hold(self, count: int, size_bytes: int) -> None:
         """Add to the held posts; negative numbers remove."""
         self.count += count
         self.size_bytes += size_bytes
-        self._room.held_bytes += size_bytes
+        self._pool.held_bytes += size_bytes
 
     def _write(self) -> None:
         """Start the writer unless it runs."""
         if self._writer is None:
             self._stored = asyncio.Event()
         if self._writer is None or self._writer.done():
-            self._writer = self._room.tasks.start(f"posts of {self._user}", self._write_all())
-            self._room.writers.add(self._writer)
-            self._writer.add_done_callback(self._room.writers.discard)
+            self._writer = self._pool.tasks.start(f"posts of {self._user}", self._write_all())
+            self._pool.writers.add(self._writer)
+            self._writer.add_done_callback(self._pool.writers.discard)
 
     async def _write_all(self) -> None:
         """Write until no post waits, or until a post is refused."""
@@ -110,15 +110,15 @@ class HeldPosts:
             count = len(self._waiting) - (self.size_bytes > MAX_HELD_BYTES)
             texts, self._waiting = self._waiting[:count], self._waiting[count:]
             try:
-                self._session = self._session or self._room.new_session()
+                self._session = self._session or self._pool.new_session()
                 outcome = await _write_when_there_is_space(self._session, Post(self._user, tuple(texts)))
                 if outcome is not Outcome.DONE:
                     raise denied(self._user) if outcome is Outcome.DENIED else unknown_user(self._user)
             except asyncio.CancelledError:
-                self._room.lost.warn(f"{self.count} posts of {self._user} may be missing: the process has stopped")
+                self._pool.lost.warn(f"{self.count} posts of {self._user} may be missing: the process has stopped")
                 raise
             except CallFailed as e:
-                self._room.lost.warn(f"{len(texts)} posts of {self._user} may be missing: {e}")
+                self._pool.lost.warn(f"{len(texts)} posts of {self._user} may be missing: {e}")
                 self._session = None
                 if e.definite is not False:  # after an unknown outcome, later posts are still written
                     self._failure = e

@@ -16,7 +16,7 @@ from typing import Any
 import grpc
 
 from tinysns.course.backend import Service
-from tinysns.course.held_posts import HeldPosts, Room
+from tinysns.course.held_posts import HeldPosts, PostPool
 from tinysns.course.interfaces import Interface
 from tinysns.domain.names import Refused, check_name, check_texts
 from tinysns.rpc.failures import CallFailed, unknown_user
@@ -34,7 +34,7 @@ class Streams:
 
     def __init__(self, service: Service, tasks: Tasks) -> None:
         self._service = service
-        self._room = Room(service.session, tasks)
+        self._pool = PostPool(service.session, tasks)
         self._open: dict[asyncio.Task[Any], asyncio.Timeout] = {}
         self._closing = False
 
@@ -46,7 +46,7 @@ class Streams:
             _check_user(user)
             if self._closing:
                 raise _stopping()
-            posts = HeldPosts(user, self._room)
+            posts = HeldPosts(user, self._pool)
             await self._carry(interface, user, posts, context)
         except CallFailed as e:
             await e.end(context, definite=posts is None or not posts.begun)
@@ -56,7 +56,7 @@ class Streams:
         self._closing = True
         for ending in self._open.values():
             ending.reschedule(0)
-        while unfinished := {*self._open, *self._room.writers}:
+        while unfinished := {*self._open, *self._pool.writers}:
             await asyncio.wait(unfinished)
 
     async def _carry(self, interface: Interface, user: str, posts: HeldPosts, context: Context) -> None:

@@ -13,7 +13,7 @@
 - After `StopRequested`, no master is started. `Finish` follows when the master has ended, or survives SIGKILL.
 
              Start              Spawned, Adopted         Heartbeat(serving)
-    WAITING --------> SPAWNING ------------------> NEW --------------------> SERVING <---> UNWELL
+    WAITING --------> SPAWNING ------------------> NEW --------------------> SERVING <---> UNHEALTHY
        ^                 |                          |   silence: Kill           |
        |   StartFailed   |                          +------------+--------------+
        +-----------------+                                       v
@@ -46,7 +46,7 @@ class Rules:
     stop_seconds: float = 8.0
 
     @property
-    def look_seconds(self) -> float:
+    def tick_seconds(self) -> float:
         """The longest time between two ticks while a master runs. After a much longer one, the slave was suspended."""
         return self.silence_seconds / 4
 
@@ -150,20 +150,20 @@ class Phase(Enum):
     SPAWNING = auto()
     NEW = auto()  # the process has not served yet
     SERVING = auto()
-    UNWELL = auto()  # it served before, and reports that it does not serve
+    UNHEALTHY = auto()  # it served before, and reports that it does not serve
     KILLED = auto()
     STUCK = auto()
     FINISHED = auto()
 
 
-_ALIVE = frozenset({Phase.NEW, Phase.SERVING, Phase.UNWELL})
+_ALIVE = frozenset({Phase.NEW, Phase.SERVING, Phase.UNHEALTHY})
 _DYING = frozenset({Phase.KILLED, Phase.STUCK})
 _SHOWN = {
     Phase.WAITING: "backing-off",
     Phase.SPAWNING: "starting",
     Phase.NEW: "starting",
     Phase.SERVING: "serving",
-    Phase.UNWELL: "unwell",
+    Phase.UNHEALTHY: "unwell",
     Phase.KILLED: "unwell",
     Phase.STUCK: "stuck",
     Phase.FINISHED: "stopping",
@@ -208,7 +208,7 @@ class Watch:
         due = self._due_at()
         if due is None or self.stepped_at is None:
             return None
-        return min(due, self.stepped_at + rules.look_seconds)
+        return min(due, self.stepped_at + rules.tick_seconds)
 
     def _due_at(self) -> float | None:
         if self.phase in _ALIVE:
@@ -246,7 +246,7 @@ def _dispatch(rules: Rules, watch: Watch, event: Event) -> Outcome:
 def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
     if watch.phase is Phase.WAITING:
         return _start(watch) if event.at >= watch.next_start_at else (watch, ())
-    if watch.stepped_at is not None and event.at - watch.stepped_at > 2 * rules.look_seconds:
+    if watch.stepped_at is not None and event.at - watch.stepped_at > 2 * rules.tick_seconds:
         # The slave was suspended and may have missed heartbeats. Restart the timeouts instead of killing the master.
         by = max(watch.heartbeat_by, event.at + rules.silence_seconds)
         return replace(watch, heartbeat_by=by, killed_at=event.at if watch.killed_at else 0.0), ()
@@ -317,8 +317,8 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
     served_since = watch.served_since
     if event.serving and served_since is None:
         served_since = watch.started_at if watch.adopted else event.at
-    phase = Phase.SERVING if event.serving else Phase.NEW if served_since is None else Phase.UNWELL
-    said = replace(
+    phase = Phase.SERVING if event.serving else Phase.NEW if served_since is None else Phase.UNHEALTHY
+    reported = replace(
         watch,
         phase=phase,
         incarnation=event.incarnation or watch.incarnation,
@@ -331,11 +331,11 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
     loop = f"the event loop of the master (pid {watch.pid})"
     for_long = f"{loop} has not run for {event.stuck_seconds:.1f} s"
     if event.stuck_seconds >= rules.stuck_seconds and watch.stop_by is None:
-        killed = replace(said, phase=Phase.KILLED, killed_at=event.at)
+        killed = replace(reported, phase=Phase.KILLED, killed_at=event.at)
         return killed, (Kill(watch.pid), Log(f"{for_long}: SIGKILL", bad=True))
-    if said.stuck and not watch.stuck:
-        return said, (Log(for_long, bad=True),)
-    return said, ((Log(f"{loop} runs again"),) if watch.stuck and not said.stuck else ())
+    if reported.stuck and not watch.stuck:
+        return reported, (Log(for_long, bad=True),)
+    return reported, ((Log(f"{loop} runs again"),) if watch.stuck and not reported.stuck else ())
 
 
 def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:

@@ -60,7 +60,7 @@ def _make() -> None:
     folder.chmod(0o700)
     made = []
     if not ((folder / "ca.key").exists() and (folder / "ca.pem").exists()):
-        _make_authority(folder)
+        _create_ca(folder)
         made.append("ca")
     if arguments.step and _take(arguments.step, folder):
         made.append("ca")
@@ -79,7 +79,7 @@ def _take(step: str, folder: Path) -> bool:
     if step == "introduce" and not others:
         if new_one_signs:  # the last retirement was interrupted
             (folder / "next.key").replace(folder / "ca.key")
-        authorities.append(_new_authority(folder / "next.key"))
+        authorities.append(_new_ca(folder / "next.key"))
     elif step == "change" and others and not new_one_signs:
         authorities.reverse()
     elif step == "retire" and new_one_signs:
@@ -102,12 +102,12 @@ def _fits(name: str, authority: x509.Certificate, path: Path) -> bool:
     return names == _names(name)  # certificates of earlier releases lack a name
 
 
-def _make_authority(folder: Path) -> None:
+def _create_ca(folder: Path) -> None:
     (folder / "ca.pem").unlink(missing_ok=True)  # it comes last: without it, the next run creates both again
-    _write_authorities(folder, [_new_authority(folder / "ca.key")])
+    _write_authorities(folder, [_new_ca(folder / "ca.key")])
 
 
-def _new_authority(path: Path) -> x509.Certificate:
+def _new_ca(path: Path) -> x509.Certificate:
     key = ec.generate_private_key(ec.SECP256R1())
     name = _name("Tiny SNS CA")
     _write(path, _pem(key))

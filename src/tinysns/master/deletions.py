@@ -18,7 +18,7 @@ from tinysns.rpc.raw import Context, parse
 from tinysns.rpc.tls import OPERATOR, holder
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import check_token, proof_of
-from tinysns.service.call_limits import errors_answered, held
+from tinysns.service.call_limits import errors_answered, time_limit
 from tinysns.service.queries import Queries
 from tinysns.service.v1 import SERVICE
 from tinysns.storage.reader import Reader
@@ -40,7 +40,7 @@ class Deletions:
         )
 
     async def delete_post(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True), held(context, self._hold_seconds):
+        async with errors_answered(context, definite=True), time_limit(context, self._hold_seconds):
             request = parse(DeletePostRequest, raw)
             deletion = Deletion(request.author, request.position)
             await self._check_caller(deletion.author, context)
@@ -48,7 +48,7 @@ class Deletions:
                 return DeletePostReply(found=False).SerializeToString()
             await self._check_members()
             self._replica.propose_deletion(deletion)
-        async with errors_answered(context, definite=False), held(context, self._hold_seconds):
+        async with errors_answered(context, definite=False), time_limit(context, self._hold_seconds):
             await self._until_gone(deletion)
         return DeletePostReply(found=True).SerializeToString()
 

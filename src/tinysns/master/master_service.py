@@ -66,7 +66,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         if self._replica.applied_index < request.at_least_index:
             sentence = f"{name} is at {self._replica.applied_index}, behind {request.at_least_index}"
             raise CallFailed(StatusCode.UNAVAILABLE, "BEHIND", sentence)
-        if not self._copies.is_there and not self._has_room_for_a_copy():
+        if not self._copies.is_there and not self._has_space_for_snapshot():
             sentence = f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}"
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
         try:
@@ -78,7 +78,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"{name}: the snapshot was not read for {snapshot_sender.STILL_SECONDS:g} s; try again"
             raise CallFailed(StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence) from None
 
-    def _has_room_for_a_copy(self) -> bool:
+    def _has_space_for_snapshot(self) -> bool:
         copy_bytes = self._state.database().stat().st_size
         return self._replica.status().free_bytes - copy_bytes >= self._settings.reserve_mb << 20
 

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import raftnode
 
+from tinysns.replication.disk_space import reserve_bytes
 from tinysns.replication.interface import RolledBack
-from tinysns.replication.room import reserve_bytes
 from tinysns.runtime.access import no_port
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, certificate_name
@@ -63,7 +63,7 @@ def shortage(data: Path) -> str:
     return f"the disk of {data} is full ({free}); make room on it"
 
 
-def make_room(data: Path) -> None:
+def reclaim_space(data: Path) -> None:
     """If the disk is full, remove the write-ahead log that the last master has left, which blocks."""
     if shortage(data):
         with contextlib.suppress(sqlite3.Error, OSError, StateError):  # `open_member` reports what is wrong
@@ -103,7 +103,7 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
             incarnation,
             state.applied_index,
             state.installed_index,
-            reserve_bytes=reserve_bytes(settings) // 2,  # replication/room.py guards the other half
+            reserve_bytes=reserve_bytes(settings) // 2,  # replication/disk_space.py guards the other half
             stuck_seconds=settings.stuck_seconds,
             durations_ms=settings.consensus.durations_ms,
             file_mb=_LOG_FILE_MB,

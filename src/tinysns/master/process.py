@@ -16,7 +16,7 @@ from tinysns.master.heartbeats import Heartbeats
 from tinysns.master.lock import hold_lock
 from tinysns.master.master_service import MasterService
 from tinysns.master.member_changes import Members
-from tinysns.master.member_data import make_room, mark_damage, open_member, shortage
+from tinysns.master.member_data import mark_damage, open_member, reclaim_space, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
 from tinysns.rpc.channels import SMALL_WINDOWS
@@ -38,7 +38,7 @@ _SERVICE = pb.DESCRIPTOR.services_by_name["Master"].full_name
 TRANSFER_SECONDS = 1.0
 STORE_SECONDS = 1.0
 DRAIN_SECONDS = 0.3
-ROOM_SECONDS = 0.5
+SPACE_CHECK_SECONDS = 0.5
 
 
 class Master:
@@ -64,7 +64,7 @@ class Master:
             self._heartbeats.set_state(0, "starting")
             self._heartbeats.start()
             self._cluster_id = founding.membership(settings).cluster_id
-            if not await self._wait_for_room():
+            if not await self._wait_for_space():
                 return
             self._incarnation = await asyncio.to_thread(founding.next_incarnation, settings.data)
             state, node = await asyncio.to_thread(open_member, settings, self._cluster_id, self._incarnation)
@@ -78,16 +78,16 @@ class Master:
         mark_damage(self._settings, error)  # the next start explains it
         self._process.crash(error)
 
-    async def _wait_for_room(self) -> bool:
+    async def _wait_for_space(self) -> bool:
         """Wait while the disk is full, before opening files there. Return False if the process was asked to stop."""
         logged = ""
-        await asyncio.to_thread(make_room, self._settings.data)
+        await asyncio.to_thread(reclaim_space, self._settings.data)
         while (problem := shortage(self._settings.data)) and not self._process.stopping.is_set():
             if problem != logged:
                 log.error("%s", problem)
             logged = problem
             self._heartbeats.set_state(0, problem)
-            await asyncio.sleep(ROOM_SECONDS)
+            await asyncio.sleep(SPACE_CHECK_SECONDS)
         return not self._process.stopping.is_set()
 
     async def _serve(self, node: raftnode.Node, state: StateMachine) -> Server:

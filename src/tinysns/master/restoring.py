@@ -39,7 +39,7 @@ class HostData:
     plan: backups.RestorePlan | None
 
 
-def held(settings: MasterSettings) -> HostData:
+def host_data(settings: MasterSettings) -> HostData:
     """Return the content of the data folder. The master may be running."""
     try:
         state, cluster_id = founding.status(settings)
@@ -55,7 +55,7 @@ def replace(settings: MasterSettings, named: str) -> None:
     users of another cluster.
     """
     with hold_lock(settings.runtime / "master.lock"):
-        now = held(settings)
+        now = host_data(settings)
         if now.plan is None:
             raise CannotStart(f"no backup was prepared in {settings.data}; run ansible-playbook playbooks/restore.yml")
         if now.cluster_id == now.plan.cluster_id:

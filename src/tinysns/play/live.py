@@ -11,7 +11,7 @@ from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.crowd import Crowd
 from tinysns.play.observer import Observer
-from tinysns.play.slow_motion import Failover, Moment, Outage, What, failover, last_outage
+from tinysns.play.slow_motion import Failover, Moment, Outage, StepKind, failover, last_outage
 from tinysns.play.state import Overview, overview
 from tinysns.play.users import Measured, ShownPost, Users
 from tinysns.runtime.tasks import Tasks, cancel
@@ -29,7 +29,7 @@ class Fault:
     """What happened to this kind of process, at a Unix time."""
 
     at: float
-    what: What
+    what: StepKind
     host: str
     kind: str
 

@@ -14,7 +14,7 @@ import grpc
 from tinysns.client import calls
 from tinysns.domain.events import Event
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.play.slow_motion import Moment, What
+from tinysns.play.slow_motion import Moment, StepKind
 from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime import recent_log
@@ -22,7 +22,7 @@ from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import Tasks, readable
 from tinysns.wire.v1 import master_pb2
 
-_LOOK_SECONDS = 0.05
+_POLL_SECONDS = 0.05
 _RESTART_SECONDS = 0.2  # for a process that ends at once, again and again
 _ANSWER_SECONDS = 3.0  # a master on a busy machine answers late
 _KEPT_CHANGES = 200
@@ -74,7 +74,7 @@ class Observer:
         host = self._host(name)
         if not host.pids.get(kind):
             raise Impossible(f"no {kind} runs on {name}")
-        self._note_fault(host, What.KILLED, kind)
+        self._note_fault(host, StepKind.KILLED, kind)
         self._kill(host, kind)
 
     def switch(self, name: str, on: bool) -> None:
@@ -86,7 +86,7 @@ class Observer:
         if on:
             self._cluster.revive_host(name)
         else:
-            self._note_fault(host, What.SWITCHED_OFF)
+            self._note_fault(host, StepKind.SWITCHED_OFF)
             for kind in reversed(host.pids):  # the master last, or its slave would start another one
                 self._kill(host, kind)
         self._on_change()
@@ -97,9 +97,9 @@ class Observer:
         if host.paused == paused:
             return
         if not paused:
-            self.changes.append(Moment(time.time(), What.RESUMED, name))
+            self.changes.append(Moment(time.time(), StepKind.RESUMED, name))
         elif host.on and host.pids[MASTER]:
-            self._note_fault(host, What.PAUSED)
+            self._note_fault(host, StepKind.PAUSED)
         else:
             raise Impossible(f"no master runs on {name}")
         self._set_paused(host, paused)
@@ -126,7 +126,7 @@ class Observer:
         for kind in (MASTER, SLAVE):
             _send(host.pids[kind], signal.SIGSTOP if paused else signal.SIGCONT)
 
-    def _note_fault(self, host: Host, what: What, kind: str = MASTER) -> None:
+    def _note_fault(self, host: Host, what: StepKind, kind: str = MASTER) -> None:
         fault = Moment(time.time(), what, host.name)
         if kind == MASTER:
             self.changes.append(fault)
@@ -137,13 +137,13 @@ class Observer:
         last = 0
         while True:
             if (found := _open_next(find_pid, last)) is None:
-                await asyncio.sleep(_LOOK_SECONDS)
+                await asyncio.sleep(_POLL_SECONDS)
                 continue
             host.pids[kind], pidfd = found
             if not host.on:  # it was being started when the host was switched off
                 self._kill(host, kind)
             elif last and kind == MASTER:
-                self.changes.append(Moment(time.time(), What.STARTED, host.name))
+                self.changes.append(Moment(time.time(), StepKind.STARTED, host.name))
             last = host.pids[kind]
             self._on_change()
             try:
@@ -159,7 +159,7 @@ class Observer:
     def _ended(self, host: Host, kind: str) -> None:
         pid, host.pids[kind] = host.pids[kind], 0
         if pid not in self._killed:  # from a terminal, or by its slave
-            self._note_fault(host, What.KILLED, kind)
+            self._note_fault(host, StepKind.KILLED, kind)
         self._killed.discard(pid)
         if kind == MASTER:
             host.silent = False
@@ -194,7 +194,7 @@ class Observer:
                 if versions.get(name) != version:
                     versions[name] = version
                     self._take(name, recent_log.read(run))
-            await asyncio.sleep(_LOOK_SECONDS)
+            await asyncio.sleep(_POLL_SECONDS)
 
     def _take(self, name: str, entries: list[recent_log.Entry]) -> None:
         self.logs[name] = [event for entry in entries if (event := entry.event) is not None]

@@ -44,7 +44,7 @@ def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> Non
     """Return after Ctrl-C, SIGTERM or the end of the terminal. Raises CannotStart, TimeoutError, SnsError, OSError.
 
     `port`: of the page; 0: any, None: there is no page. `program`: how the user runs `sns`.
-    `found_by_sns`: unless another playground runs; false where settings name another cluster.
+    `found_by_sns`: whether plain `sns` finds this cluster, unless another playground runs.
     """
     endings = [number for number in _ENDINGS if signal.getsignal(number) is not signal.SIG_IGN]  # such as by nohup
     for number in endings:
@@ -59,7 +59,7 @@ def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> Non
         cluster.start()
         sns = program if link and found_by_sns else f"{_only(settings)} {program}"
         with suppress(asyncio.CancelledError):
-            uvloop.run(_serve(cluster, listener, endings, partial(_print_what_to_do, cluster, setup.dialect, sns)))
+            uvloop.run(_serve(cluster, listener, endings, partial(_print_instructions, cluster, setup.dialect, sns)))
         print("\nStopping ...", flush=True)
 
 
@@ -99,7 +99,7 @@ def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalClust
     folder = keep or Path(tempfile.mkdtemp(prefix="tinysns-play-"))
     try:
         hosts, readers = _size(setup, folder)
-        _check_room(folder, hosts + readers)
+        _check_resources(folder, hosts + readers)
         settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
         cluster = LocalCluster(folder, hosts, readers=readers, first_ports=ports, settings=settings)
     except BaseException:
@@ -125,7 +125,7 @@ def _size(setup: Setup, folder: Path) -> tuple[int, int]:
     return hosts, readers
 
 
-def _check_room(folder: Path, hosts: int) -> None:
+def _check_resources(folder: Path, hosts: int) -> None:
     """Raise CannotStart if disk space or memory is low. The servers would start and never be ready."""
     disk = next(path for path in (folder.absolute(), *folder.absolute().parents) if path.exists())
     free_mb = shutil.disk_usage(disk).free >> 20
@@ -188,7 +188,7 @@ def _hosts(cluster: LocalCluster) -> str:
     return count(cluster.names, "host") + parts
 
 
-def _print_what_to_do(cluster: LocalCluster, dialect: str, sns: str, page: str) -> None:
+def _print_instructions(cluster: LocalCluster, dialect: str, sns: str, page: str) -> None:
     kill = f"kill -9 $(cat {shlex.quote(str(cluster.folder / LEADER_PID))})"
     running, them = ("is running", "it") if len(cluster.names) == 1 else ("are running", "them")
     watch = f" Watch {them}, and make {them} fail, on this page:\n\n  {page}" if page else ""

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.client.errors import Unreachable
-from tinysns.client.status import ClusterStatus, MasterState, SlaveState, cluster_status, diary_of
+from tinysns.client.status import ClusterStatus, MasterState, SlaveState, cluster_status, recent_log_of
 from tinysns.domain.events import Event
 from tinysns.play.live import PageState
 from tinysns.play.slow_motion import Failover, logged_failover
 from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report, overview
 
-_LOOK_SECONDS = 1.0
+_POLL_SECONDS = 1.0
 
 
 class RemoteCluster:
@@ -40,7 +40,7 @@ class RemoteCluster:
     async def watch(self) -> None:
         """Query the cluster until this is cancelled, but only while a page is open."""
         while True:
-            await asyncio.sleep(_LOOK_SECONDS)
+            await asyncio.sleep(_POLL_SECONDS)
             if self.pages:
                 try:
                     await self.look()
@@ -90,7 +90,7 @@ async def _events(slave: SlaveState) -> list[Event]:
     if slave.unreachable:
         return []
     try:
-        return [event for entry in await diary_of(slave.address) if (event := entry.event) is not None]
+        return [event for entry in await recent_log_of(slave.address) if (event := entry.event) is not None]
     except Unreachable:
         return []
 

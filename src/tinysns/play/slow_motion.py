@@ -21,7 +21,7 @@ _LONGEST_SECONDS = 10.0  # a master that follows the new leader later was down
 _LATE_SECONDS = 1.0  # a fault from a terminal can be noticed so late that its write is sent after the election
 
 
-class What(StrEnum):
+class StepKind(StrEnum):
     """Steps with the same time are shown in this order."""
 
     LED = auto()  # the state before the first fault
@@ -41,15 +41,20 @@ class What(StrEnum):
     ANSWERED = auto()  # the client has the answer to the first of them
 
 
-FAULTS = {What.KILLED: Role.KILLED, What.SWITCHED_OFF: Role.OFF, What.PAUSED: Role.PAUSED, What.FAILED: Role.SILENT}
-_RETURNS = (What.STARTED, What.RESUMED)
+FAULTS = {
+    StepKind.KILLED: Role.KILLED,
+    StepKind.SWITCHED_OFF: Role.OFF,
+    StepKind.PAUSED: Role.PAUSED,
+    StepKind.FAILED: Role.SILENT,
+}
+_RETURNS = (StepKind.STARTED, StepKind.RESUMED)
 _ABSENT = (*FAULTS.values(), Role.STARTING)
 _ROLES = FAULTS | {
-    What.STARTED: Role.STARTING,
-    What.RESUMED: Role.STARTING,
-    What.LOST: Role.SEARCHING,
-    What.ASKED: Role.CANDIDATE,
-    What.ELECTED: Role.LEADER,
+    StepKind.STARTED: Role.STARTING,
+    StepKind.RESUMED: Role.STARTING,
+    StepKind.LOST: Role.SEARCHING,
+    StepKind.ASKED: Role.CANDIDATE,
+    StepKind.ELECTED: Role.LEADER,
 }
 
 
@@ -58,7 +63,7 @@ class Moment:
     """Something that happened to the master of a host, at a Unix time. `host` is empty for the whole cluster."""
 
     at: float
-    what: What
+    what: StepKind
     host: str = ""
 
 
@@ -79,7 +84,7 @@ class Step:
 
     ms: float
     last_ms: float
-    what: What
+    what: StepKind
     hosts: list[str]
     roles: dict[str, Role]
 
@@ -120,9 +125,9 @@ def logged_failover(logs: Logs, readers: Sequence[str] = ()) -> Failover | None:
         return None
     near = {host: [event for event in log if event.at < won.at + _LONGEST_SECONDS] for host, log in logs.items()}
     losses = (e.at - e.lost_ms / 1000 for _, e in _elected(near, won.term) if e.lost and e.lost_term == won.lost_term)
-    cause = Moment(min(losses), What.FAILED, won.lost)
+    cause = Moment(min(losses), StepKind.FAILED, won.lost)
     witnesses = {won.lost, *(host for host, _ in _elected(near, won.term))}
-    absent = [Moment(0.0, What.FAILED, host) for host in logs if host not in witnesses]
+    absent = [Moment(0.0, StepKind.FAILED, host) for host in logs if host not in witnesses]
     return failover(Outage(cause, won.lost, won.lost_term, won), near, [*absent, cause], readers)
 
 
@@ -132,15 +137,15 @@ def failover(outage: Outage, logs: Logs, changes: Sequence[Moment], readers: Seq
     end = min((change.at for change in changes if change.what in FAULTS and change.at > answered_at), default=math.inf)
     moments = [*_logged(outage, logs), *(change for change in changes if change > cause)]
     if outage.answered_at:
-        moments.append(Moment(outage.answered_at, What.ANSWERED))
+        moments.append(Moment(outage.answered_at, StepKind.ANSWERED))
     began = cause.at
     if cause.host == outage.old_leader:  # the other masters can notice its end before the playground does
-        losses = (moment.at for moment in moments if moment.what is What.LOST)
+        losses = (moment.at for moment in moments if moment.what is StepKind.LOST)
         began = min([began, *(at for at in losses if at > began - _LATE_SECONDS)])
     roles = {host: _role_before(cause.at, host, log, changes, readers) for host, log in logs.items()}
     steps = _Steps(roles | {outage.old_leader: Role.LEADER}, outage.old_leader, readers)
     steps.add(0.0, cause.what, cause.host)
-    for moment in sorted(moments, key=lambda moment: (moment.at, [*What].index(moment.what))):
+    for moment in sorted(moments, key=lambda moment: (moment.at, [*StepKind].index(moment.what))):
         if began <= moment.at < end:
             steps.add(round((moment.at - began) * 1000, 1), moment.what, moment.host)
     return Failover(began, outage.old_term, outage.won.term, outage.won.leader, steps.voters, steps.steps)
@@ -151,28 +156,29 @@ class _Steps:
 
     def __init__(self, roles: dict[str, Role], leader: str, readers: Sequence[str]) -> None:
         self.voters = [host for host in roles if host not in readers]
-        self.steps = [Step(0.0, 0.0, What.LED, [leader], roles)]
+        self.steps = [Step(0.0, 0.0, StepKind.LED, [leader], roles)]
 
-    def add(self, ms: float, what: What, host: str) -> None:
+    def add(self, ms: float, what: StepKind, host: str) -> None:
         role, had_quorum = self.steps[-1].roles.get(host), self._has_quorum()
         down = role in FAULTS.values()
-        if (what in (What.LOST, What.ASKED) and down) or (what in _RETURNS and not down):
+        if (what in (StepKind.LOST, StepKind.ASKED) and down) or (what in _RETURNS and not down):
             return  # the master or the playground noticed this too late
-        if what is What.FOLLOWED and role in _ABSENT:
-            what = What.BACK
+        if what is StepKind.FOLLOWED and role in _ABSENT:
+            what = StepKind.BACK
         for step in self.steps[self._place(ms, what, host) :]:
             if host:
                 step.roles[host] = _ROLES.get(what, Role.STANDBY if host in self.voters else Role.READER)
-        if what is What.ELECTED:
+        if what is StepKind.ELECTED:
             self._depose(but=host)
         if had_quorum and not self._has_quorum():
-            self._place(ms, What.NO_QUORUM, "")
+            self._place(ms, StepKind.NO_QUORUM, "")
             self._depose()
 
-    def _place(self, ms: float, what: What, host: str) -> int:
+    def _place(self, ms: float, what: StepKind, host: str) -> int:
         """Add the host to a step, and return its index. All masters lose a leader in one step, and follow in one."""
         index = len(self.steps) - 1
-        passed = {What.LOST: (What.ASKED,), What.FOLLOWED: (What.DURABLE, What.ANSWERED)}.get(what, ())
+        may_pass = {StepKind.LOST: (StepKind.ASKED,), StepKind.FOLLOWED: (StepKind.DURABLE, StepKind.ANSWERED)}
+        passed = may_pass.get(what, ())
         while self.steps[index].what in passed and host not in self.steps[index].hosts:
             index -= 1
         if self.steps[index].what is not what:
@@ -196,7 +202,7 @@ def _role_before(at: float, host: str, log: Sequence[Event], changes: Sequence[M
     last = max((change for change in changes if change.host == host and change.at < at), default=None)
     if last and last.what in FAULTS:
         return FAULTS[last.what]
-    if last and last.what is What.STARTED and not any(isinstance(e, Elected) and last.at < e.at < at for e in log):
+    if last and last.what is StepKind.STARTED and not any(isinstance(e, Elected) and last.at < e.at < at for e in log):
         return Role.STARTING
     return Role.READER if host in readers else Role.STANDBY
 
@@ -206,13 +212,13 @@ def _logged(outage: Outage, logs: Logs) -> Iterator[Moment]:
     won = outage.won
     for event in logs[won.leader]:
         if isinstance(event, FirstCommit) and event.term == won.term:
-            yield Moment(event.at, What.DURABLE)
+            yield Moment(event.at, StepKind.DURABLE)
     for host, event in _elected(logs, won.term):
-        yield Moment(event.at, What.ELECTED if event.here else What.FOLLOWED, host)
+        yield Moment(event.at, StepKind.ELECTED if event.here else StepKind.FOLLOWED, host)
         if event.lost and host != outage.old_leader:
-            yield Moment(event.at - event.lost_ms / 1000, What.LOST, host)
+            yield Moment(event.at - event.lost_ms / 1000, StepKind.LOST, host)
         if event.asked_ms:
-            yield Moment(event.at - event.asked_ms / 1000, What.ASKED, host)
+            yield Moment(event.at - event.asked_ms / 1000, StepKind.ASKED, host)
 
 
 def _elected(logs: Logs, term: int | None = None) -> list[tuple[str, Elected]]:

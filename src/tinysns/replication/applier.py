@@ -19,7 +19,7 @@ from typing import TypeVar
 from raftnode import Committed, Node
 
 from tinysns.domain.writes import Effect
-from tinysns.replication.room import measure
+from tinysns.replication.disk_space import measure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
@@ -29,7 +29,7 @@ ON_LOOP_BYTES = 16 * 1024
 COMMIT_SECONDS = 0.1
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
-LOCKED_AGAIN_SECONDS = 0.01
+LOCK_RETRY_SECONDS = 0.01
 RETRIES_BEFORE_LOCK_WARNING = 200  # if the holder is unknown; our own checkpoint holds the lock for less time
 MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 _TIGHT_LOG_BYTES = 64 * 1024 * 1024  # the limit on a tight disk; the native member removes no file of a shorter log
@@ -144,7 +144,7 @@ class Applier:
         except StateLocked as e:  # SQLite does not report when the lock is released, so try again
             if e.by or tries > RETRIES_BEFORE_LOCK_WARNING:
                 self._report_lock(str(e))
-            self._loop.call_later(LOCKED_AGAIN_SECONDS, self._hand_over, batch, tries + 1)
+            self._loop.call_later(LOCK_RETRY_SECONDS, self._hand_over, batch, tries + 1)
         except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 

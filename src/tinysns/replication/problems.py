@@ -11,7 +11,7 @@ from collections.abc import Callable
 from raftnode import Disk, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
-from tinysns.replication.room import DiskSpace, reserve_bytes
+from tinysns.replication.disk_space import DiskSpace, reserve_bytes
 from tinysns.runtime.settings import MasterSettings
 
 log = logging.getLogger(__name__)
@@ -46,7 +46,7 @@ class Problems:
 
     @property
     def is_short(self) -> bool:
-        """Whether this master is short of disk space (room.py)."""
+        """Whether this master is short of disk space (disk_space.py)."""
         return self._lacks_space or self._disk in (Disk.SCARCE, Disk.FULL)
 
     @property

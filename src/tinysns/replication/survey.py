@@ -17,8 +17,8 @@ from collections.abc import Callable
 import grpc
 import raftnode
 
+from tinysns.replication.disk_space import reserve_bytes
 from tinysns.replication.problems import Problems
-from tinysns.replication.room import reserve_bytes
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, Member

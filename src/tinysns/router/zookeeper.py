@@ -38,24 +38,24 @@ class ZooKeeperNodes:
 
     def __init__(self, servers: str, number: int, address: str) -> None:
         self._servers, self._number, self._address = servers, number, address.encode()
-        self._leaving, self._wake = threading.Event(), threading.Event()
+        self._stopping, self._wake = threading.Event(), threading.Event()
         self._problem = ""
         self._thread = threading.Thread(target=self._run, name="zookeeper", daemon=True)
         self._thread.start()
 
     def remove(self) -> None:
         """End the session. Block for a second at most: without an answer, the session expires by itself."""
-        self._leaving.set()
+        self._stopping.set()
         self._wake.set()
         self._thread.join(_LEAVE_SECONDS)
 
     def _run(self) -> None:
-        while not self._leaving.is_set():
+        while not self._stopping.is_set():
             try:
                 self._keep_session()
             except (KazooException, KazooTimeoutError, OSError, ValueError) as e:
                 self._report(f"{e!r}; check router_zookeeper")
-            self._leaving.wait(_RETRY_SECONDS)
+            self._stopping.wait(_RETRY_SECONDS)
 
     def _keep_session(self) -> None:
         """Update the nodes after each change in ZooKeeper. Return when the session is lost, or the router stops."""
@@ -65,13 +65,13 @@ class ZooKeeperNodes:
             client.start(_SESSION_SECONDS)
             while True:
                 self._wake.clear()
-                if self._leaving.is_set() or client.state == KazooState.LOST:
+                if self._stopping.is_set() or client.state == KazooState.LOST:
                     return
                 with suppress(ConnectionLoss, NodeExistsError, NoNodeError):  # the listener or a watch wakes us again
                     problems = [self._update(client, cluster) for cluster in _CLUSTERS]
                     self._report(next(filter(None, problems), ""))
                 self._wake.wait()
-                self._leaving.wait(_UPDATE_SECONDS)
+                self._stopping.wait(_UPDATE_SECONDS)
         finally:
             client.stop()
             client.close()

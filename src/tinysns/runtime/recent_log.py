@@ -91,7 +91,7 @@ class _Handler(RotatingFileHandler):
         self._kind = kind
         super().__init__(_paths(folder, kind)[-1], maxBytes=_FILE_BYTES, backupCount=1, encoding="utf-8")
 
-    def _open(self):  # type: ignore[no-untyped-def]  # as typeshed has it: a type that only it knows
+    def _open(self):  # type: ignore[no-untyped-def]  # typeshed's return type is private
         stream = super()._open()
         os.fchmod(stream.fileno(), 0o644)  # independent of the unit's umask
         return stream

@@ -40,7 +40,7 @@ async def errors_answered(context: Context, *, definite: bool) -> AsyncIterator[
 
 
 @asynccontextmanager
-async def held(context: "Context | None", hold_seconds: float) -> AsyncIterator[None]:
+async def time_limit(context: "Context | None", hold_seconds: float) -> AsyncIterator[None]:
     """Raise NotServing if the block takes longer than `hold_seconds`. If the call has a deadline, only that applies."""
     limit = hold_seconds if context is None or context.time_remaining() is None else None
     try:

@@ -11,7 +11,7 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import admit
-from tinysns.service.call_limits import failed, held, joined_if_fitting, timed_out
+from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, timed_out
 from tinysns.service.counters import Counters
 from tinysns.service.opening import Start
 from tinysns.service.queries import Queries, in_pieces
@@ -40,7 +40,7 @@ class LocalService:
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         user = interface.parse_request(request).username
         try:
-            async with held(None, seconds):
+            async with time_limit(None, seconds):
                 await self._reads.barrier()
         except NotServing as e:
             raise failed(e) from None

@@ -186,8 +186,8 @@ class Hub:
     def refusing(self, sentence: str) -> None:
         for subscription in self._all():
             subscription.end(sentence)
-        for tell in list(self._refusals):
-            tell(NotServing(sentence))
+        for on_refusal in list(self._refusals):
+            on_refusal(NotServing(sentence))
 
     # -- called by timelines and other streams -------------------------------------------------------------------------
 
@@ -223,13 +223,13 @@ class Hub:
             del self._active[key]
 
     @contextmanager
-    def refusal(self, tell: Callable[[NotServing], None]) -> Iterator[None]:
-        """Call `tell` if this master stops serving during the block."""
-        self._refusals.add(tell)
+    def refusal(self, on_refusal: Callable[[NotServing], None]) -> Iterator[None]:
+        """Call `on_refusal` if this master stops serving during the block."""
+        self._refusals.add(on_refusal)
         try:
             yield
         finally:
-            self._refusals.discard(tell)
+            self._refusals.discard(on_refusal)
 
     def has_subscriber(self, user: str) -> bool:
         """Return whether this user has an open subscription."""

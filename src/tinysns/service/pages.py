@@ -13,7 +13,7 @@ from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_pag
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse
 from tinysns.service.admission import check_cursor, check_token, proof_of
-from tinysns.service.call_limits import errors_answered, held
+from tinysns.service.call_limits import errors_answered, time_limit
 from tinysns.service.queries import Queries
 from tinysns.service.v1 import SERVICE
 from tinysns.storage import pages
@@ -58,7 +58,7 @@ class PageService:
         raise AssertionError("errors_answered ends the call")
 
     async def _read(self, query: _Query, context: Context) -> bytes:
-        async with held(context, self._hold_seconds):
+        async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
         return await self._reads.run(_in_one_view, query)
 

@@ -14,7 +14,7 @@ from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service import v1
-from tinysns.service.call_limits import failed, held
+from tinysns.service.call_limits import failed, time_limit
 from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
 from tinysns.service.fanout import Hub
@@ -24,7 +24,7 @@ from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
 
 SESSION_KEY, NUMBER_KEY = "tinysns-session", "tinysns-number"
-_MOST = (1 << 64) - 1
+_MAX_UINT64 = (1 << 64) - 1
 
 
 class Services:
@@ -70,7 +70,7 @@ class MasterGateway(Gateway):
             return await super().write(write, context)
         session, number = (_checked(metadata, key) for key in (SESSION_KEY, NUMBER_KEY))
         try:
-            async with held(None, self._seconds(context)):
+            async with time_limit(None, self._seconds(context)):
                 answer = await self._submitter.submit(Command(session, number, write))
         except (NotServing, Overloaded) as e:
             raise failed(e, definite=False) from None
@@ -83,7 +83,7 @@ class MasterGateway(Gateway):
 
 def _checked(metadata: Mapping[str, str], key: str) -> int:
     text = metadata.get(key, "")
-    if text.isdecimal() and len(text) <= len(str(_MOST)) and 1 <= int(text) <= _MOST:
+    if text.isdecimal() and len(text) <= len(str(_MAX_UINT64)) and 1 <= int(text) <= _MAX_UINT64:
         return int(text)
-    sentence = f"the metadata {key} must be a decimal number from 1 to {_MOST}, not {text[:40]!r}"
+    sentence = f"the metadata {key} must be a decimal number from 1 to {_MAX_UINT64}, not {text[:40]!r}"
     raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ID", sentence)

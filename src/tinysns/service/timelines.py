@@ -20,7 +20,7 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 from tinysns.service.admission import check_cursor, check_token
 from tinysns.service.batches import Batch, split
-from tinysns.service.call_limits import held
+from tinysns.service.call_limits import time_limit
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
 from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, Start, read_opening
@@ -109,7 +109,7 @@ class Timeline:
         Raise CallFailed if the user is unknown, if the token is wrong, if the cursor is ahead of the log, or if the
         client must return later.
         """
-        async with held(call, self._hold_seconds):
+        async with time_limit(call, self._hold_seconds):
             await self._reads.barrier()
         return await self._join(start, call)
 
@@ -197,7 +197,7 @@ class Timeline:
             subscription.check()
             following = subscription.following
             with self._hub.active_users() as active:
-                async with held(call, self._hold_seconds):
+                async with time_limit(call, self._hold_seconds):
                     with_authors = self._live and not following.known
                     opening = await self._reads.run(read_opening, self._user, start, with_authors)
             if subscription.following is following:

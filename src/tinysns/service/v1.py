@@ -12,7 +12,7 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse
 from tinysns.service.admission import admit, proof_of
 from tinysns.service.batches import Batch
-from tinysns.service.call_limits import errors_answered, held, joined_if_fitting
+from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
 from tinysns.service.opening import Start
@@ -112,7 +112,7 @@ class SnsService:
     async def list(self, raw: bytes, context: Context) -> bytes:
         async with errors_answered(context, definite=True):
             request = parse(sns_pb2.ListRequest, raw)
-            async with held(context, self._hold_seconds):
+            async with time_limit(context, self._hold_seconds):
                 await self._reads.barrier()
             await admit(self._reads, request.user, proof_of(context))
             lists = await self._reads.lists(request.user, _serialised)

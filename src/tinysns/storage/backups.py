@@ -25,7 +25,7 @@ from tinysns.storage.schema import FOREVER, StateError, connect, read_applied_in
 from tinysns.storage.snapshots import copy_state
 
 _FOLDER, _PLAN = "restoring", "plan.json"
-_LOOK_SECONDS = 0.02
+_POLL_SECONDS = 0.02
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +73,7 @@ def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: floa
     while (index := _applied_index(source.database())) < at_least_index:
         if time.monotonic() > deadline:
             raise StateError(f"the state in {folder} is at {index}, behind {at_least_index}; back up another host")
-        time.sleep(_LOOK_SECONDS)  # the master applies its log in another process
+        time.sleep(_POLL_SECONDS)  # the master applies its log in another process
     copy_state(source, target)
     found = check(target)
     sync_file(target)

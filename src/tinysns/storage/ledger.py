@@ -121,9 +121,9 @@ class Ledger:
         elif removal.position < position_at(entry_index, 0):
             changes.deleted.append((removal.author, removal.position))
 
-    def forget_expired(self, entry_index: int, changes: Changes) -> None:
+    def drop_expired(self, entry_index: int, changes: Changes) -> None:
         """Drop up to _MAX_FORGOTTEN sessions that are expired at this index."""
-        changes.forget(self.sessions.forget_expired(entry_index, _MAX_FORGOTTEN))
+        changes.forget(self.sessions.drop_expired(entry_index, _MAX_FORGOTTEN))
 
     def committed(self) -> None:
         """Call this when all changes are stored."""

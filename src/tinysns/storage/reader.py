@@ -115,21 +115,21 @@ class Reader:
         with self._views.view() as view:
             return view.applied_index, pages.token_of(view, user)
 
-    def users(self, most_bytes: int) -> tuple[str, ...] | None:
-        """Return all user names, sorted. Return None, without reading them, if they take more than `most_bytes`."""
+    def users(self, max_bytes: int) -> tuple[str, ...] | None:
+        """Return all user names, sorted. Return None, without reading them, if they take more than `max_bytes`."""
         with self._views.view() as view:
-            if _size_bytes(view.database, "name", "users") > most_bytes:
+            if _size_bytes(view.database, "name", "users") > max_bytes:
                 return None
             return tuple(sorted(_names(view.database, "name", "users")))
 
-    def lists(self, user: str, most_bytes: int) -> Lists | None:
+    def lists(self, user: str, max_bytes: int) -> Lists | None:
         """Return the followers and followed of a user who exists.
 
-        Return None, without reading the names, if either list takes more than `most_bytes`.
+        Return None, without reading the names, if either list takes more than `max_bytes`.
         """
         with self._views.view() as view:
             lists = ("user", _FOLLOWERS), ("target", _FOLLOWED)
-            if any(_size_bytes(view.database, *names, user) > most_bytes for names in lists):
+            if any(_size_bytes(view.database, *names, user) > max_bytes for names in lists):
                 return None
             followers, following = (_names(view.database, *names, user) for names in lists)
             return Lists(view.applied_index, tuple(sorted((*followers, user))), tuple(sorted(following)))
@@ -144,14 +144,14 @@ class Reader:
                 size_bytes += sum(map(len, names))
         return found
 
-    def neighbours(self, most_bytes: int) -> dict[str, Neighbours] | None:
+    def neighbours(self, max_bytes: int) -> dict[str, Neighbours] | None:
         """Return the followers and followed of all users.
 
-        Return None, without reading the names, if they take more than `most_bytes`.
+        Return None, without reading the names, if they take more than `max_bytes`.
         """
         with self._views.view() as view:
             ((size,),) = view.database.execute(_NEIGHBOURS_BYTES)
-            if size > most_bytes:
+            if size > max_bytes:
                 return None
             users = sorted(_names(view.database, "name", "users"))
             followers = {user: [user] for user in users}

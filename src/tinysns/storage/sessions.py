@@ -93,11 +93,11 @@ class Sessions:
         self._drop(forgotten)
         return forgotten
 
-    def forget_expired(self, entry_index: int, at_most: int) -> list[int]:
-        """Drop up to `at_most` expired sessions, and return them. No answer depends on when this is called."""
+    def drop_expired(self, entry_index: int, limit: int) -> list[int]:
+        """Drop up to `limit` expired sessions, and return them. No answer depends on when this is called."""
         forgotten: list[int] = []
         for session, record in self._sessions.items():
-            if len(forgotten) == at_most or not is_expired(record.used_index, entry_index):
+            if len(forgotten) == limit or not is_expired(record.used_index, entry_index):
                 break
             forgotten.append(session)
         self._drop(forgotten)

@@ -309,7 +309,7 @@ class StateMachine:
         if self._changes is None:
             return
         try:
-            self._ledger.forget_expired(applied_index, self._changes)
+            self._ledger.drop_expired(applied_index, self._changes)
             with translate_damage(self._opened.path):
                 if sweep:
                     self._opened.sweep(self._ledger.retention.gone_position)

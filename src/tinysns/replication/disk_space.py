@@ -1,10 +1,10 @@
-"""Measure the room on the data disk, and decide when it is too little.
+"""Measure the free space on the data disk, and decide when it is too little.
 
     free space                   the master
     below reserve + 96 MiB       is tight: it keeps the write-ahead log empty and the log short
     below the reserve            is short, unless free pages of the database make up the difference. It does not lead
     below half of the reserve    is short in any case, and the native member does not campaign
-    below 12 MiB                 ends, and waits for room (master/member_data.py)
+    below 12 MiB                 ends, and waits for space (master/member_data.py)
 
 If so many voters are short that the others are no quorum, all masters refuse posts (survey.py).
 """
