@@ -356,6 +356,10 @@ def test_a_stopped_leader_is_replaced_and_follows_when_it_goes_on(tmp_path: Path
         leading(members)  # they agree again
 
 
+def contact_with_first(member: Member) -> raftnode.Contact:
+    return [contact for contact in member.of(raftnode.Contact) if contact.peer == 1][-1]
+
+
 def test_a_silent_leader_is_replaced_without_rafts_timeout_or_a_closed_link(tmp_path: Path) -> None:
     peers = free_addresses(3)
     found(tmp_path, peers)
@@ -365,11 +369,12 @@ def test_a_silent_leader_is_replaced_without_rafts_timeout_or_a_closed_link(tmp_
     try:
         with running(*others):
             until(lambda: all(member.view[1] == 1 for member in others), others)
+            time.sleep(durations_ms["election"] / 1000)  # a new leader is not suspected for so long
             first.signal(signal.SIGSTOP)
             until(lambda: any(member.leads for member in others), others)
-            until(lambda: all(member.of(raftnode.Contact)[-1].silent for member in others), others)
+            until(lambda: all(contact_with_first(member).silent for member in others), others)
             first.signal(signal.SIGCONT)
-            until(lambda: all(member.of(raftnode.Contact)[-1].up for member in others), others)
+            until(lambda: all(contact_with_first(member).up for member in others), others)
     finally:
         first.kill()
 
