@@ -416,12 +416,18 @@ def bring_fsync_back(service: Service) -> None:
 
 
 def test_without_fsync_the_same_power_cut_loses_posts(without_fsync: Service) -> None:
+    """The hosts are cut one after the other. The kernel may write back the data of the last one meanwhile."""
     service = without_fsync
     with service.clients() as load:
-        cut_all_hosts(service)
-        acknowledged = load.traffic().acknowledged
-        assert acknowledged
-        assert missing(service, load, acknowledged)
+        for _ in range(3):
+            cut_all_hosts(service)
+            acknowledged = load.traffic().acknowledged
+            assert acknowledged
+            if missing(service, load, acknowledged):
+                return
+            print("this cut has lost nothing")
+            load.goes_on()
+    pytest.fail("three power cuts have lost no post")
 
 
 def too_few_start(seen: Seen) -> bool:
