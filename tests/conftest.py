@@ -1,6 +1,7 @@
 """Rules for all tests."""
 
 import gc
+import importlib
 import logging
 import os
 import signal
@@ -11,12 +12,20 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tests.slow import is_slow
 
 _TESTS = Path(__file__).parent
 
-# A shell's background jobs ignore it, and hand that down to every process that tests start and interrupt.
+# Tests run in the environment of a user's program. Our commands silence gRPC when they are imported, and tests import
+# them. A module runs only once, so the variable stays unset after this.
+importlib.import_module("tinysns.runtime.grpc_defaults")
+del os.environ["GRPC_VERBOSITY"]
+# This process keeps the library's default, which gRPC reads at its import. The programs that tests start inherit none.
+importlib.import_module("grpc")
+del os.environ["GRPC_ENABLE_FORK_SUPPORT"]
+os.environ.pop("PYTHONUNBUFFERED", None)  # many containers set it, and it hides a missing flush
+
+# As in a terminal. A shell's background jobs ignore SIGINT, and so would every process that tests start and interrupt.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Tests on the lab's hosts destroy the cluster that Ansible's inventory names. In a shell that has deployed to machines
@@ -30,8 +39,6 @@ hypothesis.settings.register_profile(
     "patient", hypothesis.settings(), deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("patient")
-
-gc.set_threshold(20_000)  # with the default of 700, the garbage collector takes a tenth of the time of this process
 
 
 class _WithoutMember:
@@ -64,7 +71,7 @@ def pytest_itemcollected(item: pytest.Function) -> None:
 
 
 def pytest_collection_finish() -> None:
-    gc.freeze()  # modules and tests stay until the end
+    gc.freeze()  # only modules and tests, which stay until the end; objects that a test creates are collected as usual
 
 
 @pytest.hookimpl(wrapper=True)
@@ -79,7 +86,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def _is_from_this_test(record: logging.LogRecord) -> bool:
-    """gRPC finishes the calls of an earlier test on the event loop of a later one, and logs that theirs is closed."""
+    """gRPC finishes the calls of an earlier test on the event loop of a later one, and logs that theirs is closed.
+
+    Users with several event loops get that message (docs/using.md). client/test_processes.py runs without this filter.
+    """
     loop_is_closed = record.exc_info is not None and str(record.exc_info[1]) == "Event loop is closed"
     return not (loop_is_closed and "PollerCompletionQueue" in record.getMessage())
 

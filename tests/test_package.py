@@ -145,7 +145,7 @@ def test_other_systems_get_only_libraries_that_have_wheels_there(system: str) ->
     assert "uvloop" not in chosen
 
 
-def test_importing_the_library_changes_nothing_in_the_program(client: Path) -> None:
+def test_importing_the_library_changes_only_the_fork_support_of_grpc(client: Path) -> None:
     program = """
 import asyncio, gc, logging, os, signal, sys, threading, warnings
 import grpc.aio
@@ -155,6 +155,7 @@ def state():
     return {**os.environ}, handlers, logs, asyncio.get_event_loop_policy(), gc.get_threshold(), threading.enumerate()
 before = state()
 import tinysns.client
+assert os.environ.pop("GRPC_ENABLE_FORK_SUPPORT") == "0"
 assert state() == before
 """
     run(client / "bin/python", "-c", program)

@@ -169,11 +169,7 @@ print(next(posts).text)
 
 
 @pytest.mark.parametrize("program", [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT], ids=["asyncio", "blocking"])
-async def test_a_program_that_does_not_close_its_client_ends_without_warnings(
-    cluster: Cluster, program: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for name in ("GRPC_VERBOSITY", "GRPC_ENABLE_FORK_SUPPORT"):
-        monkeypatch.delenv(name, raising=False)
+async def test_a_program_that_does_not_close_its_client_ends_without_warnings(cluster: Cluster, program: str) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
     command, pipe = (sys.executable, "-c", program, *cluster.router_addresses), asyncio.subprocess.PIPE
     process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe)

@@ -49,7 +49,7 @@ class Newcomer:
         self._user = random.randrange(50_000, 60_000) if os.getuid() == 0 else None
         self._environment = {name: value for name, value in os.environ.items() if not _OWN_SETTINGS.match(name)}
         folders = [folder for folder in os.get_exec_path() if Path(folder) != Path(sys.executable).parent]
-        self._environment |= {"HOME": str(home), "PATH": os.pathsep.join(folders), "PYTHONUNBUFFERED": "1"}
+        self._environment |= {"HOME": str(home), "PATH": os.pathsep.join(folders)}
         self._environment |= _registries()
         shutil.copytree(ROOT, self.checkout, symlinks=True, ignore=_not_copied)
         assert (self.checkout / _MEMBER).exists(), "run `make setup-test`"

@@ -16,6 +16,8 @@ from tinysns.client import calls  # noqa: F401  # registers the messages
 
 README, TUTORIAL, USING, GRPC = "README.md", "docs/tutorial.md", "docs/using.md", "docs/grpc.md"
 ACTIVATE = ". build/play/bin/activate"
+# A terminal shows each line of the docs' programs at once, but a test reads them through a pipe. `sns` must flush.
+UNBUFFERED_PYTHON = 'python() { command python -u "$@"; }'
 # A test is faster than a reader, and a busy machine causes elections. So `sns status` waits for a healthy cluster.
 PATIENT_STATUS = """
 sns() {
@@ -50,7 +52,8 @@ def _playground() -> Iterator[Playground]:
             user.replacements = dict.fromkeys(("127.0.0.1:3010", "localhost:3010", "10.67.0.11:3010"), router)
             user.replacements["localhost:3010"] = router.replace("127.0.0.1", "localhost")
             settings = re.findall(r"SNS_CONFIG=\S+", printed)[:1]  # if this user has another cluster
-            user.prelude = "\n".join([ACTIVATE, PATIENT_STATUS, *(f"export {setting}" for setting in settings)])
+            exports = (f"export {setting}" for setting in settings)
+            user.prelude = "\n".join([ACTIVATE, UNBUFFERED_PYTHON, PATIENT_STATUS, *exports])
             yield Playground(user, kill)
         deadline = time.monotonic() + 120
         while Path(folder).exists():  # it is deleted after the last process, which runs in the home folder

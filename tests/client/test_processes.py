@@ -1,0 +1,77 @@
+"""The library behaves in a user's program, which has none of the settings of the test process."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from tests.client.double import Service
+
+_CHILDREN = 60
+_STARTS_CHILDREN = f"""
+import multiprocessing, sys
+from tinysns.client import BlockingClient, Limits
+with BlockingClient(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
+    client.login("ada")
+    for n in range({_CHILDREN}):
+        child = multiprocessing.get_context("fork").Process(target=sum, args=(range(1000),))
+        child.start()
+        child.join(60)
+        print(child.exitcode)
+        child.kill()
+        client.post("ada", [str(n)])
+"""
+_ONE_LOOP_FOR_EACH_CLIENT = """
+import asyncio, sys
+from tinysns.client import Client, Limits
+async def main():
+    async with Client(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
+        await client.session().login("ada")
+        await client.list("ada")
+for _ in range(10):
+    asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def routers() -> Iterator[list[str]]:
+    service = Service()
+    yield service.cluster.router_addresses
+    service.stop()
+
+
+def run(program: str, *arguments: str, **variables: str) -> tuple[int, str, str]:
+    """Return exit status, output and standard error of a program."""
+    command = (sys.executable, "-W", "ignore:This process:DeprecationWarning", "-c", program, *arguments)
+    done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=300)
+    return done.returncode, done.stdout, done.stderr
+
+
+def test_children_of_a_program_with_an_open_client_do_not_crash(routers: list[str]) -> None:
+    assert run(_STARTS_CHILDREN, *routers) == (0, "0\n" * _CHILDREN, "")
+
+
+def test_a_program_that_imports_grpc_first_protects_its_children_with_the_variable(routers: list[str]) -> None:
+    done = run(f"import grpc{_STARTS_CHILDREN}", *routers, GRPC_ENABLE_FORK_SUPPORT="0")
+    assert done == (0, "0\n" * _CHILDREN, "")
+
+
+def test_a_program_keeps_its_own_choice_of_fork_support() -> None:
+    program = "import os, tinysns.client; print(os.environ['GRPC_ENABLE_FORK_SUPPORT'])"
+    assert run(program, GRPC_ENABLE_FORK_SUPPORT="1") == (0, "1\n", "")
+
+
+def test_clients_work_in_event_loops_in_sequence_and_grpc_logs_only_closed_loops(routers: list[str]) -> None:
+    status, _, errors = run(_ONE_LOOP_FOR_EACH_CLIENT, *routers)
+    assert status == 0, errors
+    known = (" ", "Exception in callback Poller", "handle: ", "Traceback ", "RuntimeError: Event loop is closed")
+    assert [line for line in errors.splitlines() if not line.startswith(known)] == []
+
+
+def test_tests_pass_no_setting_of_our_commands_to_the_programs_that_they_start() -> None:
+    import chaos  # noqa: F401
+    import tinysns.cli.__main__  # noqa: F401
+
+    assert {"GRPC_VERBOSITY", "GRPC_ENABLE_FORK_SUPPORT", "PYTHONUNBUFFERED"} & set(os.environ) == set()
