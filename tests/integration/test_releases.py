@@ -38,7 +38,13 @@ async def test_data_of_an_earlier_release_is_served_whole(
                 await check_that_only_its_token_opens(name, user, service)
             else:
                 assert (await client.list(name), await client.history(name)) == (user.listing, user.timeline)
+        for author, posts in releases.posts_by_author(release).items():
+            assert list((await client.author_page(author, limit=1000, forwards=True)).posts) == posts
         await digests_agree(service)
+        if members := releases.members(release):
+            for host in service.names:
+                master = await service.master_status(host, 60.0)
+                assert (list(master.voters), list(master.learners), master.next_node) == members
 
         session = client.session()
         await session.login("newcomer")
