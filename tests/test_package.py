@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,6 +18,7 @@ ROOT = Path(__file__).parents[1]
 OWN_CRATES = ("raftnode", "tinysns-member", "tinysns-node", "tinysns-wire")
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 UV_PIP = (sys.executable, "-m", "uv", "--quiet", "--system-certs", "pip")
+LOCK = ROOT / "requirements/all.txt"
 LOWEST = ("--resolution=lowest-direct", "--only-binary=:all:", f"--requirements={ROOT}/pyproject.toml")
 LIBRARIES = f"lib/python3.{sys.version_info.minor}/site-packages"
 
@@ -41,13 +43,25 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.fixture(scope="module")
-def client(url: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def locked(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The locked versions of all libraries for which pyproject.toml names no lowest one, as constraints."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    lists = (project["dependencies"], *project["optional-dependencies"].values())
+    direct = {requirement.partition(">=")[0] for requirements in lists for requirement in requirements}
+    pins = re.findall(r"(?m)^([\w.-]+)(==[^\\\n]+)", LOCK.read_text())
+    file = tmp_path_factory.mktemp("locked") / "constraints.txt"
+    file.write_text("".join(f"{name}{version}\n" for name, version in pins if name not in direct))
+    return file
+
+
+@pytest.fixture(scope="module")
+def client(url: str, locked: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A virtual environment with the lowest versions, into which pip has installed the package without Rust."""
     venv, programs = map(tmp_path_factory.mktemp, ("client", "programs"))
     (programs / "git").symlink_to(shutil.which("git"))
     run(sys.executable, "-m", "venv", "--without-pip", venv)
-    run(*UV_PIP, "install", f"--python={venv}/bin/python", *LOWEST)
-    run(*PIP, f"--python={venv}/bin/python", "install", url, PATH=str(programs))
+    run(*UV_PIP, "install", f"--python={venv}/bin/python", *LOWEST, f"--constraints={locked}")
+    run(*PIP, f"--python={venv}/bin/python", "install", f"--build-constraint={locked}", url, PATH=str(programs))
     return venv
 
 
@@ -132,15 +146,17 @@ def test_a_command_that_needs_more_than_the_client_names_what_is_missing(client:
         assert missing in sentence
 
 
-def test_sns_chaos_starts_with_the_lowest_versions_of_its_extra(client: Path, tmp_path: Path) -> None:
-    run(*UV_PIP, "install", f"--python={client}/bin/python", f"--target={tmp_path}", "--all-extras", *LOWEST)
+def test_sns_chaos_starts_with_the_lowest_versions_of_its_extra(client: Path, locked: Path, tmp_path: Path) -> None:
+    options = (f"--python={client}/bin/python", f"--target={tmp_path}", f"--constraints={locked}")
+    run(*UV_PIP, "install", *options, "--all-extras", *LOWEST)
     assert "kill" in run(client / "bin/sns-chaos", "faults", PYTHONPATH=str(tmp_path))
     assert (tmp_path / "bin/ansible-inventory").exists()
 
 
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_other_systems_get_only_libraries_that_have_wheels_there(system: str) -> None:
-    chosen = run(*UV_PIP, "compile", f"--python-platform={system}", "--only-binary=:all:", ROOT / "pyproject.toml")
+    options = (f"--python-platform={system}", "--only-binary=:all:", f"--constraints={LOCK}")
+    chosen = run(*UV_PIP, "compile", *options, ROOT / "pyproject.toml")
     assert "grpcio==" in chosen
     assert "uvloop" not in chosen
 

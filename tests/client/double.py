@@ -122,6 +122,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.since = 0  # of the last write
         self.streams = 0
         self.timelines = 0  # that were opened
+        self.shared_timelines = 0  # that are open
         self.sent = 0  # posts to readers
         self.refusing = ""
         self.full = False  # of timelines
@@ -160,6 +161,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 self.cluster.lost += 1
                 continue
             if fault == "refuse":
+                self.cluster.refused += 1
                 await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_LEADER", "no contact with a leader")
             if fault == "be full":
                 code = grpc.StatusCode.RESOURCE_EXHAUSTED
@@ -241,8 +243,12 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "Concurrent RPC limit exceeded!")
 
         async def serve(raw: bytes, call: Context) -> None:
-            async for posts in self._timeline(sns_pb2.TimelineRequest.FromString(raw), call):
-                await call.write(posts.SerializeToString())
+            self.shared_timelines += 1
+            try:
+                async for posts in self._timeline(sns_pb2.TimelineRequest.FromString(raw), call):
+                    await call.write(posts.SerializeToString())
+            finally:
+                self.shared_timelines -= 1
 
         await SharedStream(_WhileRunning(context, self.running), serve, self.beating).carry()
 
@@ -370,6 +376,7 @@ class Cluster:
         self.unruly = False  # whether timelines repeat posts and commands meet `faults`
         self.faults: dict[str, float] = {}  # name (see Master.Write) -> probability for each command
         self.lost = 0  # commands
+        self.refused = 0  # commands
         self.is_older = False  # of a release that does not know Timelines
         self.forgotten: set[int] = set()
         self.forgotten_long_ago = False  # so long that nobody knows what became of a write

@@ -1,5 +1,6 @@
 """BlockingClient offers all calls to scripts that have no event loop."""
 
+import asyncio
 import gc
 import os
 import signal
@@ -12,6 +13,7 @@ import pytest
 
 from tests.client.double import NOWHERE, Cluster, Service
 from tests.router.support import free_address
+from tests.waiting import until
 from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking, routes
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.routes import Routes
@@ -58,8 +60,12 @@ def test_one_call_takes_any_number_of_posts(cluster: Cluster) -> None:
 def test_interrupting_a_timeline_ends_it_and_leaves_the_client_usable(cluster: Cluster) -> None:
     with BlockingClient(cluster.router_addresses) as client:
         client.login("ada")
-        timer = threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT))
-        timer.start()
+
+        def interrupt() -> None:
+            asyncio.run(until(lambda: any(master.timelines for master in cluster.masters)))
+            os.kill(os.getpid(), signal.SIGINT)
+
+        threading.Thread(target=interrupt).start()
         with pytest.raises(KeyboardInterrupt):
             for _ in client.timeline("ada"):
                 pass

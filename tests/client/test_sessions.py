@@ -110,6 +110,7 @@ async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(
 
     monkeypatch.setattr(session, "submit", noted)
     waiting = asyncio.create_task(session.login("bob"))
+    await asyncio.sleep(0)  # its time begins
     await asyncio.sleep(0.2)
     cluster.leader.resume()
     await waiting

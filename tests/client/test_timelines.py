@@ -169,7 +169,8 @@ async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
     async with aclosing(client.timeline("bob")) as posts:
         positions = [(await anext(posts)).position]
         opened = [m.timelines for m in cluster.masters]  # one, unless the machine stood still
-        await asyncio.sleep(1.5)  # it reads what it has got
+        await until(lambda: not any(m.shared_timelines for m in cluster.masters))  # the client has closed it
+        await client.list("bob")  # a client that opens it again has done so before this answer
         calls = [call for link in client._masters.connected() for call in link.calls]
         unread = [len(call._unread) for call in calls if isinstance(call, SharedTimeline)]
         assert max(unread, default=0) <= 2, "the client holds 150 posts at most, and drops what was on the way"

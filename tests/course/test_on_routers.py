@@ -253,11 +253,10 @@ async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: C
             cluster.write(Post("ann", (text,)))
         reading = asyncio.create_task(other.read(len(texts)))
         assert await reading == texts
-        master = cluster.masters[0]
-        sent = -1
-        while sent < master.sent:
-            sent = master.sent
-            await asyncio.sleep(0.2)
+        await until(lambda: sum(master.shared_timelines for master in cluster.masters) == 1)
+        cluster.write(Post("ann", ("last",)))
+        assert await other.read(1) == ["last"]
+        sent = sum(master.sent for master in cluster.masters)
         assert sent < 2 * len(texts), "some windows are on the way to the slow one, not all"
         assert await slow.read(len(texts)) == texts
     opened = sum(master.timelines for master in cluster.masters)
@@ -349,8 +348,9 @@ async def test_an_expired_session_loses_no_post(cluster: Cluster, client: Course
             cluster.forgotten.update(cluster.model.sessions)
             if n % 2:
                 cluster.faults = {"refuse": 1.0}  # the second try is told that the session is forgotten
+            refused = cluster.refused
             await ann.say(f"{n}\n")
-            await asyncio.sleep(0.05)
+            await until(lambda refused=refused: not cluster.faults or cluster.refused > refused)
             cluster.faults = {}
             await until(lambda n=n: len(cluster.posted) == n + 1)
     assert cluster.posted == [f"{n}\n" for n in range(6)]

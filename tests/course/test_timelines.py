@@ -9,7 +9,7 @@ import pytest
 
 from tests.course.clients import CHAT
 from tests.course.conftest import Port
-from tests.service.support import START_NS, Member, NativeTimeline, delay_backlogs, fails
+from tests.service.support import START_NS, Member, NativeTimeline, delay_backlogs, fails, round_trips
 from tests.waiting import until
 from tinysns.course.held_posts import MAX_HELD_BYTES
 from tinysns.domain.names import MAX_TEXT_BYTES
@@ -160,7 +160,8 @@ async def test_a_bad_post_ends_the_stream_once_those_before_it_are_stored(
             await ann.say(*good)
             await ann.say(text, user=user)
             await ann.say("after it\n")
-            await asyncio.sleep(0.05)
+            await until(lambda: port.held_bytes >= len("".join(good)))
+            await round_trips(port.channel)
         assert await fails(ann.call, "INVALID_ARGUMENT", details) == (reason, False)
     assert [text.strip() for text in stored(master)] == good
 
@@ -183,7 +184,7 @@ async def test_a_client_that_ends_its_side_before_the_timeline_opens_loses_nothi
         reader = port.timeline("reader", method)
         await reader.say("Set Stream", f"one{end}", f"two{end}")
         await reader.call.done_writing()
-        await asyncio.sleep(0.3)
+        await round_trips(port.channel)
         assert not reader.call.done()
     assert await reader.read(20) == [f"p{i}{end}" for i in range(24, 4, -1)]
     await until(lambda: stored(master)[25:] == ["one\n", "two\n"])
@@ -208,7 +209,7 @@ async def test_a_client_that_types_more_than_is_held_waits(master: Member, port:
         async with port.outage():
             typing = asyncio.create_task(ann.say(*texts))
             await until(lambda: port.held_bytes == max_bytes)
-            await asyncio.sleep(0.3)
+            await round_trips(port.channel)
             assert (port.held_bytes, typing.done()) == (max_bytes, False)
         await typing
         await until(lambda: stored(master) == texts)
@@ -227,7 +228,7 @@ async def test_streams_continue_after_their_master_has_refused_for_a_while(maste
             master.submitter.refuse("the disk has stalled")
             master.submitter.go_on()
             await ann.say(f"{n} held\n")
-            await asyncio.sleep(0.02)
+            await until(lambda n=n: port.held_bytes == len(f"{n} in doubt\n{n} held\n"))
             master.submitter.refuse("")
             assert await reader.read(2) == [f"{n} in doubt\n", f"{n} held\n"]
     await until(lambda: master.counters.open_streams == 0)
@@ -250,7 +251,7 @@ async def test_an_orderly_stop_first_stores_the_received_posts(master: Member, p
             await ann.say("one\n", "two\n")
             await until(lambda: port.held_bytes == len("one\ntwo\n"))
             closing = asyncio.create_task(port.streams.close())
-            await asyncio.sleep(0.05)
+            await round_trips(port.channel)
             assert not closing.done()
         await closing
         assert stored(master) == ["one\n", "two\n"]

@@ -77,10 +77,10 @@ async def test_users_see_each_line_once_and_in_order_through_any_kill(
             assert await reading.read(20) == [(author.name, line) for line in reversed(early[5:])]
             lines = [f"{tag}{n}" for n in range(LINES)]
             blindly = asyncio.create_task(typing.type_blindly(*lines, pause_seconds=TYPING_SECONDS))
-            await asyncio.sleep(LINES * TYPING_SECONDS / 3)
+            await all_of(reading, author, lines[: LINES // 3])
             await kill(service, what, spared)
             await blindly
-            await all_of(reading, author, lines)
+            await all_of(reading, author, lines[LINES // 3 :])
             service.start()
             await typing.type_blindly(f"{tag}last")  # the streams are the same as in the beginning
             await all_of(reading, author, [f"{tag}last"])
@@ -90,14 +90,15 @@ async def test_a_burst_of_posts_is_stored_once_and_in_order_through_two_kills(se
     lines = [f"{tag}{n}" for n in range(BURST)]
     async with author_and_reader(service.router, service.backup_routers["h2"], tag) as (author, reader):
         async with author.timeline() as typing, reader.timeline() as reading:
-            blindly = asyncio.create_task(typing.type_blindly(*lines))
-            seen = asyncio.create_task(all_of(reading, author, lines))
-            for _ in range(2):
-                await asyncio.sleep(0.3)
+            for half in (lines[: BURST // 2], lines[BURST // 2 :]):
+                blindly = asyncio.create_task(typing.type_blindly(*half))
+                await all_of(reading, author, half[:1])  # the others are on their way
+                seen = asyncio.create_task(all_of(reading, author, half[1:]))
                 await kill(service, "available", "h2")
-            await blindly
-            await typing.call.done_writing()
-            await seen
+                await blindly
+                if half[-1] == lines[-1]:
+                    await typing.call.done_writing()
+                await seen
         async with service.client() as client:
             assert [post.text for post in await client.history(reader.name)] == [f"{line}\n" for line in lines]
 

@@ -335,7 +335,7 @@ def test_a_resumed_follower_does_not_disturb_the_cluster(tmp_path: Path) -> None
         others = [member for member in members if member is not leads]
         term = leads.ask()["term"]
         others[0].signal(signal.SIGSTOP)
-        time.sleep(2.5)
+        time.sleep(2.5)  # the fault: longer than any election timeout
         leads.ask(propose=["meanwhile"])
         wait_for(lambda: has(leads, ["meanwhile"]))
         others[0].signal(signal.SIGCONT)
@@ -360,23 +360,37 @@ def contact_with_first(member: Member) -> raftnode.Contact:
     return [contact for contact in member.of(raftnode.Contact) if contact.peer == 1][-1]
 
 
-def test_a_silent_leader_is_replaced_without_rafts_timeout_or_a_closed_link(tmp_path: Path) -> None:
+@contextlib.contextmanager
+def paused_leader(folder: Path, *voters: int) -> Iterator[tuple[Process, list[Member]]]:
+    """Yield a stopped leader of three, and those of its voters that run. Only its own timeout of Raft ever ends."""
     peers = free_addresses(3)
-    found(tmp_path, peers)
+    found(folder, peers)
     durations_ms = {"election": 2000, "election_per_rank": 600_000, "silence": 600_000, "suspect": 80}
-    first = Process(tmp_path, 1, peers, durations_ms=durations_ms)  # only its timeout ever ends
-    others = [Member(tmp_path, node, peers, durations_ms=durations_ms) for node in (2, 3)]
+    first = Process(folder, 1, peers, durations_ms=durations_ms)
     try:
-        with running(*others):
+        with running(*(Member(folder, node, peers, durations_ms=durations_ms) for node in voters)) as others:
             until(lambda: all(member.view[1] == 1 for member in others), others)
-            time.sleep(durations_ms["election"] / 1000)  # a new leader is not suspected for so long
             first.signal(signal.SIGSTOP)
-            until(lambda: any(member.leads for member in others), others)
-            until(lambda: all(contact_with_first(member).silent for member in others), others)
-            first.signal(signal.SIGCONT)
-            until(lambda: all(contact_with_first(member).up for member in others), others)
+            yield first, others
     finally:
         first.kill()
+
+
+@pytest.mark.parametrize("voter", [2, 3])
+def test_a_voter_reports_a_silent_leader_and_its_return(tmp_path: Path, voter: int) -> None:
+    """The voter is alone, so no new leader can end its watch first."""
+    with paused_leader(tmp_path, voter) as (first, others):
+        until(lambda: contact_with_first(others[0]).silent, others)
+        first.signal(signal.SIGCONT)
+        until(lambda: contact_with_first(others[0]).up, others)
+
+
+def test_a_silent_leader_is_replaced_without_rafts_timeout_or_a_closed_link(tmp_path: Path) -> None:
+    with paused_leader(tmp_path, 2, 3) as (first, others):
+        until(lambda: any(member.leads for member in others), others)
+        until(lambda: any(contact_with_first(member).silent for member in others), others)
+        first.signal(signal.SIGCONT)
+        until(lambda: all(contact_with_first(member).up for member in others), others)
 
 
 def test_a_damaged_entry_that_a_follower_needs_is_explained_by_the_next_start(tmp_path: Path) -> None:

@@ -25,6 +25,7 @@ from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc
 
 CLUSTER_ID = "test-cluster"
+Durations = Callable[["Member"], Mapping[str, float]]  # for a member that starts, by their names in timing.rs
 
 
 async def until(condition: Callable[[], object], what: str, seconds: float = 60.0) -> None:
@@ -67,7 +68,7 @@ class Member:
         StateMachine.create(self.folder / "state", CLUSTER_ID).close()
 
     async def start(self, cluster_id: str = CLUSTER_ID) -> None:
-        cluster, limits = self.cluster, self.cluster.limits
+        cluster = self.cluster
         self.incarnation += 1
         self.state = StateMachine.open(self.folder / "state", CLUSTER_ID)
         self.native = raftnode.Node(
@@ -80,7 +81,7 @@ class Member:
             self.state.applied_index,
             self.state.installed_index,
             reserve_bytes=cluster.reserve_bytes,
-            durations_ms=limits.durations_ms,
+            durations_ms={**cluster.limits.durations_ms, **cluster.durations_ms(self)},
             file_mb=1,
             keep_mb=4,
         )
@@ -123,6 +124,7 @@ class Cluster:
             {n: f"127.0.0.1:{port}" for n, port in zip(self.nodes, free_ports(size), strict=True)} for _ in range(2)
         )
         self.network: Network | None = None
+        self.durations_ms: Durations = lambda _: {}
         self.members = {n: Member(self, n) for n in self.nodes}
 
     def settings(self, node: int) -> MasterSettings:
@@ -192,11 +194,13 @@ async def running(
     logs: Mapping[int, Path] | None = None,
     reserve_bytes: int = 1,
     retention_posts: int = 0,
+    durations_ms: Durations = lambda _: {},
     **limits: float,
 ) -> AsyncIterator[Cluster]:
     """`with_network`: one that can be cut. `logs`: folders of the logs of some members, else inside their own."""
     patient = {"disk_stall_ms": 5000.0} | limits  # the disk of a busy machine may stall for a second
     cluster = Cluster(folder, size, Consensus(**patient), reserve_bytes, retention_posts)
+    cluster.durations_ms = durations_ms
     for node, log in (logs or {}).items():
         cluster.members[node].log = log
     if with_network:

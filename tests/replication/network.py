@@ -32,6 +32,10 @@ class Network:
         for relay in self._between(node, peer):
             relay.drop()
 
+    def connections(self, node: int, peer: int) -> int:
+        """Return how many connections were ever made between these two."""
+        return sum(relay.connections for relay in self._between(node, peer))
+
     def isolate(self, node: int) -> None:
         """From now on everything from and to this member is swallowed; its connections look well."""
         for peer in self._addresses:
@@ -59,6 +63,7 @@ class _Relay:
         self._port = int(port)
         self._writers: set[asyncio.StreamWriter] = set()
         self.swallows = False
+        self.connections = 0
 
     async def open(self) -> None:
         self._server = await asyncio.start_server(self._accepted, "127.0.0.1", 0)
@@ -81,6 +86,7 @@ class _Relay:
             self._writers.discard(writer)
             return
         self._writers.add(to_writer)
+        self.connections += 1
         pumps = [asyncio.ensure_future(self._pump(r, w)) for r, w in ((reader, to_writer), (to_reader, writer))]
         try:
             await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)

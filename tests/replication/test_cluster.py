@@ -58,11 +58,19 @@ async def test_a_killed_leader_is_replaced_and_waiting_writes_are_answered_once(
         await cluster.equal()
 
 
-async def fails_over_without_a_timeout(leader: Member, caplog: pytest.LogCaptureFixture) -> bool:
-    """Kill the leader. Return whether a campaign that its loss started won the next term.
+def without_timers(member: Member) -> dict[str, float]:
+    """Let only events start a campaign, so that votes cannot split. native/sim tests elections with all timers.
 
-    Raft's timer starts no such campaign. But on a busy machine, two of them can split the votes.
+    The cluster needs one timeout for its first leader. Only the first incarnation of member 1 has it.
     """
+    never = dict.fromkeys(("election_per_rank", "silence"), 600_000.0)
+    if (member.node, member.incarnation) == (1, 1):
+        return never
+    return never | dict.fromkeys(("election", "suspect", "succession"), 600_000.0)
+
+
+async def fail_over(leader: Member, caplog: pytest.LogCaptureFixture) -> list[Elected]:
+    """Kill the leader, and check that the one campaign after its loss wins the next term. Return what was logged."""
     cluster, term = leader.cluster, leader.replica.view.term
 
     def elections() -> list[Elected]:
@@ -76,19 +84,17 @@ async def fails_over_without_a_timeout(leader: Member, caplog: pytest.LogCapture
     for member in cluster.alive:
         await member.write(session=10 * term + member.node, number=1, write=Login("ann"))
     campaigns = [election for election in elections() if election.lost_term == term and election.asked_ms]
-    assert campaigns, elections()
-    return any(campaign.here and campaign.term == term + 1 for campaign in campaigns)
+    assert [(campaign.here, campaign.term) for campaign in campaigns] == [(True, term + 1)], elections()
+    return elections()
 
 
 async def test_fast_failover_does_not_wait_for_the_election_timeout(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async with running(tmp_path, 4, election_ms=4000) as cluster:
-        outcomes: list[bool] = []
-        while outcomes.count(True) < 4:
+    async with running(tmp_path, 4, durations_ms=without_timers, election_ms=4000) as cluster:
+        for _ in range(4):
             leader = await cluster.settled()
-            outcomes.append(await fails_over_without_a_timeout(leader, caplog))
-            assert outcomes.count(False) < 4, outcomes
+            await fail_over(leader, caplog)
             await leader.start()
 
 
@@ -106,18 +112,13 @@ async def test_a_member_that_fell_silent_is_not_waited_for(tmp_path: Path) -> No
         await cluster.equal()
 
 
-async def test_a_survivor_learns_of_the_death_from_the_others(
-    tmp_path_factory: pytest.TempPathFactory, caplog: pytest.LogCaptureFixture
-) -> None:
-    for _ in range(4):
-        async with running(tmp_path_factory.mktemp("muted"), 4, with_network=True, election_ms=4000) as cluster:
-            leader = await cluster.settled()
-            await leader.write(3, 1, Login("ann"))
-            slow = next(m for m in cluster.alive if m is not leader)
-            cluster.network.mute(slow.node, leader.node)
-            if await fails_over_without_a_timeout(leader, caplog):
-                return
-    pytest.fail("every failover needed Raft's timer")
+async def test_a_survivor_learns_of_the_death_from_the_others(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    async with running(tmp_path, 4, with_network=True, durations_ms=without_timers, election_ms=4000) as cluster:
+        leader = await cluster.settled()
+        await leader.write(3, 1, Login("ann"))
+        slow = next(m for m in cluster.alive if m is not leader)
+        cluster.network.mute(slow.node, leader.node)
+        assert any("other members" in election.why for election in await fail_over(leader, caplog))
 
 
 async def test_one_broken_link_does_not_depose_a_healthy_leader(
@@ -129,9 +130,11 @@ async def test_one_broken_link_does_not_depose_a_healthy_leader(
         leader = await cluster.settled()
         term = leader.replica.view.term
         follower = next(m for m in cluster.alive if m is not leader)
+        link = (follower.node, leader.node)
         for _ in range(5):
-            cluster.network.drop(follower.node, leader.node)
-            await asyncio.sleep(0.05)  # it may be there again before anybody has looked
+            before = cluster.network.connections(*link)
+            cluster.network.drop(*link)
+            await until(lambda before=before: cluster.network.connections(*link) > before, "a new connection")
             await cluster.settled()
         assert leader.replica.view.leads
         assert leader.replica.view.term == term
@@ -197,18 +200,21 @@ async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
 
 
 async def test_a_member_that_is_too_far_behind_gets_a_snapshot(tmp_path: Path) -> None:
-    async with running(tmp_path, 3, compact_every_entries=50, keep_entries=5) as cluster:
+    async with running(tmp_path, 3, compact_every_entries=50, keep_entries=5, election_ms=4000) as cluster:
         leader = await cluster.settled()
         absent = next(m for m in cluster.alive if m is not leader)
+        leader.be_patient()
         await leader.write(5, 1, Login("ann"))
         await absent.kill()
-        number = 1
-        while leader.replica.status().first < 100:
-            batch = range(number + 1, number + 41)
-            number = batch[-1]
-            for n in batch:
-                await leader.write(5, n, Post("ann", (f"post {n}",)))
-            await asyncio.sleep(0.2)
+        for n in range(2, 200):
+            await leader.write(5, n, Post("ann", (f"post {n}",)))
+
+        def is_compacted(member: Member) -> bool:
+            """A compaction during the fetch could make a second snapshot necessary."""
+            status, threshold = member.replica.status(), member.replica._compactor._threshold_entries
+            return status.first >= 100 and status.last - status.first < threshold
+
+        await until(lambda: all(map(is_compacted, cluster.alive)), "no compaction is due")
         await absent.start()
         await cluster.settled()
         await until(lambda: absent.replica.applied_index == leader.replica.applied_index, "the absent one caught up")
@@ -283,13 +289,14 @@ async def test_leadership_is_transferred_on_request(tmp_path: Path) -> None:
         await cluster.settled()
 
 
-async def test_members_of_another_cluster_are_refused(tmp_path: Path) -> None:
+async def test_members_of_another_cluster_are_refused(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     async with running(tmp_path) as cluster:
         await cluster.settled()
         member = cluster.members[1]
         await member.kill()
+        await until(lambda: not any(1 in m.replica.connected for m in cluster.alive), "its links have ended")
         await member.start(cluster_id="another")
-        await asyncio.sleep(0.5)
+        await until(lambda: caplog.text.count("it belongs to cluster 'another'") >= 2, "both others have refused it")
         assert not any(1 in m.replica.connected for m in cluster.alive if m is not member)
         await member.kill()
         await member.start()

@@ -120,7 +120,8 @@ async def another_leader(world: Fetching) -> None:
 async def no_leader(world: Fetching) -> None:
     old = world.leader
     await old.kill()
-    await asyncio.sleep(0.3)
+    await until(lambda: not any(old.node in m.replica.connected for m in world.cluster.alive), "all have lost it")
+    await asyncio.sleep(0.3)  # the fault: longer than the election timeout
     world.go_on.set()
     await until(lambda: world.cluster.leader is not None, "the one that was fetching votes")
     await world.write(5)

@@ -192,34 +192,33 @@ async def test_connections_beyond_the_limit_of_a_port_end_at_once(monkeypatch: p
 
 async def test_a_server_does_not_buffer_messages_that_it_has_not_read() -> None:
     """The stream is fast at first, so that gRPC would enlarge its window to many MiB."""
-    read, stops = 0, asyncio.Event()
+    count, message, stopped = 100, bytes(1 << 18), asyncio.Semaphore(0)
 
     async def stream(_: object, context: grpc.aio.ServicerContext) -> None:
-        nonlocal read
-        while read < 100:
+        for _ in range(count):
             await context.read()
-            read += 1
-        stops.set()
+        stopped.release()
         await asyncio.Event().wait()
 
     async with (
         serving("Stream", grpc.stream_stream_rpc_method_handler(stream)) as (port,),
         grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        asyncio.timeout(120),
     ):
         call, written = channel.stream_stream("/test.Test/Stream")(), 0
 
         async def write() -> None:
             nonlocal written
             while True:
-                await call.write(bytes(1 << 18))
+                await call.write(message)
                 written += 1
 
         writing = asyncio.create_task(write())
-        await stops.wait()
-        before = -1
-        while before != written:  # until it stands still
-            before = written
-            await asyncio.sleep(0.5)
-        assert written - read <= 4, f"{(written - read) / 4} MiB wait in the server"
+        await stopped.acquire()
+        # While a second stream of this connection carries as much, the first one has time to fill any buffer.
+        second = channel.stream_stream("/test.Test/Stream")(iter([message] * count))
+        await stopped.acquire()
+        assert written - count <= 4, f"{(written - count) / 4} MiB wait in the server"
+        second.cancel()
         writing.cancel()
         call.cancel()

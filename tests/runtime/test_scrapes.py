@@ -14,7 +14,9 @@ from tinysns.local.ports import free_ports
 from tinysns.runtime import metrics, scrapes
 
 
-async def test_one_thread_answers_despite_many_idle_connections() -> None:
+async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scrapes, "_READ_SECONDS", 60.0)
+
     def read() -> Iterable[metrics.Figure]:
         return [metrics.Figure("tinysns_threads", len({*threading.enumerate()} - before), "How many are new")]
 
@@ -35,18 +37,27 @@ async def test_one_thread_answers_despite_many_idle_connections() -> None:
 
 
 async def test_an_early_disconnect_leaves_no_traceback(
-    capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture
+    capfd: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def read() -> Iterable[metrics.Figure]:
         return ()
 
+    has_read, handle = threading.Semaphore(0), scrapes._Scrape.handle
+
+    def handle_after_the_first_bytes(scrape: scrapes._Scrape) -> None:
+        scrape.rfile.peek()
+        has_read.release()
+        handle(scrape)
+
+    monkeypatch.setattr(scrapes._Scrape, "handle", handle_after_the_first_bytes)
+    monkeypatch.setattr(scrapes._Scrape, "timeout", 60.0)
     address = f"127.0.0.1:{free_ports(1)[0]}"
     metrics.serve(address, read)
     host, _, port = address.partition(":")
     for _ in range(5):
         connection = socket.create_connection((host, int(port)))
         connection.send(b"GET /metr")
-        await asyncio.sleep(0.05)  # it has been read
+        assert has_read.acquire(timeout=60)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, no orderly end
         connection.close()
     await asyncio.to_thread(lambda: urllib.request.urlopen(f"http://{address}/metrics", timeout=60).close())

@@ -35,6 +35,15 @@ CLUSTER_ID = "test"
 START_NS = 1_700_000_000_000_000_000
 
 
+async def round_trips(channel: grpc.aio.Channel) -> None:
+    """Return once the server has had the turns to read what was sent on this channel before, however slow it runs.
+
+    It reads one message of a stream in about the time of one call.
+    """
+    for _ in range(10):
+        assert await channel.unary_unary("/test.Nothing/Nothing")(b"", timeout=60).code() is not grpc.StatusCode.OK
+
+
 class Log:
     """The agreed log: packs what was submitted into entries of random size, in order."""
 
@@ -114,6 +123,10 @@ class LocalSubmitter:
     def waits(self) -> int:
         """How many commands somebody waits for."""
         return len(self._waiters)
+
+    @property
+    def waiting_reads(self) -> int:
+        return len(self._barriers)
 
     def stop_applying(self) -> None:
         self.stopped = True

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 import grpc
 import pytest
 
-from tests.service.support import Member, fails
+from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
 from tinysns.client.shared_writes import SharedCall, SharingUnsupported, WriteCalls
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS, open_channel
@@ -129,7 +129,7 @@ async def test_a_full_stream_is_not_read(master: Member, monkeypatch: pytest.Mon
         await call.write(Commands(commands=[login(session), login(session + 1)]))
     await call.done_writing()
     await until(lambda: master.submitter.waits >= 4)
-    await asyncio.sleep(0.02)
+    await round_trips(master.channel)
     assert master.submitter.waits == 4
     master.submitter.go_on()
     assert [a.outcome async for message in call for a in message.answers] == [sns_pb2.DONE] * 8

@@ -247,7 +247,7 @@ async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path
         async with NativeTimeline(one, "reader") as fresh:
             await fresh.read(5)
         stale = NativeTimeline(two, "reader", fresh.cursor)
-        await asyncio.sleep(0.02)
+        await until(lambda: two.submitter.waiting_reads)
         two.submitter.go_on()
         async with stale:
             await one.post("bob", "6")

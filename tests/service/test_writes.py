@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from google.rpc import error_details_pb2, status_pb2
 
-from tests.service.support import Member, NativeTimeline, Writer, fails, members
+from tests.service.support import Member, NativeTimeline, Writer, fails, members, round_trips
 from tests.waiting import until
 from tinysns.domain import writes
 from tinysns.domain.writes import SESSION_WINDOW
@@ -148,7 +148,7 @@ async def test_a_master_that_stops_serving_ends_the_stream_indefinite(master: Me
     master.submitter.stop_applying()
     if in_flight:
         await writer.post("ann", ["x"])
-        await asyncio.sleep(0.02)
+        await until(lambda: master.submitter.waits == 1)
     master.submitter.refuse("the disk is full")
     assert await fails(writer.call, "UNAVAILABLE") == ("NOT_SERVING", False)
     assert await writer.call.details() == "the disk is full"
@@ -200,9 +200,8 @@ async def test_a_stream_is_read_only_up_to_its_limit_of_bytes_in_flight(
     for _ in range(10):
         await writer.post("ann", ["x" * 600])
     await until(lambda: master.submitter.waits == 2)
-    for _ in range(20):
-        await asyncio.sleep(0.001)
-        assert master.submitter.waits == 2
+    await round_trips(master.channel)
+    assert master.submitter.waits == 2
     master.submitter.go_on()
     assert len(await writer.answers(10)) == 10
 
@@ -252,6 +251,6 @@ async def test_list_on_a_member_that_lags_waits_for_what_was_answered_elsewhere(
         two.submitter.stop_applying()
         await one.login("ann")
         listing = asyncio.ensure_future(two.sns.List(sns_pb2.ListRequest(user="ann"), timeout=60))
-        await asyncio.sleep(0.02)
+        await until(lambda: two.submitter.waiting_reads)
         two.submitter.go_on()
         assert list((await listing).users) == ["ann"]

@@ -25,15 +25,20 @@ async def test_a_killed_master_is_replaced_at_once(host: Host) -> None:
     assert "killed by SIGKILL; the next one starts in 0.05 s" in log, "the others elect meanwhile, and that is all"
 
 
-async def test_the_restart_delay_is_waited_for_and_shown(host: Host) -> None:
-    first = await host.start(restart_delay_seconds=4.0)
-    killed_at = time.monotonic()
+async def test_the_restart_delay_is_shown(host: Host) -> None:
+    first = await host.start(restart_delay_seconds=3600.0)
     os.kill(first.master_pid, signal.SIGKILL)
     waiting = await host.until("backing off", lambda s: s.state == "backing-off")
-    assert 0 < waiting.next_start_in_seconds <= 4.0
+    assert 3000 < waiting.next_start_in_seconds <= 3600
     assert waiting.master_pid == 0
-    await host.serving()
-    assert host.starts()[1].at - killed_at > 3.98
+
+
+async def test_the_restart_delay_is_waited_for(host: Host) -> None:
+    first = await host.start(restart_delay_seconds=2.0)
+    killed_at = time.monotonic()
+    os.kill(first.master_pid, signal.SIGKILL)
+    await host.serving(besides=first.master_pid)
+    assert host.starts()[1].at - killed_at > 1.98
 
 
 async def test_a_crash_loop_slows_down(host: Host) -> None:
@@ -47,14 +52,22 @@ async def test_a_crash_loop_slows_down(host: Host) -> None:
     await host.serving()
 
 
-async def test_the_status_shows_why_a_master_cannot_start_until_one_serves(host: Host) -> None:
+async def test_the_status_shows_why_a_master_cannot_start(host: Host) -> None:
+    host.write_config(restart_delay_seconds=3600.0)
     host.behave("cannot-start")
     host.start_slave()
-    waiting = await host.until("told why", lambda s: s.state == "backing-off" and s.next_start_in_seconds > 3)
+    waiting = await host.until("backing off", lambda s: s.state == "backing-off" and bool(s.last_exit))
     assert waiting.master_problem == "its data is on the wrong disk"
+
+
+async def test_the_reason_of_a_failed_start_is_dropped_once_a_master_serves(host: Host) -> None:
+    host.behave("cannot-start")
+    host.start_slave()
+    await host.until("a reason", lambda s: s.master_problem == "its data is on the wrong disk")
     host.behave("serve")
     serving = await host.serving()
     assert serving.master_problem == ""
+    host.behave("silent")  # no heartbeat replaces an old reason
     os.kill(serving.master_pid, signal.SIGKILL)
     between = await host.until("another one", lambda s: s.master_pid != serving.master_pid)
     assert between.master_problem == ""
