@@ -10,6 +10,7 @@ The checks have a model of correct behaviour of their own, so that a bug in the 
     history.py     the records of the clients
     bare*.py       the baseline: a bare gRPC server, called and killed beside the service
     helpers.py     runs an object, such as a client, in a process of its own
+    activity.py    whether the clients of a window have done enough for a verdict
     early_stop.py  whether the run continues
     journal.py     the journals of the hosts
     checks/        histories in, verdict out; no IO

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from chaos.activity import Activity
 from chaos.bare import Baseline
 from chaos.cannot_run import CannotRun
 from chaos.capacity import IdleMeter
@@ -80,13 +81,9 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         traffic.start()
         began_ns = time.monotonic_ns()
         bare.begin()
+        shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
         steps = enumerate(plan.steps, 1)
-        windows = (
-            FaultWindow(
-                n, step, plan, options.recover_seconds, remotes, recorder, bare, on_progress, traffic.post_to_crowd
-            )
-            for n, step in steps
-        )
+        windows = (FaultWindow(n, step, *shared, on_progress, traffic.post_to_crowd) for n, step in steps)
         routers = inventory.router_addresses if options.load.stopped_reader else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):

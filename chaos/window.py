@@ -1,9 +1,11 @@
 """Runs one window: injects a fault, undoes it, and waits until the cluster is healthy again."""
 
+import contextlib
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from chaos.activity import Activity
 from chaos.bare import KILL_SECONDS, Baseline
 from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
@@ -18,6 +20,7 @@ _QUIET_SECONDS = 1.0
 HEALTHY_SECONDS = 120.0  # the longest wait for a healthy cluster before a fault
 _UNDO_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
 _LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
+_ACTIVITY_SECONDS = 15.0  # of `Baseline.clock`: the longest extension of a window whose clients have done too little
 _BASELINE_KILLS = 5  # kills of the baseline server in a run
 
 
@@ -32,6 +35,7 @@ class FaultWindow:
     remotes: Remotes
     recorder: RunRecorder
     bare: Baseline
+    activity: Activity
     on_progress: Callable[[str], None]
     on_injected: Callable[[], None]
 
@@ -44,6 +48,7 @@ class FaultWindow:
         """Run the window, and return its fault. Raises NotYet if the cluster is not healthy at the beginning."""
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
+        recorded_ns = time.monotonic_ns()
         retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.bare.clock)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
@@ -62,8 +67,18 @@ class FaultWindow:
         ):
             self.recorder.write("floor", ms=self.bare.kill())
         _pause_until(begin + seconds)
+        if not fault.problem:
+            self._wait_for_activity(recorded_ns)
         self.recorder.write("window over", number=self.number)
         return fault
+
+    def _wait_for_activity(self, since_ns: int) -> None:
+        def attempt() -> None:
+            if missing := self.activity.missing(since_ns, self.number == len(self.plan.steps)):
+                raise NotYet(missing)
+
+        with contextlib.suppress(NotYet):  # the verdict reports it
+            retry(attempt, _ACTIVITY_SECONDS, clock=self.bare.clock)
 
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]

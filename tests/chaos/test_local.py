@@ -18,7 +18,7 @@ from tests.play import running
 _NAMELESS = 61_234  # a user without an entry in /etc/passwd, as in containers; other tests find their own playground
 
 
-def test_a_run_on_five_voters_and_a_reader_ends_with_a_verdict_and_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() == 0:
         monkeypatch.setattr(running, "USER_ID", _NAMELESS)
     with running.Playground("--hosts", "5", "--readers", "1", "--no-page") as playground:
@@ -31,7 +31,7 @@ def test_a_run_on_five_voters_and_a_reader_ends_with_a_verdict_and_a_report(monk
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
         assert "sns-chaos run --local --plan " in (output / "latest/report.html").read_text()
-    assert report["verdict"] in ("pass", "no verdict"), printed  # a busy machine may do too little for a result
+    assert report["verdict"] == "pass", printed
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
     assert [by_kind[kind]["problem"] for kind in ("kill", "pause", "restart", "minority")] == [""] * 4
     assert all(fault["course_ms"] for fault in report["faults"])

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from chaos.activity import Activity
 from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.history import CourseTimeline, read_histories
 from chaos.local_inventory import inventory_of
@@ -79,7 +80,8 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     with pytest.MonkeyPatch.context() as patch, closing(RunRecorder(folder)) as recorder:
         patch.setattr("chaos.faults.signals.beside_python", lambda _: str(playbook))
         remotes = Remotes(inventory_of(service))
-        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, IdleBaseline(), print, print).run()
+        idle = (IdleBaseline(), Activity(folder, len(service.names)))
+        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, *idle, print, print).run()
     return check_run(plan, read_record(folder), read_histories(folder))
 
 
