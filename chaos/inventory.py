@@ -56,6 +56,7 @@ _FACTS = {
     "python": "{{ tinysns_python | default('/usr/bin/python3') }}",
     "data": "{{ tinysns_data | default('/srv/data/tinysns') }}",
     "power_off": "{{ power_off | default('') }}",
+    "power_off_all": "{{ power_off_all | default('') }}",
     "power_on": "{{ power_on | default('') }}",
     "allowed_cluster": "{{ chaos_cluster | default('') }}",
 }
@@ -81,6 +82,7 @@ class InventoryHost:
     ssh_arguments: tuple[str, ...] = ()  # more options for ssh
     data: str = "/srv/data/tinysns"  # the data folder of its master
     power_off: str = ""  # a command on this machine that switches the host off; empty: none
+    power_off_all: str = ""  # one that switches all masters' hosts off at one instant; empty: none
     power_on: str = ""
     allowed_cluster: str = ANY  # the id of the cluster in which faults are allowed
     playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host

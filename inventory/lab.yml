@@ -17,6 +17,7 @@ all:
     lab_state: "{{ lookup('env', 'LAB_STATE') | default('/var/lib/' ~ lab_prefix, true) }}"
     pki_folder: "{{ lab_state }}/pki"  # in the lab's own folder, so that every checkout can deploy to it
     power_off: "lab/hosts power-cut {{ inventory_hostname }}"  # for the power faults of sns-chaos
+    power_off_all: "lab/hosts power-cut {{ (groups['masters'] + groups['readers'] | default([])) | join(' ') }}"
     power_on: "lab/hosts boot {{ inventory_hostname }}"
     chaos_cluster: any  # sns-chaos can inject faults into every cluster of this lab
     ansible_ssh_common_args: "-F {{ lab_state }}/ssh_config"

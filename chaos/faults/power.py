@@ -33,7 +33,7 @@ class Power(BaseFault):
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         asked_ns, clock = time.monotonic_ns(), time.time()
         try:
-            outputs = [_switch(host.name, host.power_off) for host in _hosts(remotes, victim)]
+            outputs = self._switch_off(_hosts(remotes, victim))
         except RemoteError as e:
             raise CannotInject(str(e)) from e
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", "; ".join(outputs))
@@ -41,12 +41,19 @@ class Power(BaseFault):
     def revert(self, remotes: Remotes, victim: Victim) -> str:
         return "; ".join(_switch(host.name, host.power_on) for host in _hosts(remotes, victim))
 
+    def _switch_off(self, hosts: list[InventoryHost]) -> list[str]:
+        return [_switch(host.name, host.power_off) for host in hosts]
+
 
 class Blackout(Power):
-    """All hosts lose their power, one right after the other. Only the data on their disks is left."""
+    """All hosts lose their power. Only the data on their disks is left."""
 
     kind = "blackout"
     also_affects = (Target.STANDBY, Target.READER)
+
+    def _switch_off(self, hosts: list[InventoryHost]) -> list[str]:
+        first = hosts[0]
+        return [_switch(first.name, first.power_off_all)] if first.power_off_all else super()._switch_off(hosts)
 
 
 def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:
@@ -61,4 +68,4 @@ def _switch(host: str, command: str) -> str:
         raise RemoteError(host, command, -1, str(e)) from e
     if done.returncode:
         raise RemoteError(host, command, done.returncode, done.stderr)
-    return done.stdout.strip()
+    return "; ".join(done.stdout.strip().splitlines())

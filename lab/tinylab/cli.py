@@ -88,11 +88,8 @@ def _parser() -> argparse.ArgumentParser:
     )
     verbs = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
-    def verb(name: str, text: str, *, host: bool = False) -> argparse.ArgumentParser:
-        added = verbs.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
-        if host:
-            added.add_argument("host", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")
-        return added
+    def verb(name: str, text: str) -> argparse.ArgumentParser:
+        return verbs.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
 
     up = verb("up", "create and boot the hosts that are not running")
     up.add_argument(
@@ -112,12 +109,15 @@ def _parser() -> argparse.ArgumentParser:
     )
     verb("down", "stop and remove the hosts and their data; the built root file system stays")
     verb("status", "print one line per host; exit code 3 unless all of them answer")
-    into = verb("ssh", "open a shell or run a command on a host, as the user lab with sudo", host=True)
+    into = verb("ssh", "open a shell or run a command on a host, as the user lab with sudo")
+    into.add_argument("host", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")
     into.add_argument("--print", action="store_true", help="print the ssh command line instead of running it")
     into.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command, for the host's shell")
     run = verb("exec", "run a command of this machine inside the hosts' networks (clients, chaos, benchmarks)")
     run.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command and its arguments")
-    verb("power-cut", "cut a host's power; /srv/data loses all writes that were not fsynced", host=True)
-    verb("boot", "boot a host that is off; it keeps its disks", host=True)
+    cut = verb("power-cut", "cut the power of hosts at one instant; /srv/data loses all writes that were not fsynced")
+    boot = verb("boot", "boot hosts that are off; they keep their disks")
+    for switch in (cut, boot):
+        switch.add_argument("host", nargs="+", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")
     verb("purge", "remove the hosts, their data and the built root file system")
     return parser

@@ -25,13 +25,8 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
     Running hosts and all data are kept. `suites`: releases of Debian or Ubuntu for the hosts, in turn. By default, new
     hosts get the default suite (image.py).
     """
-    preflight.check_tools()
-    _check_state_folder(lab)
-    _create_state_folder(lab)
     started = time.monotonic()
-    if not network.exists(lab):
-        preflight.check_kernel(lab)
-    ssh.make_key(lab)
+    _prepare(lab)
     wanted, spare = lab.hosts[:host_count], lab.hosts[host_count:]
     _ensure_bases(lab, wanted, suites)
     if not network.exists(lab):
@@ -110,23 +105,43 @@ def execute(lab: Lab, words: list[str]) -> None:
     os.execvp("nsenter", ["nsenter", f"--net={lab.switch}", "--", *words])
 
 
-def power_cut(lab: Lab, name: str) -> None:
-    """Cut the power of a running host."""
-    host = _require(lab, name)
-    if not machine.supervisor(lab, host):
-        raise LabError(f"{name} is off already; `lab/hosts boot {name}` boots it")
+def power_cut(lab: Lab, names: Sequence[str]) -> None:
+    """Cut the power of running hosts, all at one instant."""
+    hosts = [_require(lab, name) for name in dict.fromkeys(names)]
+    for host in hosts:
+        if not machine.supervisor(lab, host):
+            raise LabError(f"{host.name} is off already; `lab/hosts boot {host.name}` boots it")
     started = time.monotonic()
-    machine.cut_power(lab, host)
-    print(f"lab: {name} has no power after {time.monotonic() - started:.1f} s")
+    machine.cut_power(lab, hosts)
+    for host in hosts:
+        print(f"lab: {host.name} has no power after {time.monotonic() - started:.1f} s")
 
 
-def boot(lab: Lab, name: str) -> None:
-    """Boot a host that is off. It keeps its disks."""
-    host = _require(lab, name)
+def boot(lab: Lab, names: Sequence[str]) -> None:
+    """Boot hosts that are off. They keep their disks."""
+    hosts = [_require(lab, name) for name in dict.fromkeys(names)]
     started = time.monotonic()
-    machine.start(lab, host)
-    _wait_for_answer(lab, host)
-    print(f"lab: {name} answers after {time.monotonic() - started:.1f} s")
+    for host in hosts:
+        machine.start(lab, host)
+    for host in hosts:
+        _wait_for_answer(lab, host)
+        print(f"lab: {host.name} answers after {time.monotonic() - started:.1f} s")
+
+
+def build(lab: Lab, suites: Sequence[str]) -> None:
+    """Build the missing root file systems of these suites, for other labs to borrow. No host starts."""
+    _prepare(lab)
+    for suite in suites:
+        _ensure_image(lab, suite)
+
+
+def _prepare(lab: Lab) -> None:
+    preflight.check_tools()
+    _check_state_folder(lab)
+    _create_state_folder(lab)
+    if not network.exists(lab):
+        preflight.check_kernel(lab)
+    ssh.make_key(lab)
 
 
 def _check_state_folder(lab: Lab) -> None:

@@ -13,7 +13,8 @@ from __future__ import annotations
 import fcntl
 import os
 import re
-from contextlib import suppress
+from collections.abc import Mapping
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
@@ -92,22 +93,23 @@ def thaw(lab: Lab, host: Host, pid: int) -> None:
     succeeds("fsfreeze", "--unfreeze", _seen_by(pid, data(lab, host)))
 
 
-def cut(lab: Lab, host: Host, pid: int) -> None:
-    """Stop all writes to the data disk at once, including dirty pages and the open transaction of its file system.
+def cut(lab: Lab, pids: Mapping[Host, int]) -> None:
+    """Stop all writes to these data disks at once, including dirty pages and the open transaction of each file system.
 
-    The next mount replays the journal, as after a real power cut. `pid`: the process that runs the command of
-    `mounted`. Raises LabError if the kernel does not support this.
+    The next mount replays the journal, as after a real power cut. `pids`: the process of each host that runs the
+    command of `mounted`. Raises LabError if the kernel does not support this.
     """
     try:
-        descriptor = os.open(_seen_by(pid, data(lab, host)), os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH)
-        finally:
-            os.close(descriptor)
+        with ExitStack() as opened:
+            descriptors = []
+            for host, pid in pids.items():  # all first, so that only microseconds lie between the cuts
+                descriptors.append(os.open(_seen_by(pid, data(lab, host)), os.O_RDONLY | os.O_DIRECTORY))
+                opened.callback(os.close, descriptors[-1])
+            for descriptor in descriptors:
+                fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH)
     except OSError as error:
-        raise LabError(
-            f"the power of {host.name}'s data disk cannot be cut ({error}); this needs Linux 4.11"
-        ) from error
+        names = ", ".join(host.name for host in pids)
+        raise LabError(f"cannot cut the power of the data disk of {names} ({error}); this needs Linux 4.11") from error
 
 
 def wait_released(lab: Lab, host: Host) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -68,7 +69,7 @@ def start(lab: Lab, host: Host) -> None:
     network.plug(lab, host)
 
 
-def kill_all(lab: Lab, hosts: tuple[Host, ...]) -> None:
+def kill_all(lab: Lab, hosts: Sequence[Host]) -> None:
     """Kill several hosts at once, so that `stop` need not wait for each of them."""
     for host in hosts:
         if pid := supervisor(lab, host):
@@ -86,13 +87,16 @@ def shut_down(lab: Lab, host: Host) -> None:
     stop(lab, host)
 
 
-def cut_power(lab: Lab, host: Host) -> None:
-    """Cut the host's power: its peers receive no FIN or RST, and its data disk loses what was not written yet."""
-    _ending(lab, host).touch()  # if this process is killed, `start` must not keep a host without a disk
-    network.unplug(lab, host)  # first, so that the ending processes cannot close their connections
-    if pid := supervisor(lab, host):
-        disks.cut(lab, host, pid)
-    stop(lab, host)
+def cut_power(lab: Lab, hosts: Sequence[Host]) -> None:
+    """Cut the hosts' power: peers receive no FIN or RST, and the data disks lose what was not written yet."""
+    running = {host: pid for host in hosts if (pid := supervisor(lab, host))}
+    for host in hosts:
+        _ending(lab, host).touch()  # if this process is killed, `start` must not keep a host without a disk
+    network.unplug(lab, hosts)  # first, so that the ending processes cannot close their connections
+    disks.cut(lab, running)
+    kill_all(lab, hosts)
+    for host in hosts:
+        stop(lab, host)
 
 
 def stop(lab: Lab, host: Host) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ctypes
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import TypeVar
@@ -73,7 +73,7 @@ def plug(lab: Lab, host: Host) -> None:
             raise LabError(f"{host.name} has no network interface; see {lab.home(host)}/console.log")
 
 
-def unplug(lab: Lab, host: Host) -> None:
-    """Disconnect a host's cables at the switch, so that not even a FIN or RST of the host gets through."""
-    for network in lab.networks:
-        run("ip", "-n", lab.prefix, "link", "set", cable(host, network), "down", check=False)
+def unplug(lab: Lab, hosts: Sequence[Host]) -> None:
+    """Disconnect the hosts' cables at the switch, so that not even a FIN or RST of a host gets through."""
+    lines = "".join(f"link set {cable(host, network)} down\n" for host in hosts for network in lab.networks)
+    run("sh", "-c", 'printf %s "$1" | ip -n "$0" -force -batch -', lab.prefix, lines, check=False)
