@@ -11,7 +11,7 @@
       ansible.builtin.include_role:
         name: tinysns.cluster.cluster
         tasks_from: inspect.yml
-      when: base_written is defined
+      when: cluster_unpacked is defined
 
     - name: Prepare the hosts
       ansible.builtin.import_role:
@@ -23,10 +23,18 @@
         name: tinysns.cluster.release
         rolespec_validate: false
 
-    - name: Install the certificates
+    - name: Create the certificates
       ansible.builtin.import_role:
         name: tinysns.cluster.pki
         rolespec_validate: false
+      when: tinysns_mutual_tls | bool
+
+    - name: Install the scripts and the certificates
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: unpack.yml
+      vars:
+        cluster_files: "{{ cluster_scripts + pki_files }}"
 
 - name: Set up masters and slaves
   hosts: slaves:&taking_part
@@ -75,7 +83,7 @@
         rolespec_validate: false
       when: inventory_hostname not in groups['router'] and 'tinysns-router' in cluster_seen.units
 
-    - name: Flush the new files to disk  # `template` and `copy` do not
+    - name: Flush the new files to disk  # `template` and `unarchive` do not
       ansible.builtin.raw: sync {{ cluster_written | map('quote') | join(' ') }}
       changed_when: false
       when: cluster_written | length > 0

@@ -6,10 +6,17 @@
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Create and install the certificates
+    - name: Create the certificates
       ansible.builtin.import_role:
         name: tinysns.cluster.pki
         rolespec_validate: false
+
+    - name: Install the certificates
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: unpack.yml
+      vars:
+        cluster_files: "{{ pki_files }}"
 
     - name: Mark the processes  # releases before 0.3.0 do not record their certificates
       ansible.builtin.import_role:

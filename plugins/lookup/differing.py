@@ -2,18 +2,18 @@
 
 import hashlib
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
-from ansible.plugins.loader import lookup_loader
 from ansible.plugins.lookup import LookupBase
+
+from ..plugin_utils.sources import content
 
 DOCUMENTATION = """
 name: differing
 short_description: Select the files and folders that differ from those on the host
 description:
   - Compares content, owner and mode with C(cluster_seen.files), and needs no connection.
-  - Use it as the loop of C(template), C(copy) and C(file). These start two programs on the host for an unchanged file.
+  - Use it as the loop of C(template) and C(file). These start programs on the host even for an unchanged file.
 options:
   _terms:
     description:
@@ -32,10 +32,10 @@ class LookupModule(LookupBase):
         return [entry for entry in wanted if differs(entry, variables["cluster_seen"]["files"].get(entry["dest"]))]
 
     def _sha256(self, source: str | None, variables: Any) -> str:
-        if source and source.endswith(".j2"):
-            template = lookup_loader.get("ansible.builtin.template", loader=self._loader, templar=self._templar)
-            return hashlib.sha256(template.run([source], variables)[0].encode()).hexdigest()
-        return hashlib.sha256(Path(source).read_bytes()).hexdigest() if source and Path(source).exists() else ""
+        try:
+            return hashlib.sha256(content(source, self._loader, self._templar, variables)).hexdigest() if source else ""
+        except FileNotFoundError:  # --check creates no certificates
+            return ""
 
 
 def differs(wanted: Mapping[str, str], found: Mapping[str, str] | None) -> bool:

@@ -46,7 +46,7 @@ def test_inventories_of_one_checkout_get_one_ca_each_whatever_their_files(tmp_pa
         return {path.parent.name: path.read_text() for path in tmp_path.glob("pki/*/ca.pem")}
 
     for inventory in ("production/hosts.ini", "staging/hosts.ini", "split"):
-        run(inventory, "make.yml")
+        run(inventory, "main.yml")
     before = cas()
     assert before.keys() == {"hosts", "hosts@staging", "split"}
     assert len(set(before.values())) == 3

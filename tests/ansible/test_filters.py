@@ -6,13 +6,13 @@ import tomllib
 
 import pytest
 
+from plugins.lookup.differing import differs
 from tests.ansible.playbook import REPOSITORY
 
 health, layout, interrupted_restores = (
     runpy.run_path(str(REPOSITORY / f"plugins/filter/{name}.py"))[name]
     for name in ("health", "layout", "interrupted_restores")
 )
-differs = runpy.run_path(str(REPOSITORY / "plugins/lookup/differing.py"))["differs"]
 
 
 def answer(rc: int, applied: dict[str, int | None], **more: object) -> dict[str, object]:

@@ -212,9 +212,9 @@ def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:
     write_empty(tmp_path / "state/0/sns.db", "c1")
     for name in ("id", "cat"):
         (tmp_path / name).symlink_to(f"/bin/{name}")
-    (tmp_path / "files").symlink_to(REPOSITORY / "roles/master/files")
+    (tmp_path / "files").symlink_to(REPOSITORY / "roles/cluster/files")
     script = tmp_path / "sns-sql"
-    template = {"src": str(REPOSITORY / "roles/master/templates/sns-sql.j2"), "dest": str(script), "mode": "0755"}
+    template = {"src": str(REPOSITORY / "roles/cluster/templates/sns-sql.j2"), "dest": str(script), "mode": "0755"}
     settings = {"tinysns_user": tmp_path.owner(), "tinysns_data": str(tmp_path), "tinysns_python": sys.executable}
     playbook = tmp_path / "sql.yml"
     playbook.write_text(yaml.safe_dump([{"hosts": "localhost", "vars": settings, "tasks": [{"template": template}]}]))
@@ -230,7 +230,7 @@ def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:
 
 
 def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
-    pki = {"import_role": {"name": "tinysns.cluster.pki", "tasks_from": "make.yml"}}
+    pki = {"import_role": {"name": "tinysns.cluster.pki"}}
     plays = [{"import_playbook": INVOCATION}, {"hosts": "a", "gather_facts": False, "tasks": [pki]}]
     playbook = tmp_path / "pki.yml"
     playbook.write_text(yaml.safe_dump(plays))

@@ -1,6 +1,6 @@
 argument_specs:
   main:
-    short_description: Create the system user, the folders and the client configuration, and install packages
+    short_description: Create the system user and the folders, and install packages
     options:
       base_packages:
         type: list

@@ -15,12 +15,15 @@
     PATH: /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin  # after `su`, dpkg would not find its tools
   when: cluster_seen.missing_packages | length > 0  # otherwise, the host needs no apt
 
-- name: Create the missing folders of root  # in one step, because `file` starts Python once for each folder
-  ansible.builtin.command: install --directory --mode=00755 {{ base_missing | join(' ') }}
+- name: Create the missing folders  # in one step, because `file` starts Python once for each folder
+  ansible.builtin.raw: >-
+    {% for folder in base_missing %}
+    install --directory {{ base_data_options if folder == tinysns_data else '--mode=00755' }} {{ folder | quote }} &&
+    {% endfor %} true
   changed_when: true
   when: base_missing | length > 0
 
-- name: Create the data folder, and correct owners and modes
+- name: Correct owners and modes
   ansible.builtin.file:
     path: "{{ item.dest }}"
     state: directory
@@ -30,15 +33,3 @@
   loop: "{{ query('tinysns.cluster.differing', *base_folders) | rejectattr('dest', 'in', base_missing) }}"
   loop_control:
     label: "{{ item.dest }}"
-
-- name: Write the client configuration, the login message and the local facts
-  ansible.builtin.template:
-    src: "{{ item.src }}"
-    dest: "{{ item.dest }}"
-    owner: root
-    group: root
-    mode: "{{ item.mode }}"
-  loop: "{{ query('tinysns.cluster.differing', *base_files) }}"
-  loop_control:
-    label: "{{ item.dest }}"
-  register: base_written

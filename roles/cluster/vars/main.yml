@@ -16,13 +16,27 @@ cluster_system_files:
   - /usr/local/share/bash-completion/completions/sns
 cluster_system_folders: [/etc/ansible/facts.d, /etc/update-motd.d, /usr/local/share/bash-completion/completions]
 
+# The scripts, and the settings of the command sns.
+cluster_scripts: >-
+  {{ cluster_scripts_of_all + (cluster_scripts_of_masters if inventory_hostname in groups['slaves'] else []) }}
+cluster_scripts_of_all:
+  # It comes first, because it marks its folder as ours. master.toml and router.toml have the same addresses.
+  - {src: client.toml.j2, dest: "{{ tinysns_config }}/client.toml", mode: "0644"}
+  - {src: sns.j2, dest: /usr/local/bin/sns, mode: "0755"}
+  - {src: completion.j2, dest: /usr/local/share/bash-completion/completions/sns, mode: "0644"}
+  - {src: motd.j2, dest: /etc/update-motd.d/50-tinysns, mode: "0755"}
+  - {src: tinysns.fact.j2, dest: /etc/ansible/facts.d/tinysns.fact, mode: "0755"}
+cluster_scripts_of_masters:
+  - {src: sns-sql.j2, dest: /usr/local/bin/sns-sql, mode: "0755"}
+
 # The SHA-256 of each file that the roles have written. With --check, tasks compare the processes with these.
 cluster_written: >-
-  {{ [base_written, release_written, pki_written, master_written, slave_written, router_written] | select('defined')
-     | map(attribute='results', default=[]) | flatten | map(attribute='item') | items2dict('dest', 'sha256') }}
+  {{ ([master_written, slave_written, router_written] | select('defined')
+      | map(attribute='results', default=[]) | flatten | map(attribute='item') + cluster_unpacked | default([]))
+     | items2dict('dest', 'sha256') }}
 cluster_planned: >-
-  {{ cluster_written | combine({'release': release_path ~ '/site'}) if ansible_check_mode and base_written is defined
-     else {} }}
+  {{ cluster_written | combine({'release': release_path ~ '/site'})
+     if ansible_check_mode and cluster_unpacked is defined else {} }}
 
 cluster_units: >-
   {{ (['tinysns-router'] if inventory_hostname in groups['router'] else [])

@@ -1,4 +1,4 @@
-- name: Write master.toml and the command sns-sql
+- name: Write master.toml
   ansible.builtin.template:
     src: "{{ item.src }}"
     dest: "{{ item.dest }}"

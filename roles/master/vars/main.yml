@@ -1,6 +1,5 @@
 master_files:
   - {src: master.toml.j2, dest: "{{ tinysns_config }}/master.toml", mode: "0644"}
-  - {src: sns-sql.j2, dest: /usr/local/bin/sns-sql, mode: "0755"}
 
 # The command that creates the data of a member. It uses runuser, because become_user needs sudo even for root, and
 # fails without the pipelining in ansible.cfg. After `su`, PATH lacks the folder of runuser.

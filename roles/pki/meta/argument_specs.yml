@@ -1,6 +1,6 @@
 argument_specs:
   main:
-    short_description: Create and install the certificates of the cluster
+    short_description: Create the certificates of the cluster
     options:
       pki_folder:
         type: path

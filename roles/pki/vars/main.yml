@@ -4,8 +4,11 @@ pki_names: >-
      | map('join', '.') }}
 
 pki_own: "{{ pki_ca.path }}/{{ inventory_hostname }}"
-pki_files: "{{ pki_files_of_all + (pki_files_of_masters if inventory_hostname in groups['slaves'] else []) }}"
+pki_files: >-
+  {{ pki_files_of_all + (pki_files_of_masters if inventory_hostname in groups['slaves'] else [])
+     if tinysns_mutual_tls | bool else [] }}
 pki_files_of_all:
+  - {dest: "{{ tinysns_config }}/tls", mode: "0755"}
   - {src: "{{ pki_ca.path }}/ca.pem", dest: "{{ tinysns_config }}/tls/ca.pem", mode: "0444"}
   - src: "{{ pki_own }}.router.pem"
     dest: "{{ tinysns_config }}/tls/router.pem"

@@ -1,6 +1,6 @@
 argument_specs:
   main:
-    short_description: Unpack the release, and install the command `sns`
+    short_description: Unpack the release
     options:
       release_file:
         type: path

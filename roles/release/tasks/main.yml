@@ -20,15 +20,3 @@
         chdir: "{{ release_path }}"
       changed_when: true
       when: not release_built.compiled
-
-- name: Install the command sns and its bash completion
-  ansible.builtin.template:
-    src: "{{ item.src }}"
-    dest: "{{ item.dest }}"
-    owner: root
-    group: root
-    mode: "{{ item.mode }}"
-  loop: "{{ query('tinysns.cluster.differing', *release_files) }}"
-  loop_control:
-    label: "{{ item.dest }}"
-  register: release_written

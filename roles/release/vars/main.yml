@@ -1,7 +1,3 @@
-release_files:
-  - {src: sns.j2, dest: /usr/local/bin/sns, mode: "0755"}
-  - {src: completion.j2, dest: /usr/local/share/bash-completion/completions/sns, mode: "0644"}
-
 # With release_file, scripts/build_release only copies an archive into Ansible's temporary folder.
 release_source: >-
   {{ ['--from=' ~ release_file | expanduser | realpath,

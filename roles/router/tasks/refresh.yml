@@ -3,4 +3,4 @@
     name: tinysns-router
     state: restarted
     daemon_reload: true
-  when: router_compared.stdout is search('outdated:')
+  when: router_compared.stdout | default('') is search('outdated:')

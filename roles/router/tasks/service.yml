@@ -6,9 +6,11 @@
   register: router_compared
   changed_when: false
   check_mode: false
+  when: "'tinysns-router' in cluster_seen.units"
 
 - name: Start the router, unless the slave still has its ports
   ansible.builtin.import_tasks: start.yml
   when:
-    - router_compared.stdout is search('(?m)^(disabled|stopped)') or router_written.changed | default(false)
+    - router_compared is skipped or router_compared.stdout is search('(?m)^(disabled|stopped)')
+      or router_written.changed | default(false)
     - not cluster_seen.has_backup_router

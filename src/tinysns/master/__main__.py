@@ -15,13 +15,14 @@ from tinysns.runtime.process_name import name_process
 def _run(arguments: argparse.Namespace, founds: bool) -> int:
     # Imported here, so that the process has its name while these imports run, and `run_release` can explain them.
     from tinysns.master import founding
-    from tinysns.master.process import Master
     from tinysns.runtime.access import no_access
     from tinysns.runtime.process import CannotStart, run
     from tinysns.runtime.settings import MasterSettings, SettingsError, load
 
     try:
         if not founds:  # `run` first records which settings this process loads
+            from tinysns.master.process import Master  # with gRPC, which `found` does not need
+
             return run("master", lambda process: Master(load(arguments.config, MasterSettings), process).run())
         settings = load(arguments.config, MasterSettings)
         if arguments.invite:
