@@ -1,4 +1,4 @@
-# Every target sets up what it needs. `make help` lists them.
+# Every target sets up what it needs. `make help` lists the common ones.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 VENV := .venv/bin
@@ -12,20 +12,19 @@ RUST := --manifest-path native/Cargo.toml
 is_set = $(filter-out file,$(origin $(1)))
 window_options = $(if $(call is_set,WINDOWS),--windows $(WINDOWS)) \
   $(if $(call is_set,WINDOW_SECONDS),--window-seconds $(WINDOW_SECONDS))
+list_targets = awk -F':.*\#\# ' '/^\#\#@ / {print substr($$0, 5)} /^[a-z-]+:.*\#\# / {printf "  make %-14s %s\n", $$1, $$2}'
 
 # Ansible needs a UTF-8 locale that is installed.
 ifneq ($(shell locale charmap 2>&1),UTF-8)
 export LC_ALL := C.UTF-8
 endif
 
-.PHONY: help play demo demo-three test test-local test-quick sim fuzz setup setup-chaos setup-lab setup-test \
-  lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench bench-loopback \
-  bench-crowd bench-scale bench-peers setup-peers test-old-hosts animation lint format clean
+.DEFAULT_GOAL := help
+.PHONY: help help-all play demo demo-three test test-long test-local test-quick sim fuzz setup setup-chaos setup-lab \
+  setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
+  bench-loopback bench-crowd bench-scale bench-peers setup-peers test-old-hosts animation lint format clean
 
-help:  ## list the targets and the playbooks
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
-	@grep -HLiE '^# .*(a|last) part of' deploy.yml $(filter-out %/deploy.yml,$(wildcard playbooks/*.yml)) | xargs awk \
-	  'FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}'
+##@ Try it
 
 play:  ## start a local cluster without root, with a page where you kill processes (PLAY="--hosts 3")
 	@scripts/setup play
@@ -38,6 +37,52 @@ demo: setup-lab  ## start four hosts, deploy, kill processes while clients post,
 	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 
+chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
+	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
+
+##@ Deploy
+
+setup:  ## install what a deploy needs
+	@scripts/setup run
+
+lab: setup-lab  ## boot the four hosts of the lab
+	lab/hosts up
+
+deploy: setup  ## deploy to the default inventory (the lab)
+	ansible-playbook deploy.yml
+
+release: setup  ## build one file with all that hosts need, for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
+	@$(VENV)/python scripts/build_release --all $(addprefix --python=,$(PYTHONS)) $(addprefix --machine=,$(MACHINES))
+
+##@ Test
+
+test-quick:  ## run the quick tests: under a minute, with only Python and without root
+	@scripts/setup python
+	scripts/run_tests quick
+
+test: setup-test  ## run the main tests: local ones, the rules of consensus, and one cluster's life on a lab
+	scripts/run_tests main
+
+test-long: setup-test  ## run all tests that `make test` leaves out
+	scripts/run_tests long
+
+lint: setup-test  ## run all linters
+	scripts/run_lint
+
+##@ Help
+
+help:  ## list the common targets
+	@sed '/^# Only `make help-all`/q' Makefile | $(list_targets)
+
+help-all:  ## list all targets, and the playbooks
+	@$(list_targets) Makefile
+	@awk 'BEGIN {print "Playbooks"} FNR == 1 {sub(/^# /, ""); sub(/[.:;] .*|[.:]$$/, ""); \
+	  printf "  ansible-playbook %-34s %s\n", FILENAME, $$0}' deploy.yml $(filter-out %/deploy.yml,$(wildcard playbooks/*.yml))
+
+# Only `make help-all` lists the targets below.
+
+##@ More on the lab
+
 demo-three: export LAB_PREFIX := tinysns-lab-three
 demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	@echo "==> three hosts"; lab/hosts up --hosts 3
@@ -47,15 +92,18 @@ demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	  --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
 
-test: setup-test  ## run all tests: unit, native, loopback, lab
-	scripts/run_tests
+chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
+	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
 
-test-local: setup-test  ## run the tests that need no lab
+deploy-profile: setup  ## deploy, and show which tasks took longest
+	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \
+	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) \
+	  ANSIBLE_CALLBACKS_ENABLED=tinysns.cluster.durations,tinysns.cluster.preload ansible-playbook deploy.yml
+
+##@ More tests
+
+test-local: setup-test  ## run the tests of both tiers that need no lab
 	scripts/run_tests local
-
-test-quick:  ## run the quick tests: under a minute, with only Python and without root
-	@scripts/setup python
-	scripts/run_tests quick
 
 test-old-hosts: setup-lab  ## deploy to three lab hosts with Debian 11, and kill processes there (needs micromamba)
 	lab/old-hosts
@@ -67,57 +115,7 @@ fuzz: export FUZZ ?= 60
 fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as `make test`)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_fuzz.py
 
-setup:  ## install what a deploy needs
-	@scripts/setup run
-
-setup-chaos:  ## install what a deploy and sns-chaos need
-	@scripts/setup chaos
-
-setup-peers:  ## install what bench-peers needs; etcd is only unpacked into build/etcd, and no service starts
-	@scripts/setup peers
-
-setup-lab:  ## install what a deploy, sns-chaos and the lab need
-	@scripts/setup lab
-
-setup-test:  ## install everything needed to test and lint
-	@scripts/setup test
-
-lock:  ## lock the Python packages after a change in pyproject.toml (LOCK=--upgrade renews all versions)
-	@scripts/setup uv
-	scripts/lock $(LOCK)
-
-release: setup  ## build one file with all that hosts need, for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
-	@$(VENV)/python scripts/build_release --all $(addprefix --python=,$(PYTHONS)) $(addprefix --machine=,$(MACHINES))
-
-wheel: setup  ## build a wheel for this machine type in build/wheels
-	$(VENV)/python scripts/build_release --wheel
-
-wire:  ## compile proto/ into src/tinysns/wire
-	@scripts/setup python
-	scripts/generate_wire
-
-lab: setup-lab  ## boot the four hosts of the lab
-	lab/hosts up
-
-deploy: setup  ## deploy to the default inventory (the lab)
-	ansible-playbook deploy.yml
-
-deploy-profile: setup  ## deploy, and show which tasks took longest
-	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \
-	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) \
-	  ANSIBLE_CALLBACKS_ENABLED=tinysns.cluster.durations,tinysns.cluster.preload ansible-playbook deploy.yml
-
-chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
-	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
-
-chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
-	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
-
-evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
-	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
-
-figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
-	$(VENV)/python -m chaos.figures $(FIGURES)
+##@ Measure
 
 bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
 	lab/hosts exec $(VENV)/python -m chaos.bench $(BENCH)
@@ -134,16 +132,46 @@ bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what rea
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
 	$(VENV)/python -m chaos.bench.peers $(BENCH)
 
+evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
+	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
+
+figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
+	$(VENV)/python -m chaos.figures $(FIGURES)
+
 animation: setup-test  ## record docs/failover.gif from the page of a playground
 	scripts/record_failover
 
-lint: setup-test  ## run all linters
-	scripts/run_lint
+##@ Set up
+
+setup-chaos:  ## install what a deploy and sns-chaos need
+	@scripts/setup chaos
+
+setup-peers:  ## install what bench-peers needs; etcd is only unpacked into build/etcd, and no service starts
+	@scripts/setup peers
+
+setup-lab:  ## install what a deploy, sns-chaos and the lab need
+	@scripts/setup lab
+
+setup-test:  ## install everything needed to test and lint
+	@scripts/setup test
+
+##@ Develop
 
 format: setup-test  ## format Python and Rust code
 	ruff format .
 	ruff check --fix .
 	cargo fmt --all $(RUST)
+
+wire:  ## compile proto/ into src/tinysns/wire
+	@scripts/setup python
+	scripts/generate_wire
+
+lock:  ## lock the Python packages after a change in pyproject.toml (LOCK=--upgrade renews all versions)
+	@scripts/setup uv
+	scripts/lock $(LOCK)
+
+wheel: setup  ## build a wheel for this machine type in build/wheels
+	$(VENV)/python scripts/build_release --wheel
 
 clean:  ## remove build output and .venv; keep the lab
 	rm -rf build .venv native/target src/tinysns.egg-info src/raftnode.abi3.so

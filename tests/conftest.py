@@ -12,7 +12,9 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from tests.slow import is_slow
+from tests.slow import is_long, is_slow, place_in_long
+
+pytest_plugins = ("tests.progress",)
 
 _TESTS = Path(__file__).parent
 
@@ -27,12 +29,6 @@ os.environ.pop("PYTHONUNBUFFERED", None)  # many containers set it, and it hides
 
 # As in a terminal. A shell's background jobs ignore SIGINT, and so would every process that tests start and interrupt.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-
-# Tests on the lab's hosts destroy the cluster that Ansible's inventory names. In a shell that has deployed to machines
-# of somebody's own (docs/deploying.md) that would be theirs.
-_inventory = Path(os.environ.get("ANSIBLE_INVENTORY", "inventory/lab.yml"))
-if not _inventory.is_file() or "chaos_cluster: any" not in _inventory.read_text():
-    os.environ.pop("ANSIBLE_INVENTORY", None)
 
 # A busy machine can miss any deadline. With CI=true, Hypothesis also draws the same examples each time.
 hypothesis.settings.register_profile(
@@ -54,7 +50,7 @@ def _only_quick(config: pytest.Config) -> bool:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "own_lab: creates a lab of its own, so it can run beside the other lab tests")
+    config.addinivalue_line("markers", "long: left to `make test-long`; tests/slow.py lists them")
     config.addinivalue_line("markers", "slow: left out by `make test-quick`; tests/slow.py lists them")
     if _only_quick(config):
         sys.meta_path.insert(0, _WithoutMember())
@@ -66,8 +62,18 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    if is_slow(f"{os.path.relpath(item.path, _TESTS)}::{item.originalname}"):
+    if is_slow(_name(item)):
         item.add_marker(pytest.mark.slow)
+    if is_long(_name(item)):
+        item.add_marker(pytest.mark.long)
+
+
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    items.sort(key=lambda item: place_in_long(_name(item)))
+
+
+def _name(item: pytest.Function) -> str:
+    return f"{os.path.relpath(item.path, _TESTS)}::{item.originalname}"
 
 
 def pytest_collection_finish() -> None:

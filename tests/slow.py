@@ -1,9 +1,10 @@
-"""The tests with the marker `slow`, which `make test-quick` leaves out. conftest.py applies the marker.
+"""Which command runs which test. conftest.py applies the markers, and test_slow.py checks this file.
 
-An entry is a folder, a file or a test function below tests/. List a test here if it needs the compiled member, the lab,
-a browser or a compiler, or if it takes more than about two seconds. test_slow.py checks this file.
+An entry is a folder, a file or a test function below tests/.
 """
 
+# `make test-quick` leaves these out. List a test here if it needs the compiled member, the lab, a browser or a
+# compiler, or if it takes more than about two seconds.
 SLOW = (
     # They need the compiled member or the lab.
     "integration",
@@ -42,6 +43,7 @@ SLOW = (
     "chaos/test_stopped_reader.py",
     "chaos/test_traffic.py",
     "cli/test_terminal.py",
+    "client/test_processes.py",
     "rpc/test_server.py::test_a_client_stays_connected_exactly_as_long_as_its_host_answers",
     # They try many random cases, or move much data.
     "chaos/test_compare.py",
@@ -79,12 +81,53 @@ QUICK_FILES = (  # in slow folders
     "play/test_slow_motion.py",
 )
 
+# `make test` leaves these to `make test-long`, which starts them in this order: keep the longest files first.
+LONG = (
+    # They need the lab. `make test` has only lab/test_life.py.
+    "lab/test_deploy.py",
+    "lab/test_service.py",
+    "lab/test_three_hosts.py",
+    "lab/test_growth.py",
+    "lab/test_operations.py",
+    "lab/test_faults.py",
+    "lab/test_whole_service.py",
+    "lab/test_full_disks.py",
+    "lab/test_why.py",
+    "lab/test_logins.py",
+    "lab/test_hosts.py",
+    "lab/test_chaos_runner.py",
+    # They install or compile programs, or start Java.
+    "docs/test_pasted_commands.py",
+    "test_package.py",
+    "integration/test_zookeeper.py",
+    "ansible/test_build_release.py",
+    # They test the tools that measure.
+    "chaos/test_bench_crowd.py",
+    "chaos/test_bench_peers.py",
+    "chaos/test_bench_scale.py",
+    "chaos/test_evaluation.py",
+)
+NOT_LONG = ("lab/test_hosts.py::test_a_power_cut_keeps_only_synced_data",)  # lab/test_life.py relies on it
+
 
 def is_slow(name: str) -> bool:
     """Return whether all tests of a folder, a file or a function are slow. `name` has the form of an entry."""
-    if any(_contains(name, file) or _contains(file, name) for file in QUICK_FILES):
+    return _is_listed(name, SLOW, QUICK_FILES)
+
+
+def is_long(name: str) -> bool:
+    return _is_listed(name, LONG, NOT_LONG)
+
+
+def place_in_long(name: str) -> int:
+    """Return the place of the test's entry. Tests without one come last."""
+    return next((place for place, entry in enumerate(LONG) if _contains(entry, name)), len(LONG))
+
+
+def _is_listed(name: str, entries: tuple[str, ...], exceptions: tuple[str, ...]) -> bool:
+    if any(_contains(name, exception) or _contains(exception, name) for exception in exceptions):
         return False
-    return any(_contains(entry, name) for entry in SLOW)
+    return any(_contains(entry, name) for entry in entries)
 
 
 def _contains(outer: str, inner: str) -> bool:

@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.slow import QUICK_FILES, SLOW
+from tests.slow import LONG, NOT_LONG, QUICK_FILES, SLOW
 
 TESTS = Path(__file__).parent
 
@@ -15,7 +15,7 @@ def exists(entry: str) -> bool:
 
 
 def test_every_entry_names_tests_that_exist() -> None:
-    assert [entry for entry in (*SLOW, *QUICK_FILES) if not exists(entry)] == []
+    assert [entry for entry in (*SLOW, *QUICK_FILES, *LONG, *NOT_LONG) if not exists(entry)] == []
 
 
 def test_the_quick_tests_are_collected_without_the_member() -> None:

@@ -6,14 +6,17 @@ from pathlib import Path
 
 from tests.ansible.playbook import BIN, REPOSITORY
 
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+
+def environment() -> dict[str, str]:
+    """Return the environment without the settings of Ansible."""
+    return {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
 
 
 def ansible(program: str, *words: object, folder: Path) -> str:
     """Run one of Ansible's programs without the checkout's ansible.cfg, and return its output."""
     command = [BIN / program, *map(str, words)]
     done = subprocess.run(
-        command, cwd=folder, env=ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+        command, cwd=folder, env=environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

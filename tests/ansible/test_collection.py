@@ -1,4 +1,4 @@
-"""The checkout installs as a collection that needs nothing but Ansible. tests/lab/test_deploy.py deploys with it."""
+"""The checkout installs as a collection that needs nothing but Ansible. tests/lab/test_life.py deploys with it."""
 
 import json
 import shutil
@@ -56,9 +56,10 @@ def test_ansible_doc_describes_every_plugin(project: Path, kind: str, folder: st
 def test_the_ca_is_beside_the_inventory_where_ansible_does_not_read_it(project: Path) -> None:
     (project / "sites/live").mkdir(parents=True)
     (project / "sites/live/hosts.ini").write_text("[router]\na\n[masters]\na\n[slaves]\na\n")
-    tasks = [{"import_role": {"name": "tinysns.cluster.pki", "tasks_from": "make.yml"}}]
-    plays = [{"import_playbook": "tinysns.cluster.invocation"}, {"hosts": "a", "gather_facts": False, "tasks": tasks}]
+    tasks = [{"import_role": {"name": "tinysns.cluster.pki"}}]
+    invocation = "collections/ansible_collections/tinysns/cluster/playbooks/parts/check_invocation.yml"
+    plays = [{"import_playbook": invocation}, {"hosts": "a", "gather_facts": False, "tasks": tasks}]
     (project / "site.yml").write_text(yaml.safe_dump(plays))
     for source, ca in {"sites/live": "sites/pki/hosts", "sites/live/hosts.ini": "sites/live/pki/hosts"}.items():
-        play("site.yml", "-i", source, folder=project, environment=collection.ENVIRONMENT).succeeded()
+        play("site.yml", "-i", source, folder=project, environment=collection.environment()).succeeded()
         assert (project / ca / "a.master.pem").exists()

@@ -96,8 +96,7 @@ def first_file(playbook: Path) -> str:
 
 def test_every_playbook_first_checks_how_it_was_started() -> None:
     for playbook in (REPOSITORY / "deploy.yml", *REPOSITORY.glob("playbooks/*.yml")):
-        if not re.search(r"(?im)^# .*(a|last) part of", playbook.read_text()):
-            assert first_file(playbook) == "check_invocation.yml", playbook
+        assert first_file(playbook) == "check_invocation.yml", playbook
 
 
 @pytest.mark.parametrize("arguments", [["deploy.yml"], ["playbooks/backup.yml"], ["playbooks/stop.yml", "--limit=b"]])

@@ -1,5 +1,6 @@
-"""What speaks to the service from inside the lab's network: `lab/hosts exec python -m tests.lab.inside`.
+"""What speaks to the service from inside the lab's network: `lab/hosts exec python -m tests.lab.inside HOST...`.
 
+The hosts are those with a master, and the first has the router.
 Reads requests and writes answers, one line of JSON each. Ends with its input, so that it never outlives its test.
 """
 
@@ -7,6 +8,7 @@ import asyncio
 import dataclasses
 import json
 import sys
+import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
@@ -20,10 +22,9 @@ from tinysns.domain.writes import Answer, Outcome, Post
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
-ADDRESSES = {"h1": "10.67.0.11", "h2": "10.67.0.12", "h3": "10.67.0.13", "h4": "10.67.0.14"}
-ROUTER = f"{ADDRESSES['h1']}:3010"
+ADDRESSES = {f"h{number}": f"10.67.0.{10 + number}" for number in range(1, 7)}
 MASTERS = {name: f"{address}:3011" for name, address in ADDRESSES.items()}
-ROUTERS = [f"{address}:3010" for address in ADDRESSES.values()]  # the router, then its backup routers
+ROUTERS = {name: f"{address}:3010" for name, address in ADDRESSES.items()}
 SLAVES = {name: f"{address}:3012" for name, address in ADDRESSES.items()}
 
 _WINDOW = 64
@@ -41,6 +42,7 @@ class Traffic:
     """What the clients of one load know so far."""
 
     acknowledged: list[str]  # in the order in which they were posted
+    acknowledged_ns: list[int]  # when, by the monotonic clock, in the order of time
     received: list[str]  # by the follower, in the order of its timeline
     failures: list[str]  # sentences; each a write or a reader that failed
     masters: list[str]  # those that the writes went to, each time another one
@@ -53,6 +55,7 @@ class _Load:
     client: Client
     run: str
     acknowledged: dict[int, str] = field(default_factory=dict)
+    acknowledged_ns: list[int] = field(default_factory=list)
     received: list[str] = field(default_factory=list)
     failures: list[str] = field(default_factory=list)
     masters: list[str] = field(default_factory=list)
@@ -93,7 +96,7 @@ class _Load:
 
     def traffic(self) -> Traffic:
         acknowledged = [self.acknowledged[n] for n in sorted(self.acknowledged)]
-        return Traffic(acknowledged, self.received, self.failures, self.masters)
+        return Traffic(acknowledged, self.acknowledged_ns, self.received, self.failures, self.masters)
 
     async def _write(self, every_seconds: float) -> None:
         number, loop = 0, asyncio.get_running_loop()
@@ -120,6 +123,7 @@ class _Load:
                 self.failures.append(f"{text}: {outcome.name}")
             else:
                 self.acknowledged[number] = text
+                self.acknowledged_ns.append(time.monotonic_ns())
                 master = self._session.master
                 if master and self.masters[-1:] != [master]:
                     self.masters.append(master)
@@ -139,30 +143,31 @@ class _Load:
 class _Inside:
     """The requests, by the names of the methods."""
 
-    def __init__(self) -> None:
+    def __init__(self, hosts: list[str]) -> None:
+        self._hosts, self._router = hosts, ROUTERS[hosts[0]]
         self._load: _Load | None = None
 
     async def status(self) -> object:
         """Of all processes, also while the router is gone: a ClusterStatus."""
         try:
-            found = await cluster_status([ROUTER])
-            if [master.address for master in found.masters] == [*MASTERS.values()]:
+            found = await cluster_status([self._router])
+            if [master.address for master in found.masters] == [MASTERS[host] for host in self._hosts]:
                 return dataclasses.replace(found, backup_routers=())
             routers = found.routers
         except Unreachable as e:
-            routers = (RouterState(ROUTER, str(e)),)
-        masters = await asyncio.gather(*(master_state(address, name=name) for name, address in MASTERS.items()))
-        slaves = await asyncio.gather(*(slave_state(address, name) for name, address in SLAVES.items()))
+            routers = (RouterState(self._router, str(e)),)
+        masters = await asyncio.gather(*(master_state(MASTERS[host], name=host) for host in self._hosts))
+        slaves = await asyncio.gather(*(slave_state(SLAVES[host], host) for host in self._hosts))
         return ClusterStatus(routers, tuple(masters), tuple(slaves))
 
     async def digests(self) -> object:
         """(applied index, SHA-256) of each master."""
-        found = await asyncio.gather(*(digest(address) for address in MASTERS.values()))
+        found = await asyncio.gather(*(digest(MASTERS[host]) for host in self._hosts))
         return [[d.applied_index, d.sha256] for d in found]
 
     async def history(self, master: str, run: str) -> object:
         """All texts that a new client reads from this one master as the follower of a load."""
-        async with Client([ROUTER], limits=_HOWEVER_SLOW) as client:
+        async with Client([self._router], limits=_HOWEVER_SLOW) as client:
             return [post.text for post in await client.history(f"{run}-reader", only=[MASTERS[master]])]
 
     async def course(self, master: str, user: str) -> object:
@@ -176,12 +181,13 @@ class _Inside:
     async def newcomer(self, user: str) -> object:
         """A new client of ours, and one that asks each backup router for the Available master:
         (outcome of login, answers)."""
-        async with Client(ROUTERS, limits=_HOWEVER_SLOW) as client:
+        routers = [ROUTERS[host] for host in self._hosts]
+        async with Client(routers, limits=_HOWEVER_SLOW) as client:
             outcome = (await client.session().login(user)).outcome.name
-        return outcome, [await _available(address) for address in ROUTERS[1:]]
+        return outcome, [await _available(address) for address in routers[1:]]
 
     async def begin(self, run: str, reads_from: str, posts_per_second: int) -> object:
-        self._load = _Load(await Client([ROUTER], limits=_HOWEVER_SLOW).__aenter__(), run)
+        self._load = _Load(await Client([self._router], limits=_HOWEVER_SLOW).__aenter__(), run)
         await self._load.begin(reads_from=reads_from, posts_per_second=posts_per_second)
         return None
 
@@ -208,7 +214,7 @@ async def _available(router: str) -> str:
 
 
 async def _main() -> None:
-    inside, reader = _Inside(), asyncio.StreamReader(limit=2**24)
+    inside, reader = _Inside(sys.argv[1:]), asyncio.StreamReader(limit=2**24)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     while line := await reader.readline():
         name, arguments = json.loads(line)

@@ -1,30 +1,47 @@
-"""A lab for one test file, with its own name and state, so that it does not disturb the usual lab."""
+"""The labs of the tests. Each has its own name and state, and borrows only the root file systems of the usual lab.
 
+scripts/run_tests runs this file with `build`, which shows the progress of building them, and with `purge`, which
+removes the labs of tests that were killed.
+"""
+
+import fcntl
+import itertools
 import os
+import shutil
 import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
-from tinylab import image, settings
+from tinylab import commands, image, lock, machine, settings
 
-REPOSITORY = Path(__file__).resolve().parents[2]
-_COMMAND_SECONDS = 600.0  # a first build of the root file system included
+from tests.ansible.playbook import REPOSITORY, play
+
+_COMMAND_SECONDS = 600.0
+_USUAL = settings.from_environment({"LAB_APT": os.environ.get("LAB_APT", "")})
+_IS_DEBIAN = "ID=debian" in Path("/etc/os-release").read_text().splitlines()
+# Hosts need not be alike. One with another Python is enough, because it must compile each release.
+SUITES = ("bookworm", "trixie", "bookworm", "bookworm") if _IS_DEBIAN else (image.default_suite(_USUAL),)
+_CLAIMS = Path("/run/tinysns-lab-tests")  # a file for each lab, which its test process locks
+_SAVED_FOLDERS = ("hosts", "pki")
+
+
+def build_root_file_systems() -> None:
+    with lock.exclusive(_USUAL):
+        commands.build(_USUAL, (image.default_suite(_USUAL), *SUITES))
 
 
 def environment(prefix: str, **own: str) -> dict[str, str]:
-    """The environment in which `lab/hosts` and the lab's inventories mean the lab of this name.
+    """Return the environment in which `lab/hosts` and the lab's inventories mean the lab of this name.
 
-    It borrows the usual lab's root file system if that is built, else it builds its own. `own`: more LAB_ variables.
+    It names no inventory: that could be one of real hosts. `own`: more LAB_ variables.
     """
-    usual = settings.from_environment({})
-    borrowed = {"LAB_BASE": str(usual.base)} if image.is_built(usual.base) else {}
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("LAB_") or name == "LAB_APT"}
-    return inherited | borrowed | {"LAB_PREFIX": prefix} | own
-
-
-def suites() -> list[str]:
-    """For `lab/hosts up`: two of them in turn, if the usual lab has built both, for hosts need not be alike."""
-    base = settings.from_environment({}).base
-    return ["--suites", "bookworm,trixie"] if image.is_built(base.with_name(f"{base.name}-trixie")) else []
+    dropped = {name for name in os.environ if name.startswith("LAB_") and name != "LAB_APT"} | {"ANSIBLE_INVENTORY"}
+    inherited = {name: value for name, value in os.environ.items() if name not in dropped}
+    return inherited | {"LAB_BASE": str(_USUAL.base), "LAB_PREFIX": prefix} | own
 
 
 def hosts(
@@ -48,3 +65,91 @@ def checked(environment: dict[str, str], *arguments: str) -> str:
     done = hosts(environment, *arguments)
     assert done.returncode == 0, f"lab/hosts {' '.join(arguments)}: {done.stdout}{done.stderr}"
     return done.stdout
+
+
+class Lab:
+    """The lab of one process of pytest. It deploys once and saves the hosts, so that tests need not undo changes."""
+
+    def __init__(self, prefix: str) -> None:
+        self.environment = environment(prefix)
+        self.is_as_deployed = False
+        self._lab = settings.from_environment(self.environment)
+        self._saved = self._lab.state / "saved"
+        self.run = partial(checked, self.environment)
+
+    def create(self, count: int, *, alike: bool = False) -> None:
+        """Replace the hosts by new ones, on which nothing is deployed."""
+        self.is_as_deployed = False
+        self.run("down")
+        self.run("up", "--hosts", str(count), *(() if alike else ("--suites", ",".join(SUITES))))
+
+    def deploy(self) -> None:
+        """Provide four hosts as deploy.yml leaves them. Their processes may still be starting."""
+        if self.is_as_deployed:
+            return
+        if self._saved.exists():
+            self._restore()
+        else:
+            self.create(settings.DEFAULT_HOSTS)
+            play("deploy.yml", environment=self.environment).succeeded()
+            self._save()
+        self.run("up")
+        self.is_as_deployed = True
+
+    def _save(self) -> None:
+        with ThreadPoolExecutor(settings.DEFAULT_HOSTS) as threads:
+            list(threads.map(partial(machine.shut_down, self._lab), self._lab.hosts[: settings.DEFAULT_HOSTS]))
+        new = self._saved.with_suffix(".new")
+        new.mkdir(exist_ok=True)
+        _copy(self._lab.state, new)
+        new.rename(self._saved)
+
+    def _restore(self) -> None:
+        self.run("down")
+        _copy(self._saved, self._lab.state)
+
+
+def _copy(source: Path, target: Path) -> None:
+    """Unlike shutil, `cp` keeps owners, the attributes of overlays, and the holes of disk images."""
+    subprocess.run(("cp", "--archive", *(source / name for name in _SAVED_FOLDERS), target), check=True)
+
+
+@contextmanager
+def owned(prefix: str) -> Iterator[None]:
+    """Reserve the lab of this name. Purge it before and after. Raises BlockingIOError if it is in use."""
+    _CLAIMS.mkdir(exist_ok=True)
+    with open(_CLAIMS / prefix, "w") as claim:
+        fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        _purge(prefix)
+        try:
+            yield
+        finally:
+            _purge(prefix)
+
+
+@contextmanager
+def unused_lab() -> Iterator[Lab]:
+    with ExitStack() as stack:
+        for number in itertools.count(1):
+            with suppress(BlockingIOError):
+                stack.enter_context(owned(f"labtest{number}"))
+                break
+        yield Lab(f"labtest{number}")
+
+
+def purge_abandoned_labs() -> None:
+    for claim in _CLAIMS.glob("*"):
+        with suppress(BlockingIOError), owned(claim.name):
+            pass
+
+
+def _purge(prefix: str) -> None:
+    state = settings.from_environment(environment(prefix)).state
+    if state.exists():
+        for saved in state.glob("saved*"):
+            shutil.rmtree(saved)
+        checked(environment(prefix), "purge")
+
+
+if __name__ == "__main__":
+    {"build": build_root_file_systems, "purge": purge_abandoned_labs}[sys.argv[1]]()

@@ -8,7 +8,7 @@ import zipfile
 from pathlib import Path
 
 from releases.release_file import MANIFEST, version
-from tests.lab.service import HOSTS, run, ssh_to
+from tests.lab.service import HOSTS, SLAVE, run, ssh_to
 
 _DESCRIBE = """python3 -c 'import platform, sys; print("%d.%d" % sys.version_info[:2], platform.machine())'"""
 
@@ -24,6 +24,12 @@ def release_file(path: Path, suffix: str = "") -> Path:
             releases.append(built | {"python": python, "machine": machine, "id": name, "archive": f"{name}.tar"})
         file.writestr(MANIFEST, json.dumps({"version": version(), "releases": releases}))
     return path
+
+
+def releases() -> list[str]:
+    """Return the release that the slave of each host runs."""
+    command = f"sudo grep -z ^PYTHONPATH= /proc/$(systemctl show -P MainPID {SLAVE})/environ"
+    return [run(*ssh_to(host), command) for host in HOSTS]
 
 
 def _renamed(archive: str, old_id: str, new_id: str) -> bytes:

@@ -5,10 +5,11 @@ import json
 import os
 import secrets
 import selectors
+import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,16 +19,17 @@ from typing import Self
 import msgspec
 from tinylab import settings, ssh
 
-from tests.lab.inside import ADDRESSES, Traffic
+from chaos.checks.downtime import longest_ns
+from tests.lab.inside import Traffic
 from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LAB = str(REPOSITORY / "lab/hosts")
-HOSTS = tuple(ADDRESSES)
+HOSTS = ("h1", "h2", "h3", "h4")
 SLAVE, ROUTER = "tinysns-slave", "tinysns-router"
 DATA = "/srv/data"
 # Posts per second of a load. What the masters do for the usual ones would take half of two cores from a playbook.
-USUAL, FEW = 50, 10
+USUAL, FEW = 50, 4
 FLOOD = 0  # as many log entries as it can
 
 _ANSWER_SECONDS = 600.0
@@ -42,16 +44,17 @@ class Seen:
     """All processes at one moment, by the names of their hosts."""
 
     status: ClusterStatus
+    hosts: Sequence[str]
 
     @property
     def router(self) -> RouterState:
         return self.status.routers[0]
 
     def master(self, host: str) -> MasterState:
-        return self.status.masters[HOSTS.index(host)]
+        return self.status.masters[self.hosts.index(host)]
 
     def slave(self, host: str) -> SlaveState:
-        return self.status.slaves[HOSTS.index(host)]
+        return self.status.slaves[self.hosts.index(host)]
 
     @property
     def leader(self) -> str:
@@ -68,8 +71,11 @@ class Seen:
 class Inside:
     """One process of `inside.py`; a context manager."""
 
+    def __init__(self, hosts: Sequence[str]) -> None:
+        self._hosts = hosts
+
     def __enter__(self) -> Self:
-        command = [LAB, "exec", sys.executable, "-m", "tests.lab.inside"]
+        command = [LAB, "exec", sys.executable, "-m", "tests.lab.inside", *self._hosts]
         self._process = subprocess.Popen(
             command, cwd=REPOSITORY, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         )
@@ -126,6 +132,16 @@ class Load:
 
         wait_until(enough, lambda: f"no {posts} posts more; the clients say {self.traffic().failures}")
 
+    @contextlib.contextmanager
+    def undisturbed(self) -> Iterator[None]:
+        """Require that writes continue during the block. The limit is a part of its duration, for slow machines."""
+        began_ns = time.monotonic_ns()
+        yield
+        ended_ns = time.monotonic_ns()
+        self.goes_on()
+        pause, duration = longest_ns(self.traffic().acknowledged_ns, began_ns, ended_ns), ended_ns - began_ns
+        assert pause < duration / 3, f"no write was acknowledged for {pause / 1e9:.1f} of {duration / 1e9:.1f} s"
+
 
 def wait_until(condition: Callable[[], bool], what: Callable[[], str], seconds: float = 300.0) -> None:
     """Looks often, for no event tells from here, but leaves the machine to those who are waited for most of the time.
@@ -144,15 +160,27 @@ def wait_until(condition: Callable[[], bool], what: Callable[[], str], seconds: 
 
 
 class Service:
-    """What a test may do to the deployed service, and see of it."""
+    """What a test may do to the deployed service, and see of it; a context manager.
 
-    def __init__(self, inside: Inside) -> None:
-        self._inside = inside
+    `hosts`: those with a master, in the order of their node ids. The first has the router.
+    """
+
+    def __init__(self, hosts: Sequence[str] = HOSTS) -> None:
+        self.hosts, self._inside = hosts, Inside(hosts)
+
+    def __enter__(self) -> Self:
+        self._inside.__enter__()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._inside.__exit__(kind, error, traceback)
 
     # -- looking -----------------------------------------------------------------------------------------------------
 
     def look(self) -> Seen:
-        return Seen(msgspec.convert(self._inside.ask("status"), ClusterStatus))
+        return Seen(msgspec.convert(self._inside.ask("status"), ClusterStatus), self.hosts)
 
     def until(self, condition: Callable[[Seen], bool], what: str, seconds: float = 300.0) -> Seen:
         """What was seen when the condition was met. Raises Failed, with all that is not well, at the deadline."""
@@ -172,7 +200,7 @@ class Service:
     def standby(self) -> str:
         """The last host whose master stands by."""
         leader = self.leader()
-        return next(host for host in reversed(HOSTS) if host != leader)
+        return next(host for host in reversed(self.hosts) if host != leader)
 
     def healthy(self, seconds: float = 300.0) -> Seen:
         """Waits until all is well. Raises Failed with the status and the journals."""
@@ -183,9 +211,9 @@ class Service:
 
     def explain(self) -> str:
         """`sns status`, and the journals of all hosts."""
-        status = run(*ssh_to("h2"), "sns status 2>&1", check=False)
+        status = run(*ssh_to(self.hosts[-1]), "sns status 2>&1", check=False)
         journal = f"journalctl --unit={SLAVE} --unit={ROUTER} --lines=30 --no-pager --output=short-precise"
-        journals = [f"--- {host}\n{run(*ssh_to(host), journal, check=False)}" for host in HOSTS]
+        journals = [f"--- {host}\n{run(*ssh_to(host), journal, check=False)}" for host in self.hosts]
         return "\n".join([status, *journals])
 
     def digests(self) -> list[tuple[int, str]]:
@@ -210,10 +238,14 @@ class Service:
         """What a shell command printed there. Raises Failed."""
         return run(*ssh_to(host), script)
 
+    def as_root(self, host: str, *lines: str) -> None:
+        """Run a script that ends at its first error. Raises Failed."""
+        self.on(host, shlex.join(("sudo", "sh", "-euc", "\n".join(lines))))
+
     def on_all(self, script: str, stdin: Path = Path("/dev/null")) -> None:
         """The same on all hosts at once. Raises Failed."""
-        with ThreadPoolExecutor(len(HOSTS)) as pool:
-            list(pool.map(lambda host: run(*ssh_to(host), script, stdin=stdin), HOSTS))
+        with ThreadPoolExecutor(len(self.hosts)) as pool:
+            list(pool.map(lambda host: run(*ssh_to(host), script, stdin=stdin), self.hosts))
 
     def signal(self, host: str, pid: int, name: str) -> None:
         self.on(host, f"sudo kill -{name} {pid}")
@@ -223,13 +255,19 @@ class Service:
         self.on(host, f"sudo systemctl kill --kill-whom=main -s KILL {unit}")
 
     def power_cut(self, *hosts: str) -> None:
-        """One at a time, as fast as the lab can."""
-        with ThreadPoolExecutor(len(hosts)) as pool:
-            list(pool.map(lambda host: run(LAB, "power-cut", host), hosts))
+        run(LAB, "power-cut", *hosts)
 
     def boot(self, *hosts: str) -> None:
-        for host in hosts:
-            run(LAB, "boot", host)
+        run(LAB, "boot", *hosts)
+
+    @contextlib.contextmanager
+    def changed(self, host: str, do: str, undo: str) -> Iterator[None]:
+        """Change a host with scripts of root, for the time of the block."""
+        try:
+            self.as_root(host, do)
+            yield
+        finally:
+            self.as_root(host, undo)
 
     @contextlib.contextmanager
     def clients(self, *, reads_from: str = "", posts_per_second: int = USUAL) -> Iterator[Load]:
@@ -237,7 +275,7 @@ class Service:
 
         `reads_from`: the only master that the follower may read from.
         """
-        with Inside() as inside:
+        with Inside(self.hosts) as inside:
             load = Load(f"run{secrets.token_hex(4)}", posts_per_second, inside)
             inside.ask("begin", run=load.run, reads_from=reads_from, posts_per_second=posts_per_second)
             load.goes_on()
@@ -257,7 +295,7 @@ class Service:
         traffic = load.end()
         assert traffic.failures == []
         assert traffic.received == traffic.acknowledged
-        for host in HOSTS:
+        for host in self.hosts:
             assert self.history(host, load) == traffic.acknowledged, f"a new client of {host} reads something else"
         found: list[tuple[int, str]] = []
 

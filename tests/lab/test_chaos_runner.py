@@ -15,7 +15,7 @@ from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Re
 from tests.chaos.fake_hosts import HOSTS
 from tests.lab import own_lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 STATE = Path("/var/lib/labr")
 ENVIRONMENT = own_lab.environment(STATE.name, LAB_STATE=str(STATE), LAB_DATA_MB="64")
@@ -35,16 +35,13 @@ KEY, KNOWN = f"IdentityFile {STATE}/id_ed25519\n", "box {host_key}"
 
 
 @pytest.fixture(scope="module")
-def remotes() -> Iterator[Remotes]:
+def remotes(root_file_systems: None) -> Iterator[Remotes]:
     """One host with a host certificate, one session for each connection, a talkative login and a time service."""
-    own_lab.hosts(ENVIRONMENT, "purge")
-    try:
-        own_lab.hosts(ENVIRONMENT, "up", "--hosts", "1").check_returncode()
+    with own_lab.owned(STATE.name):
+        own_lab.checked(ENVIRONMENT, "up", "--hosts", "1")
         with Remotes(Inventory(STATE, (HOST,))) as remotes:
             remotes["h1"].as_root(PREPARE, seconds=120)
             yield remotes
-    finally:
-        own_lab.hosts(ENVIRONMENT, "purge")
 
 
 @pytest.fixture

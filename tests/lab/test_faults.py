@@ -10,12 +10,12 @@ import pytest
 
 from chaos.cluster import ClusterView
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, ProcessIdentity, Victim
-from chaos.faults.lasting import Place, undo_all
+from chaos.faults.lasting import Place
 from chaos.inventory import Inventory, read_inventory
 from chaos.remotes import Remotes
 from chaos.waiting import retry
-from tests.lab.conftest import Deployed
-from tests.lab.service import DATA, FEW, LAB, REPOSITORY, SLAVE, Inside, Seen, Service, run
+from tests.lab.own_lab import Lab
+from tests.lab.service import DATA, FEW, REPOSITORY, SLAVE, Seen, Service
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test may deploy
 
@@ -35,21 +35,15 @@ DISK_FAULTS = ("disk-full", "inodes", "disk-stall", "disk-slow", "disks-slow")
 
 
 @pytest.fixture(scope="module")
-def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
-    run(LAB, "up")
-    deployed_on_the_lab.under("available")
-    with Inside() as inside:
-        service = Service(inside)
-        service.healthy()
-        yield service
-        service.healthy()
+def inventory(lab: Lab) -> Inventory:
+    with contextlib.chdir(REPOSITORY):
+        return read_inventory(Path("inventory/lab.yml"))
 
 
-@pytest.fixture(scope="module")
-def remotes(service: Service) -> Iterator[Remotes]:
-    with contextlib.chdir(REPOSITORY), Remotes(read_inventory(Path("inventory/lab.yml"))) as remotes:
+@pytest.fixture
+def remotes(service: Service, inventory: Inventory) -> Iterator[Remotes]:
+    with contextlib.chdir(REPOSITORY), Remotes(inventory) as remotes:  # the power commands are relative paths
         yield remotes
-        undo_all(remotes)
 
 
 def view(seen: Seen) -> ClusterView:
@@ -98,16 +92,6 @@ def test_every_kind_of_fault_is_injected_proved_and_undone(service: Service, rem
                 inject_and_undo(service, remotes, kind)
 
 
-@contextlib.contextmanager
-def changed(service: Service, do: str, undo: str) -> Iterator[None]:
-    """Change h4 with a command of root."""
-    try:
-        service.on("h4", f"sudo sh -ec '{do}'")
-        yield
-    finally:
-        service.on("h4", f"sudo sh -c '{undo}'")
-
-
 def only_h4(remotes: Remotes, **fields: object) -> Remotes:
     return Remotes(Inventory(remotes.inventory.path, (replace(remotes.inventory.host("h4"), **fields),)))
 
@@ -140,13 +124,13 @@ def test_faults_of_a_card_are_unavailable_if_ssh_uses_it(remotes: Remotes) -> No
 def test_faults_of_a_card_are_unavailable_if_others_need_it(
     service: Service, remotes: Remotes, change: str, reason: str
 ) -> None:
-    with changed(service, change.format("add"), change.format("delete")), only_h4(remotes) as h4:
+    with service.changed("h4", change.format("add"), change.format("delete")), only_h4(remotes) as h4:
         assert reason in reasons(h4, "link", "delay", "narrow")
 
 
 def test_ssh_on_another_port_keeps_working_while_clients_are_cut_off(service: Service, remotes: Remotes) -> None:
     sshd = "systemd-run --quiet --collect --service-type=notify --unit=other-sshd /usr/sbin/sshd -D -p 2222"
-    with changed(service, sshd, "systemctl stop other-sshd"), through_service_network(remotes, 2222) as other_port:
+    with service.changed("h4", sshd, "systemctl stop other-sshd"), through_service_network(remotes, 2222) as other_port:
         fault = FAULTS["clients", "available"]
         try:
             inject(service, remotes, fault, ON_H4)
@@ -158,7 +142,7 @@ def test_ssh_on_another_port_keeps_working_while_clients_are_cut_off(service: Se
 def test_a_foreign_queueing_discipline_stays(service: Service, remotes: Remotes) -> None:
     foreign = "tc qdisc add dev eth1 root tbf rate 1gbit burst 1mb latency 50ms"
     fault = FAULTS["narrow", "available"]
-    with changed(service, foreign, "tc qdisc delete dev eth1 root"), only_h4(remotes) as h4:
+    with service.changed("h4", foreign, "tc qdisc delete dev eth1 root"), only_h4(remotes) as h4:
         assert "eth1 has a queueing discipline of its own" in reasons(h4, "delay", "narrow")
         with pytest.raises(CannotInject, match="discipline of its own"):
             fault.inject(remotes, ON_H4)
@@ -181,5 +165,5 @@ def test_a_foreign_queueing_discipline_stays(service: Service, remotes: Remotes)
 def test_faults_of_a_disk_are_unavailable_on_a_shared_file_system(
     service: Service, remotes: Remotes, do: str, undo: str, data: str, reason: str
 ) -> None:
-    with changed(service, do, undo), only_h4(remotes, data=data) as h4:
+    with service.changed("h4", do, undo), only_h4(remotes, data=data) as h4:
         assert reason in reasons(h4, *DISK_FAULTS)

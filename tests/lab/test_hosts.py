@@ -1,6 +1,6 @@
 """The lab itself: it comes up, recovers from being killed, and its power cut loses exactly what was not fsynced.
 
-All of this happens in a second lab beside the usual one, with names, addresses and state of its own: see own_lab.py.
+All of this happens in a lab with names, addresses and state of its own: see own_lab.py.
 A plain `sync` on a host would also write the disks of other labs, in which tests expect a loss.
 """
 
@@ -19,11 +19,13 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from tinylab import machine, settings
+from tinylab.process import wait_ended
 
+from tests.ansible.playbook import REPOSITORY
 from tests.lab import own_lab
-from tests.lab.own_lab import REPOSITORY
 
-pytestmark = [pytest.mark.lab, pytest.mark.own_lab, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 PREFIX = "labt"
 STATE = Path("/var/lib", PREFIX)
@@ -79,12 +81,9 @@ def leftovers() -> list[str]:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _own_lab() -> Iterator[None]:
-    if os.geteuid():
-        pytest.fail("the lab's tests need root; run them with sudo")
-    hosts("purge")  # of a run that was killed
-    yield
-    lab("purge")
+def _own_lab(root_file_systems: None) -> Iterator[None]:
+    with own_lab.owned(PREFIX):
+        yield
     assert not leftovers()
     assert not STATE.exists()
 
@@ -168,11 +167,22 @@ class TestPowerCut:
         lab("power-cut", "h1")
         assert hosts("status").returncode == 3
         assert "h1 is off" in hosts("ssh", "h1", "true").stderr
-        assert "h1 is off already" in hosts("power-cut", "h1").stderr
+        assert "h1 is off already" in hosts("power-cut", "h2", "h1").stderr
         assert on_host("h2", "echo alive") == "alive"
 
         lab("boot", "h1")
         assert on_host("h1", "cd /srv/data; ls; cat kept grown") == "grown\nkept\nyes\nfirst"
+
+    def test_all_disks_of_one_power_cut_stop_before_the_first_host_ends(self, two_hosts: None) -> None:
+        ours = settings.from_environment(ENVIRONMENT)
+        first, second = (machine.init(ours, ours.host(name)) for name in ("h1", "h2"))
+        with background("power-cut", "h1", "h2") as cut:
+            assert wait_ended(first, 120)
+            with pytest.raises(OSError, match=r"Input/output error|No such"):
+                Path(f"/proc/{second}/root/srv/data/late").touch()
+            assert cut.communicate()[0].count("has no power") == 2
+        lab("boot", "h1", "h2")
+        assert hosts("status").returncode == 0
 
     def test_every_acknowledged_commit_survives_a_power_cut_under_load(self, two_hosts: None, tmp_path: Path) -> None:
         """A SQLite database and an append-only log, fsynced as fast as they go; each number printed is acknowledged."""

@@ -11,12 +11,15 @@ import pytest
 import yaml
 
 from tests.ansible.playbook import REPOSITORY, Outcome, play
-from tests.lab.service import LAB, run, ssh_to
+from tests.lab.service import Service, run, ssh_to
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 HOME, PASSWORD, LOCK = "/home/guest", "for-this-test", "/run/tinysns-deploy"
 AS_GUEST = ("-i", "inventory/lab.yml", "--limit", "h1", "--user", "guest")
+LOCKING = [
+    {"import_playbook": str(REPOSITORY / f"playbooks/parts/{part}.yml")} for part in ("check_invocation", "take_lock")
+]
 WITH_PASSWORD = ("-e", f"ansible_become_password={PASSWORD}")
 
 
@@ -24,11 +27,10 @@ def as_root(script: str) -> None:
     run(*ssh_to("h1"), f"sudo sh -ec '{script}'")
 
 
-@pytest.fixture(scope="module", autouse=True)
-def _guest() -> Iterator[None]:
-    run(LAB, "up")
+@pytest.fixture(autouse=True)
+def _guest(deployed: Service) -> Iterator[None]:
     as_root(f"""
-        id guest || useradd --create-home --shell /bin/bash guest
+        useradd --create-home --shell /bin/bash guest
         cp -r /home/lab/.ssh {HOME}; chown -R guest: {HOME}
         echo "echo Welcome; echo no locale >&2" > {HOME}/.bashrc
         printf "%s:{PASSWORD}\\n" guest root | chpasswd
@@ -56,7 +58,7 @@ def test_requiretty_names_the_setting() -> None:
 def test_a_lock_that_cannot_be_written_names_the_folder() -> None:
     as_root(f"touch {LOCK}.who; mount --bind -o ro {LOCK}.who {LOCK}.who")
     try:
-        outcome = play("playbooks/lock.yml", *AS_GUEST, *WITH_PASSWORD)
+        outcome = play("playbooks/preflight.yml", *AS_GUEST, *WITH_PASSWORD)
     finally:
         as_root(f"umount {LOCK}.who")
     assert_refused(outcome, "check that /run is writable and not full")
@@ -75,7 +77,7 @@ def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path
         {"raw": "{{ master_found }}", "vars": {"tinysns_user": "guest", "release_path": "/", "tinysns_python": "true"}},
     ]
     plays = [
-        {"import_playbook": str(REPOSITORY / "playbooks/lock.yml")},
+        *LOCKING,
         {"hosts": "h1", "become": True, "vars_files": str(REPOSITORY / "roles/master/vars/main.yml"), "tasks": tasks},
     ]
     (tmp_path / "play.yml").write_text(yaml.safe_dump(plays))

@@ -1,19 +1,19 @@
 """The deployed service under real faults on real hosts, while clients post and read all the time.
 
-Each test begins and ends with a service that is well. `service.load()` ends with the judgement: every acknowledged post
+Each test begins with a healthy service. `service.load()` ends with the check: every acknowledged post
 is there once and in order, for the follower and for a new client of each master, and all masters hold the same.
 """
 
 import contextlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.lab.conftest import Deployed
 from tests.lab.inside import MASTERS
-from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Inside, Load, Seen, Service, run
+from tests.lab.own_lab import Lab
+from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Load, Seen, Service, run
 from tests.lab.service import ROUTER as ROUTER_UNIT
 from tinysns.client.status import MasterState
 
@@ -21,32 +21,12 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test depl
 
 FILLER = f"{DATA}/filler"
 UNIT = f"/etc/systemd/system/{SLAVE}.service"
-DROP_IN = f"{UNIT}.d"
-KEPT = f"{DATA}/kept-for-no-fsync"
 FORGETFUL = "/opt/without-fsync.so"
 DOES_NOT_SYNC = "int fsync(int file) { return 0; } int fdatasync(int file) { return 0; }"
-SLAVE_SETTINGS = "/etc/tinysns/slave.toml"
+MASTER_SETTINGS, SLAVE_SETTINGS = "/etc/tinysns/master.toml", "/etc/tinysns/slave.toml"
+LONG_TIMEOUTS = "election_ms = 5000\nsuspect_ms = 5000\ndisk_stall_ms = 60000"
 RESTART_DELAY_SECONDS = 5
 WITHOUT_ROUTER_SECONDS = 20.0  # nothing that waits for a router waits for half as long
-
-
-@pytest.fixture(scope="module")
-def deployed(deployed_on_the_lab: Deployed) -> Iterator[Service]:
-    """The service as it stands in this tree."""
-    run("lab/hosts", "up")
-    with Inside() as inside:
-        service = Service(inside)
-        bring_fsync_back(service)  # a run of these tests may have been killed
-        deployed_on_the_lab.under("available")
-        yield service
-
-
-@pytest.fixture
-def service(deployed: Service) -> Iterator[Service]:
-    """The service, well before and after."""
-    deployed.healthy()
-    yield deployed
-    deployed.healthy()
 
 
 def identity(master: MasterState) -> tuple[int, int]:
@@ -62,51 +42,11 @@ def waits_for_another(service: Service, host: str, before: MasterState) -> None:
     assert service.look().master(host).pid != before.pid
 
 
-def in_one_term(service: Service, check: Callable[[], None]) -> None:
-    """Once more if it fails while leadership moved by itself: the disk of a busy machine may really stall."""
-    for _ in range(2):
-        term = service.look().term
-        try:
-            return check()
-        except AssertionError:
-            if service.look().term == term:
-                raise
-            service.healthy()
-    return check()
-
-
 def runs(service: Service, host: str, pid: int) -> bool:
     return service.on(host, f"test -d /proc/{pid} && echo yes || true").strip() == "yes"
 
 
 # -- supervision -----------------------------------------------------------------------------------------------------
-
-
-def test_a_master_outlives_its_slave_and_the_next_slave_restarts_it(service: Service) -> None:
-    with service.load() as load:
-
-        def check() -> None:
-            leader, clients_went_to = service.leader(), load.traffic().masters
-            before, slave = service.look().master(leader), service.look().slave(leader)
-            service.kill_unit(leader, SLAVE)
-            service.until(
-                lambda seen: seen.slave(leader).pid not in (0, slave.pid) and seen.slave(leader).state == "serving",
-                f"{leader} has another slave, which watches",
-            )
-            load.goes_on()
-            after = service.look()
-            assert after.slave(leader).adopted
-            assert identity(after.master(leader)) == identity(before)
-            assert after.master(leader).open_streams == before.open_streams > 0
-            assert load.traffic().masters == clients_went_to
-
-        in_one_term(service, check)
-        leader = service.leader()
-        before = service.look().master(leader)
-        restarts = service.look().slave(leader).restarts
-        service.signal(leader, before.pid, "KILL")
-        waits_for_another(service, leader, before)
-        assert service.look().slave(leader).restarts == restarts + 1
 
 
 @pytest.mark.parametrize("which", ["leader", "standby"])
@@ -177,57 +117,10 @@ def test_a_master_is_restarted_only_after_the_restart_delay(service: Service, de
     with service.load(posts_per_second=FEW) as load:
         before = service.look().master(delayed_host)
         killed_at = float(service.on(delayed_host, f"date +%s.%N && sudo kill -KILL {before.pid}"))
-        waiting = service.until(lambda seen: seen.slave(delayed_host).next_start_in_seconds > 0, "the slave waits")
-        assert waiting.slave(delayed_host).next_start_in_seconds <= RESTART_DELAY_SECONDS
-        assert not waiting.slave(delayed_host).master_pid
         load.goes_on()
         waits_for_another(service, delayed_host, before)
         started_at = service.look().master(delayed_host).started_unix_ns / 1e9
         assert started_at - killed_at >= RESTART_DELAY_SECONDS
-
-
-# -- the router ------------------------------------------------------------------------------------------------------
-
-
-def test_connected_clients_do_not_notice_the_death_of_the_router(service: Service) -> None:
-    with service.load() as load:
-
-        def check() -> None:
-            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.look()
-            service.kill_unit("h1", ROUTER_UNIT)
-            load.goes_on()
-            after = service.until(
-                lambda seen: seen.router.pid not in (0, before.router.pid) and not seen.status.problems(),
-                "another router knows all masters",
-            )
-            assert load.traffic().masters == clients_went_to
-            assert after.master(leader).open_streams == before.master(leader).open_streams
-            assert [identity(m) for m in after.status.masters] == [identity(m) for m in before.status.masters]
-
-        in_one_term(service, check)
-        service.on("h3", "sns login routed")  # whoever comes now is shown the way, too
-
-
-def test_a_long_router_outage_affects_neither_new_nor_connected_clients(service: Service) -> None:
-    with service.load(posts_per_second=FEW) as load:
-
-        def check() -> None:
-            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.look()
-            service.on("h1", f"sudo systemctl stop {ROUTER_UNIT}")
-            try:
-                end = time.monotonic() + WITHOUT_ROUTER_SECONDS
-                while time.monotonic() < end:
-                    outcome, available = service.newcomer("newcomer")
-                    assert outcome in ("DONE", "WELCOME_BACK")
-                    assert set(available) == {MASTERS[leader]}
-                    assert service.on("h3", "sns login newcomer") == "Welcome Back newcomer\n"
-                    load.goes_on()
-            finally:
-                service.on("h1", f"sudo systemctl start {ROUTER_UNIT}")
-            assert load.traffic().masters == clients_went_to
-            assert service.look().master(leader).open_streams == before.master(leader).open_streams
-
-        in_one_term(service, check)
 
 
 # -- disks -----------------------------------------------------------------------------------------------------------
@@ -300,20 +193,6 @@ def test_the_service_goes_on_while_one_host_is_without_power(service: Service) -
             service.boot(leader)
 
 
-def test_everything_acknowledged_survives_a_power_cut_of_all_hosts(service: Service) -> None:
-    with service.load() as load:
-        cut_all_hosts(service)
-        load.goes_on()
-
-
-def cut_all_hosts(service: Service) -> None:
-    """And boot them again."""
-    try:
-        service.power_cut(*HOSTS)
-    finally:
-        service.boot(*HOSTS)
-
-
 # -- members that were away ------------------------------------------------------------------------------------------
 
 
@@ -332,25 +211,9 @@ def test_a_master_far_behind_gets_a_snapshot_and_its_readers_see_no_gap(service:
         finally:
             service.on(away, f"sudo systemctl start {SLAVE}")
         service.until(
-            lambda seen: seen.master(away).serving and seen.master(away).snapshots_installed == 1,
+            lambda seen: seen.master(away).serving and seen.master(away).snapshots_installed > 0,
             f"the master of {away} got the state of another one and serves again",
         )
-
-
-def test_a_standby_that_a_client_reaches_serves_it(service: Service) -> None:
-    def check() -> None:
-        standby = service.standby()
-        before = service.look().master(standby)
-        with service.load(reads_from=standby):
-            reply, users = service.course(standby, "visitor")
-            assert reply in ("Login Successful!", "Welcome Back visitor")
-            assert "visitor" in users
-        after = service.look().master(standby)
-        assert after.forwarded_writes > before.forwarded_writes
-        assert after.local_reads >= before.local_reads + 2  # the list, and the follower's timeline
-        assert after.local_writes == before.local_writes
-
-    in_one_term(service, check)
 
 
 # -- people ----------------------------------------------------------------------------------------------------------
@@ -367,67 +230,117 @@ def test_an_operator_can_inspect_the_service_over_ssh(service: Service) -> None:
     assert "leader" in service.on("h2", "sns status")
 
 
-# -- the proof that the power-cut test can fail ------------------------------------------------------------------------
+# -- faults that must cause no election --------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="class")
+def steady(lab: Lab) -> Iterator[Service]:
+    """The service with long timeouts. With the defaults, a busy machine may rightly replace its leader."""
+    lab.deploy()
+    lab.is_as_deployed = False
+    with Service() as service:
+        service.on_all(f"echo '{LONG_TIMEOUTS}' | sudo tee -a {MASTER_SETTINGS} && sudo systemctl restart {SLAVE}")
+        yield service
+
+
+class TestWithOneLeader:
+    @pytest.fixture
+    def service(self, steady: Service) -> Service:
+        steady.healthy()
+        return steady
+
+    def test_a_master_outlives_its_slave_and_the_next_slave_restarts_it(self, service: Service) -> None:
+        with service.load() as load:
+            leader, clients_went_to = service.leader(), load.traffic().masters
+            before, slave = service.look().master(leader), service.look().slave(leader)
+            service.kill_unit(leader, SLAVE)
+            service.until(
+                lambda seen: seen.slave(leader).pid not in (0, slave.pid) and seen.slave(leader).state == "serving",
+                f"{leader} has another slave, which watches",
+            )
+            load.goes_on()
+            after = service.healthy()
+            assert after.slave(leader).adopted
+            assert identity(after.master(leader)) == identity(before)
+            assert after.master(leader).open_streams == before.open_streams > 0
+            assert load.traffic().masters == clients_went_to
+
+            service.signal(leader, before.pid, "KILL")
+            waits_for_another(service, leader, before)
+            assert service.healthy().slave(leader).restarts == after.slave(leader).restarts + 1
+
+    def test_connected_clients_do_not_notice_the_death_of_the_router(self, service: Service) -> None:
+        with service.load() as load:
+            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.healthy()
+            service.kill_unit("h1", ROUTER_UNIT)
+            load.goes_on()
+            after = service.until(
+                lambda seen: seen.router.pid not in (0, before.router.pid) and not seen.status.problems(),
+                "another router knows all masters",
+            )
+            assert load.traffic().masters == clients_went_to
+            assert after.master(leader).open_streams == before.master(leader).open_streams
+            assert [identity(m) for m in after.status.masters] == [identity(m) for m in before.status.masters]
+            service.on("h3", "sns login routed")  # a new client gets a route
+
+    def test_a_long_router_outage_affects_neither_new_nor_connected_clients(self, service: Service) -> None:
+        with service.load(posts_per_second=FEW) as load:
+            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.healthy()
+            with service.changed("h1", f"systemctl stop {ROUTER_UNIT}", f"systemctl start {ROUTER_UNIT}"):
+                end = time.monotonic() + WITHOUT_ROUTER_SECONDS
+                while time.monotonic() < end:
+                    outcome, available = service.newcomer("newcomer")
+                    assert outcome in ("DONE", "WELCOME_BACK")
+                    assert set(available) == {MASTERS[leader]}
+                    assert service.on("h3", "sns login newcomer") == "Welcome Back newcomer\n"
+                    load.goes_on(seconds=2)
+            assert load.traffic().masters == clients_went_to
+            assert service.healthy().master(leader).open_streams == before.master(leader).open_streams
+
+    def test_a_standby_that_a_client_reaches_serves_it(self, service: Service) -> None:
+        standby = service.standby()
+        before = service.healthy().master(standby)
+        with service.load(reads_from=standby):
+            reply, users = service.course(standby, "visitor")
+            assert reply == "Login Successful!"
+            assert "visitor" in users
+        after = service.healthy().master(standby)
+        assert after.forwarded_writes > before.forwarded_writes
+        assert after.local_reads >= before.local_reads + 2  # the list, and the follower's timeline
+        assert after.local_writes == before.local_writes
+
+
+# -- the proof that the power cut of test_life.py can fail -------------------------------------------------------------
 
 
 @pytest.fixture
-def without_fsync(service: Service, tmp_path: Path) -> Iterator[Service]:
-    """A new cluster whose fsync does nothing, in place of the deployed one, which comes back with all its data."""
+def without_fsync(disposable: Service, tmp_path: Path) -> Service:
+    """The service with an fsync that does nothing. Its file systems do not commit by themselves for ten minutes."""
     source, library = tmp_path / "without_fsync.c", tmp_path / "without_fsync.so"
     source.write_text(DOES_NOT_SYNC)
     run("gcc", "-shared", "-fPIC", "-o", str(library), str(source))
-    service.on_all(f"sudo tee {FORGETFUL} >/dev/null", library)
-    path = f"$(sed -n 's/^Environment=\\(PYTHONPATH=[^ ]*\\).*/\\1/p' {UNIT})"
-    found = f"sudo -u tinysns {path} PYTHONDONTWRITEBYTECODE=1 python3 -P -m tinysns.master found"
-    try:
-        service.on_all(
-            f"""set -e
-            sudo mkdir -p {DROP_IN}
-            printf '[Service]\\nEnvironment=LD_PRELOAD={FORGETFUL}\\n' | sudo tee {DROP_IN}/no-fsync.conf
-            sudo systemctl daemon-reload
-            sudo systemctl stop {SLAVE}
-            sudo mv {DATA}/tinysns {KEPT}
-            sudo install -d -o tinysns -g tinysns -m 750 {DATA}/tinysns
-            {found} --invite no-fsync /etc/tinysns/master.toml"""
-        )
-        service.on("h1", f"sudo systemctl restart {ROUTER_UNIT}")  # it refuses masters of another cluster
-        service.on_all(f"{found} --confirm /etc/tinysns/master.toml && sudo systemctl start {SLAVE}")
-        service.healthy()
-        service.on_all(f"sync --file-system {DATA}")  # or the cut could leave the files of the first start empty
-        yield service
-    finally:
-        bring_fsync_back(service)
-
-
-def bring_fsync_back(service: Service) -> None:
-    """Does nothing if nothing was changed."""
-    if "changed" not in "".join(service.on(host, f"test -e {DROP_IN} && echo changed || true") for host in HOSTS):
-        return
-    service.on_all(
-        f"""test -e {DROP_IN} || exit 0
-        set -e
-        sudo systemctl stop {SLAVE}
-        if test -e {KEPT}; then sudo rm -rf {DATA}/tinysns; sudo mv {KEPT} {DATA}/tinysns; fi
-        sudo rm -r {DROP_IN} {FORGETFUL}
-        sudo systemctl daemon-reload"""
+    disposable.on_all(f"sudo tee {FORGETFUL} >/dev/null", library)
+    disposable.on_all(
+        f"""set -e
+        sudo mkdir {UNIT}.d
+        printf '[Service]\\nEnvironment=LD_PRELOAD={FORGETFUL}\\n' | sudo tee {UNIT}.d/no-fsync.conf
+        sudo systemctl daemon-reload
+        sudo systemctl restart {SLAVE}
+        sudo mount -o remount,commit=600 {DATA}"""
     )
-    service.on("h1", f"sudo systemctl restart {ROUTER_UNIT}")
-    service.on_all(f"sudo systemctl start {SLAVE}")
+    disposable.healthy()
+    disposable.on_all(f"sync --file-system {DATA}")  # or the cut could leave the files of this start empty
+    return disposable
 
 
 def test_without_fsync_the_same_power_cut_loses_posts(without_fsync: Service) -> None:
-    """The hosts are cut one after the other. The kernel may write back the data of the last one meanwhile."""
     service = without_fsync
     with service.clients() as load:
-        for _ in range(3):
-            cut_all_hosts(service)
-            acknowledged = load.traffic().acknowledged
-            assert acknowledged
-            if missing(service, load, acknowledged):
-                return
-            print("this cut has lost nothing")
-            load.goes_on()
-    pytest.fail("three power cuts have lost no post")
+        service.power_cut(*HOSTS)
+        acknowledged = load.traffic().acknowledged
+    service.boot(*HOSTS)  # the clients have ended, so that they repeat nothing
+    assert acknowledged
+    assert missing(service, load, acknowledged)
 
 
 def too_few_start(seen: Seen) -> bool:

@@ -12,10 +12,9 @@ from dataclasses import dataclass
 import msgspec
 import pytest
 
-from tests.lab import census
-from tests.lab.conftest import Deployed
+from tests.lab.own_lab import Lab
 from tests.lab.raw_clients import BACKLOG_POSTS
-from tests.lab.service import HOSTS, LAB, REPOSITORY, run, ssh_to
+from tests.lab.service import HOSTS, LAB, REPOSITORY, Service, run
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -74,17 +73,20 @@ class Crowd:
 
 
 @pytest.fixture(scope="module", params=["available", "balanced"])
-def crowd(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, deployed_on_the_lab: Deployed
-) -> Crowd:
+def crowd(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, lab: Lab) -> Crowd:
     """One crowd under each policy."""
     folder = tmp_path_factory.mktemp(request.param)
-    run(LAB, "up")
-    deployed_on_the_lab.under(request.param)
+    lab.deploy()
+    lab.is_as_deployed = False
+    if request.param != "available":  # the default
+        with Service() as service:  # test_three_hosts.py shows that a deploy writes the setting
+            service.on_all(f"sudo sed -i '/^policy/s/available/{request.param}/' /etc/tinysns/*.toml")
+            service.on_all("sudo systemctl restart 'tinysns-*.service'")
     stubs = ("--python_out", str(folder), "--grpc_python_out", str(folder))
     run(sys.executable, "-m", "grpc_tools.protoc", "-I", str(PROTO), *stubs, "sns.proto")
     words = (sys.executable, "-m", "tests.lab.crowd", INVENTORY, request.param, str(folder))
     run(LAB, "exec", *words, str(folder / "result.json"), seconds=1800)
+    lab.is_as_deployed = request.param == "available"
     found = msgspec.json.decode((folder / "result.json").read_bytes(), type=dict[str, object])
     return msgspec.convert(found | {"policy": request.param}, Crowd)
 
@@ -156,9 +158,3 @@ def newest_before(crowd: Crowd, user: str, at_ns: int) -> int:
     """Place of the newest post that its author had been told of by then, among those that this user sees; or -1."""
     known = {text for _, author, text, told_ns in crowd.acknowledged if told_ns < at_ns}
     return max((n for n, (_, text) in enumerate(crowd.visible_to(user)) if text in known), default=-1)
-
-
-def test_four_hosts_run_nine_processes_and_the_leader_is_killed_by_its_name(deployed_on_the_lab: Deployed) -> None:
-    run(LAB, "up")
-    deployed_on_the_lab.under_any_policy()
-    assert census.count_and_kill_the_leader(lambda host, script: run(*ssh_to(host), script), HOSTS, "tinysns") == 9

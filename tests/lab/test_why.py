@@ -1,14 +1,13 @@
 """A host is broken in many ways. Each time, `sns why` names the cause and the next command."""
 
 import re
-import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
 
-from tests.lab.conftest import Deployed
-from tests.lab.service import DATA, LAB, ROUTER, SLAVE, Inside, Service, run, ssh_to, wait_until
+from tests.lab.own_lab import Lab
+from tests.lab.service import DATA, ROUTER, SLAVE, Service, run, ssh_to, wait_until
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test may deploy
 
@@ -112,26 +111,19 @@ DAMAGES = {
 }
 
 
-@pytest.fixture(scope="module")
-def service(deployed_on_the_lab: Deployed) -> Iterator[Service]:
-    run(LAB, "up")
-    deployed_on_the_lab.under_any_policy()
-    with Inside() as inside:
-        service = Service(inside)
-        service.healthy()
-        yield service
-        restart(service)
+@pytest.fixture(scope="module", autouse=True)
+def _last_back_off(lab: Lab) -> Iterator[None]:
+    yield
+    if lab.is_as_deployed:
+        with Service() as service:
+            restart(service)
 
 
 def restart(service: Service) -> None:
     """End the back-off of the last damage. Tests that stop the service anyway do not wait for this."""
     if service.look().status.problems():
-        as_root(service, HOST, f"systemctl restart {SLAVE}")
+        service.as_root(HOST, f"systemctl restart {SLAVE}")
     service.healthy()
-
-
-def as_root(service: Service, host: str, *lines: str) -> None:
-    service.on(host, shlex.join(("sudo", "sh", "-euc", "\n".join(lines))))
 
 
 def wait_for(host: str, command: str, *patterns: str) -> str:
@@ -147,17 +139,18 @@ def wait_for(host: str, command: str, *patterns: str) -> str:
 
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
-def test_why_names_the_cause_and_the_next_command(service: Service, damage: Damage) -> None:
+def test_why_names_the_cause_and_the_next_command(deployed: Service, damage: Damage) -> None:
+    service = deployed
     if damage.restarts:
-        as_root(service, damage.host, STOP, damage.do, START)
+        service.as_root(damage.host, STOP, damage.do, START)
     else:
         restart(service)
         wait_for(damage.host, "sns why", r"\Acause +none")
-        as_root(service, damage.host, damage.do)
+        service.as_root(damage.host, damage.do)
     try:
         for prefix in damage.asked_by:
             output = wait_for(damage.host, f"{prefix} sns why", rf"\A.*{damage.cause}", damage.command)
             assert "Traceback" not in output
             print(output)
     finally:
-        as_root(service, damage.host, damage.undo)
+        service.as_root(damage.host, damage.undo)

@@ -1,0 +1,107 @@
+"""One cluster from its first deploy to its removal, with the default settings, while clients post and read.
+
+This is the only deployed service of `make test`. A check that needs a deploy of its own belongs in another file.
+"""
+
+import json
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.ansible import collection
+from tests.ansible.playbook import play
+from tests.lab import census, chaos_run
+from tests.lab.inventories import inventory, write
+from tests.lab.own_lab import Lab
+from tests.lab.release_file import release_file, releases
+from tests.lab.service import DATA, FEW, HOSTS, SLAVE, Load, Service
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+
+
+def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, step: Callable[[str], None]) -> None:
+    step("deploy to three hosts")
+    lab.create(len(HOSTS))
+    deploy_with_the_collection(tmp_path)
+    with Service() as service, service.clients(posts_per_second=FEW) as load:
+        hosts = write(tmp_path, inventory("123"))
+        assert play("deploy.yml", "-i", hosts).succeeded().changed == {}  # a checkout has the same release
+        facts = json.loads(service.on("h1", "/etc/ansible/facts.d/tinysns.fact"))
+        assert facts["units"] == ["tinysns-router", "tinysns-slave"]
+
+        step("add the fourth host")
+        with load.undisturbed():
+            play("deploy.yml", "-i", write(tmp_path, inventory("1234"))).succeeded()
+        assert json.loads(service.on("h4", "sns members --json"))["voters"] == [1, 2, 3, 4]
+
+        step("kill processes")
+        assert census.count_and_kill_the_leader(service.on, HOSTS, "tinysns") == 9
+        chaos_run.passes(lab, hosts, tmp_path / "chaos", "kill:leader", "kill:slave", "kill:router")
+
+        step("cut the power of all hosts")
+        service.power_cut(*HOSTS)
+        service.boot(*HOSTS)
+        load.goes_on()
+
+        step("upgrade, and roll back")
+        upgrade_and_roll_back(service, load, hosts, release_file(tmp_path / "newer.zip", suffix="b"))
+
+        step("back up")
+        acknowledged = load.traffic().acknowledged
+        with load.undisturbed():
+            play("playbooks/backup.yml", "-i", hosts, "-e", f"backup_folder={tmp_path / 'backups'}").succeeded()
+        service.nothing_is_lost(load)
+
+        step("lose all data, and restore it")
+        (backup,) = (tmp_path / "backups").iterdir()
+        assert backup.stat().st_mode & 0o777 == 0o600
+        restore(service, hosts, backup)
+        for host in HOSTS:
+            restored = service.history(host, load)
+            assert restored[: len(acknowledged)] == acknowledged
+            assert restored == load.traffic().acknowledged[: len(restored)]
+        with service.load(posts_per_second=FEW):
+            pass  # the new cluster accepts posts
+
+        step("destroy")
+        play("playbooks/destroy.yml", "-i", hosts, "-e", "destroy_confirm=yes").succeeded()
+        left = f"pgrep -l tinysns; find {DATA} /etc /opt /usr/local -name 'tinysns*' -o -name 'sns*' 2>/dev/null; true"
+        assert {service.on(host, left) for host in HOSTS} == {"/etc/systemd/system/tinysns-.service.d\n"}  # the lab's
+
+
+def deploy_with_the_collection(folder: Path) -> None:
+    """From a user's folder, with the installed collection and a release file, and without cargo and ansible.cfg."""
+    tools = folder / "tools"
+    tools.mkdir()
+    collection.install(collection.build(tools), folder / "collections")
+    for name in ("ssh", "sftp", "scp", "id", "uname", "sh", "sleep", "mkdir", "chmod", "rm"):
+        (tools / name).symlink_to(shutil.which(name) or name)
+    write(folder, inventory("123", release_file=release_file(folder / "release.zip").name, ansible_pipelining=True))
+    (folder / "site.yml").write_text("- name: Deploy Tiny SNS\n  import_playbook: tinysns.cluster.deploy\n")
+    environment = collection.environment() | {"PATH": str(tools), "ANSIBLE_TIMEOUT": "60"}
+    play("site.yml", "-i", "hosts.yml", folder=folder, environment=environment).succeeded()
+
+
+def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path) -> None:
+    """The upgrade fails if a client waits longer than the default of upgrade_budget_ms."""
+    before = releases()
+    service.healthy()
+    with load.undisturbed():
+        outcome = play("playbooks/upgrade.yml", "-i", hosts, "-e", f"release_file={newer}").succeeded()
+    assert "waited for" in outcome.prose
+    assert releases() == [old.replace("/site", "b/site") for old in before]
+    with load.undisturbed():
+        play("playbooks/rollback.yml", "-i", hosts).succeeded()
+    assert releases() == before
+
+
+def restore(service: Service, hosts: str, backup: Path) -> None:
+    playbook = ("playbooks/restore.yml", "-i", hosts, "-e", f"restore_from={backup}")
+    refused = play(*playbook)
+    assert "-e restore_replaces=" in refused.prose
+    assert (refused.status != 0, refused.changed) == (True, {})
+    service.on_all(f"sudo systemctl stop {SLAVE}; sudo find {DATA}/tinysns -mindepth 1 -delete")
+    play(*playbook).succeeded()
+    service.healthy()
