@@ -1,3 +1,0 @@
-# The path of release 0.2.0 for a part of other playbooks.
-- name: Run the part
-  ansible.builtin.import_playbook: parts/rotation_step.yml
