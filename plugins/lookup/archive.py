@@ -3,7 +3,6 @@
 import io
 import tarfile
 import tempfile
-import time
 from typing import Any
 
 from ansible import constants
@@ -13,12 +12,16 @@ from ..plugin_utils.sources import content
 
 DOCUMENTATION = """
 name: archive
-short_description: Pack files for a host into one tar, which C(unarchive) unpacks in C(/)
+short_description: Pack the content of files for a host into one tar
 description:
-  - The tar is in Ansible's private temporary folder on the control machine, which ends with the playbook.
+  - The tar has one folder, which only root can read. The name of each file is the number of its entry, from 1.
+  - The tar is in Ansible's private temporary folder on the control machine. Ansible removes that unless it is killed.
 options:
   _terms:
-    description: Entries that the lookup C(tinysns.cluster.differing) has returned.
+    description: Entries that the lookup C(tinysns.cluster.differing) has returned. Folders are left out.
+  folder:
+    description: The name of the folder in the tar.
+    required: true
 """
 RETURN = """
 _raw:
@@ -28,19 +31,17 @@ _raw:
 
 class LookupModule(LookupBase):
     def run(self, terms: list[dict[str, str]], variables: Any = None, **kwargs: Any) -> list[str]:
+        folder = tarfile.TarInfo(kwargs["folder"])
+        folder.type, folder.mode = tarfile.DIRTYPE, 0o700
         with (
             tempfile.NamedTemporaryFile(dir=constants.DEFAULT_LOCAL_TMP, suffix=".tar", delete=False) as file,
             tarfile.open(fileobj=file, mode="w") as archive,
         ):
-            for entry in terms:
-                data = content(entry["src"], self._loader, self._templar, variables) if "src" in entry else b""
-                archive.addfile(_header(entry, len(data)), io.BytesIO(data))
+            archive.addfile(folder)
+            for number, entry in enumerate(terms, 1):
+                if "src" in entry:
+                    data = content(entry["src"], self._loader, self._templar, variables)
+                    header = tarfile.TarInfo(f"{folder.name}/{number}")
+                    header.size, header.mode = len(data), 0o600
+                    archive.addfile(header, io.BytesIO(data))
         return [file.name]
-
-
-def _header(entry: dict[str, str], size_bytes: int) -> tarfile.TarInfo:
-    header = tarfile.TarInfo(entry["dest"].lstrip("/"))
-    header.type = tarfile.REGTYPE if "src" in entry else tarfile.DIRTYPE
-    header.size, header.mode, header.mtime = size_bytes, int(entry["mode"], 8), int(time.time())
-    header.uname, header.gname = entry["owner"], "root"
-    return header
