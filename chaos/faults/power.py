@@ -33,7 +33,7 @@ class Power(BaseFault):
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         asked_ns, clock = time.monotonic_ns(), time.time()
         try:
-            outputs = self._switch_off(_hosts(remotes, victim))
+            outputs = self._switch_off(remotes, _hosts(remotes, victim))
         except RemoteError as e:
             raise CannotInject(str(e)) from e
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", "; ".join(outputs))
@@ -41,7 +41,7 @@ class Power(BaseFault):
     def revert(self, remotes: Remotes, victim: Victim) -> str:
         return "; ".join(_switch(host.name, host.power_on) for host in _hosts(remotes, victim))
 
-    def _switch_off(self, hosts: list[InventoryHost]) -> list[str]:
+    def _switch_off(self, remotes: Remotes, hosts: list[InventoryHost]) -> list[str]:
         return [_switch(host.name, host.power_off) for host in hosts]
 
 
@@ -51,9 +51,10 @@ class Blackout(Power):
     kind = "blackout"
     also_affects = (Target.STANDBY, Target.READER)
 
-    def _switch_off(self, hosts: list[InventoryHost]) -> list[str]:
-        first = hosts[0]
-        return [_switch(first.name, first.power_off_all)] if first.power_off_all else super()._switch_off(hosts)
+    def _switch_off(self, remotes: Remotes, hosts: list[InventoryHost]) -> list[str]:
+        if hosts[0].power_off_all and set(hosts) == set(remotes.inventory.masters):  # `revert` boots only these hosts
+            return [_switch(hosts[0].name, hosts[0].power_off_all)]
+        return super()._switch_off(remotes, hosts)
 
 
 def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:
