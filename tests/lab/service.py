@@ -254,6 +254,11 @@ class Service:
         """SIGKILLs its main process only."""
         self.on(host, f"sudo systemctl kill --kill-whom=main -s KILL {unit}")
 
+    def keep_the_leader(self) -> None:
+        """Restart the masters with long timeouts. With the defaults, a busy machine may rightly replace its leader."""
+        timeouts = "election_ms = 5000\nsuspect_ms = 5000\ndisk_stall_ms = 60000"
+        self.on_all(f"echo '{timeouts}' | sudo tee -a /etc/tinysns/master.toml && sudo systemctl restart {SLAVE}")
+
     def power_cut(self, *hosts: str) -> None:
         run(LAB, "power-cut", *hosts)
 

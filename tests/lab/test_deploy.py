@@ -103,7 +103,7 @@ def edit_by_hand(service: Service) -> None:
     service.as_root("h2", f"echo '# other' >> {settings}", "systemctl restart tinysns-slave")
     service.as_root("h2", f"sed -i '$d' {settings}", f"touch -d 2001-01-01 {settings}")
     service.as_root("h3", f"sed -i s/WatchdogSec=5/WatchdogSec=50/ {UNIT}")
-    service.as_root("h4", f"touch -d tomorrow {settings}")
+    service.as_root("h4", f"touch -d tomorrow {settings}", f"chown lab {CONFIG}/tls")
 
 
 def installed_files(service: Service) -> list[str]:
@@ -129,7 +129,7 @@ def test_a_dry_run_reports_edits_and_a_deploy_repairs_them_and_changes_no_more(d
     edited, pids = installed_files(service), slave_pids(service)
 
     outcome = deploy("--check", "--diff").succeeded()
-    assert outcome.changed == {"h1": 1, "h2": 1, "h3": 1}  # the archive, the restart, and the unit
+    assert outcome.changed == dict.fromkeys(HOSTS, 1)  # the archive, the restart, the unit, and the folder
     assert "restarts slave on h2 PLAY RECAP" in outcome.prose
     assert "-WatchdogSec=50" in outcome.output
     assert "- /usr/local/bin/sns-sql" in outcome.output
@@ -139,7 +139,7 @@ def test_a_dry_run_reports_edits_and_a_deploy_repairs_them_and_changes_no_more(d
     assert_refused(play("playbooks/rollback.yml"), "h1 has nothing to go back to")
 
     outcome = deploy("-e", "release_keep=1", "--diff").succeeded()
-    assert outcome.changed == {"h1": 3, "h2": 3, "h3": 3, "h4": 2}  # also the end of the upgrade, and its release
+    assert outcome.changed == dict.fromkeys(HOSTS, 3)  # also the end of the upgrade, and its release
     assert "-WatchdogSec=50" in outcome.output
     assert "PRIVATE KEY" not in outcome.output
     assert installed_files(service) == as_deployed
@@ -149,7 +149,7 @@ def test_a_dry_run_reports_edits_and_a_deploy_repairs_them_and_changes_no_more(d
 
 
 def test_a_lost_disk_is_replaced_and_then_its_host_and_the_router_move(disposable: Service, tmp_path: Path) -> None:
-    """The replacement has another address. One deploy then moves it back, and the router to h2."""
+    """The replacement has another address. One deploy then moves it back, and the router to h2 with a new policy."""
     service, moved = disposable, inventory()
     moved["all"]["hosts"]["h4"]["service_ip"] = "10.67.0.24"
     service.as_root("h4", STOP, "rm -r /srv/data/tinysns", "ip address add 10.67.0.24/24 dev eth1")
@@ -159,7 +159,8 @@ def test_a_lost_disk_is_replaced_and_then_its_host_and_the_router_move(disposabl
             play("playbooks/replace.yml", "-i", write(tmp_path, moved), "-e", "replace_host=h4").succeeded()
         play("playbooks/stop.yml", "--limit", "h4").succeeded()
         with load.undisturbed():
-            deploy("-i", write(tmp_path, inventory(router="2"))).succeeded()
+            deploy("-i", write(tmp_path, inventory(router="2", router_policy="balanced"))).succeeded()
     assert json.loads(service.on("h1", "sns members --json"))["voters"] == [1, 2, 3, 5]
     assert [host for host in HOSTS if service.on(host, "systemctl list-unit-files -q 'tinysns-r*'; true")] == ["h2"]
     assert json.loads(service.on("h3", "sns status --json"))["routers"][0]["name"] == "h2"
+    assert {service.on(host, f"grep -h ^policy {CONFIG}/*.toml") for host in HOSTS} == {'policy = "balanced"\n'}

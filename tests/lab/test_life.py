@@ -1,4 +1,4 @@
-"""One cluster from its first deploy to its removal, with the default settings, while clients post and read.
+"""One cluster from its first deploy to its removal, while clients post and read.
 
 This is the only deployed service of `make test`. A check that needs a deploy of its own belongs in another file.
 """
@@ -41,8 +41,9 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
         chaos_run.passes(lab, hosts, tmp_path / "chaos", "kill:leader", "kill:slave", "kill:router")
 
         step("cut the power of all hosts")
-        service.power_cut(*HOSTS)
-        service.boot(*HOSTS)
+        with service.load():  # more posts, so that some are on their way to the disks
+            service.power_cut(*HOSTS)
+            service.boot(*HOSTS)
         load.goes_on()
 
         step("upgrade, and roll back")

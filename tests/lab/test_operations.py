@@ -6,21 +6,23 @@ import pytest
 
 from tests.ansible.playbook import play
 from tests.lab.release_file import release_file, releases
-from tests.lab.service import FEW, Failed, Service
+from tests.lab.service import FEW, HOSTS, Failed, Service
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 
 def test_an_upgrade_with_too_much_downtime_is_rolled_back(disposable: Service, tmp_path: Path) -> None:
-    before, slaves = releases(), disposable.healthy().status.slaves
+    disposable.keep_the_leader()
+    seen, before = disposable.healthy(), releases()
     newer = release_file(tmp_path / "newer.zip", suffix="b")
     outcome = play("playbooks/upgrade.yml", "-e", f"release_file={newer} upgrade_budget_ms=0")
     assert outcome.status != 0
     assert "rolled back" in outcome.errors
     assert "upgrade_budget_ms is 0" in outcome.errors
     assert releases() == before
-    restarted = [old.pid != new.pid for old, new in zip(slaves, disposable.healthy().status.slaves, strict=True)]
-    assert sum(restarted) == 1  # it stopped at the first standby
+    after = disposable.healthy()
+    restarted = [host for host in HOSTS if after.slave(host).pid != seen.slave(host).pid]
+    assert restarted == [host for host in HOSTS if host != seen.leader][:1]  # it stopped at the first standby
 
 
 def test_all_certificates_are_replaced_while_clients_go_on(disposable: Service) -> None:

@@ -23,8 +23,7 @@ FILLER = f"{DATA}/filler"
 UNIT = f"/etc/systemd/system/{SLAVE}.service"
 FORGETFUL = "/opt/without-fsync.so"
 DOES_NOT_SYNC = "int fsync(int file) { return 0; } int fdatasync(int file) { return 0; }"
-MASTER_SETTINGS, SLAVE_SETTINGS = "/etc/tinysns/master.toml", "/etc/tinysns/slave.toml"
-LONG_TIMEOUTS = "election_ms = 5000\nsuspect_ms = 5000\ndisk_stall_ms = 60000"
+SLAVE_SETTINGS = "/etc/tinysns/slave.toml"
 RESTART_DELAY_SECONDS = 5
 WITHOUT_ROUTER_SECONDS = 20.0  # nothing that waits for a router waits for half as long
 
@@ -235,11 +234,10 @@ def test_an_operator_can_inspect_the_service_over_ssh(service: Service) -> None:
 
 @pytest.fixture(scope="class")
 def steady(lab: Lab) -> Iterator[Service]:
-    """The service with long timeouts. With the defaults, a busy machine may rightly replace its leader."""
     lab.deploy()
     lab.is_as_deployed = False
     with Service() as service:
-        service.on_all(f"echo '{LONG_TIMEOUTS}' | sudo tee -a {MASTER_SETTINGS} && sudo systemctl restart {SLAVE}")
+        service.keep_the_leader()
         yield service
 
 

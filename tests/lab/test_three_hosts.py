@@ -30,6 +30,7 @@ FAULTS = ("kill:leader", "kill:slave", "kill:router", "pause:leader", "partition
 METRICS = 'import urllib.request as u; print(u.urlopen("http://localhost:4021").read().decode())'
 CACHE_TAG = "$(python3 -c 'import sys; print(sys.implementation.cache_tag)')"
 BYTE_CODE = f"/srv/releases/tinysns/*/site/tinysns/__pycache__/__init__.{CACHE_TAG}.pyc"
+WALL = 'table inet wall { chain in { type filter hook input priority 0; iifname "eth1" tcp flags syn drop; }; }'
 ONLY_ROOT_READS = "echo 'Defaults umask_override, umask=0077' | sudo tee /etc/sudoers.d/umask"
 
 
@@ -69,10 +70,14 @@ def kill_deploy_in(task: str, inventory: str) -> None:
 
 @pytest.fixture(scope="module", autouse=True)
 def _deployed(lab: Lab, three: str) -> Iterator[None]:
-    """On hosts on which nobody may read what root makes. The first deploys are killed."""
+    """On hosts on which nobody may read what root makes. A firewall is found, and the first deploys are killed."""
     lab.create(len(HOSTS))
     for host in HOSTS:
         lab.run("ssh", host, f"sudo mkdir -m 755 /home/sns && {ONLY_ROOT_READS}")
+    lab.run("ssh", "h3", f"sudo nft '{WALL}'")
+    refused = play("playbooks/preflight.yml", "-i", three)
+    assert (refused.status != 0, "h3: h1, h2 cannot reach" in refused.prose) == (True, True), refused.output
+    lab.run("ssh", "h3", "sudo nft delete table inet wall")
     deploy(three, "--check", "--diff").succeeded()
     for task in ("Unpack the release", "Create the data of every master", "Enable and start the slave"):
         kill_deploy_in(task, three)
@@ -89,12 +94,10 @@ def test_a_deploy_that_was_killed_three_times_ends_with_all_processes_running(la
 
 
 def test_every_setting_is_used_everywhere_with_any_umask(lab: Lab, three: str) -> None:
-    config = specifications()["tinysns_config"]["example"]
     assert lab.run("ssh", "h3", "sns login deployed") == "Login Successful!\n"
     lab.run("ssh", "h2", f"sudo -u sns head -c 0 {BYTE_CODE}")  # of its own Python, whichever the control machine has
     assert lab.run("ssh", "h2", "sns-sql 'SELECT name FROM users'").count("deployed\n") == 1
     assert "tinysns_master_serving 1.0" in lab.run("ssh", "h3", f"python3 -c '{METRICS}'")
-    assert lab.run("ssh", "h1", f"grep -h ^policy {config}/router.toml") == 'policy = "balanced"\n'
     again = deploy(three, "--diff")
     assert (again.status, again.changed) == (0, {}), again.output
 

@@ -79,7 +79,7 @@ def crowd(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     lab.deploy()
     lab.is_as_deployed = False
     if request.param != "available":  # the default
-        with Service() as service:  # test_three_hosts.py shows that a deploy writes the setting
+        with Service() as service:  # test_deploy.py shows that a deploy changes the setting
             service.on_all(f"sudo sed -i '/^policy/s/available/{request.param}/' /etc/tinysns/*.toml")
             service.on_all("sudo systemctl restart 'tinysns-*.service'")
     stubs = ("--python_out", str(folder), "--grpc_python_out", str(folder))
