@@ -21,7 +21,7 @@ cluster_scripts: >-
   {{ cluster_scripts_of_all + (cluster_scripts_of_masters if inventory_hostname in groups['slaves'] else []) }}
 cluster_scripts_of_all:
   # It comes first, because it marks its folder as ours. master.toml and router.toml have the same addresses.
-  - {src: client.toml.j2, dest: "{{ tinysns_config }}/client.toml", mode: "0644"}
+  - {src: "{{ role_path }}/../base/templates/client.toml.j2", dest: "{{ tinysns_config }}/client.toml", mode: "0644"}
   - {src: sns.j2, dest: /usr/local/bin/sns, mode: "0755"}
   - {src: completion.j2, dest: /usr/local/share/bash-completion/completions/sns, mode: "0644"}
   - {src: motd.j2, dest: /etc/update-motd.d/50-tinysns, mode: "0755"}
