@@ -96,7 +96,7 @@ def _is_from_this_test(record: logging.LogRecord) -> bool:
 
     Users with several event loops get that message (docs/using.md). client/test_processes.py runs without this filter.
     """
-    loop_is_closed = record.exc_info is not None and str(record.exc_info[1]) == "Event loop is closed"
+    loop_is_closed = isinstance(record.exc_info, tuple) and str(record.exc_info[1]) == "Event loop is closed"
     return not (loop_is_closed and "PollerCompletionQueue" in record.getMessage())
 
 

@@ -1,5 +1,6 @@
 """A double of the service in a thread of its own, because a command runs its own event loop."""
 
+import gc
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -27,4 +28,5 @@ def sns(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Sns:
     """Runs a command line; this machine's own settings do not count."""
     monkeypatch.setattr(client_config, "CONFIG", tmp_path / "client.toml")
     monkeypatch.setattr(status, "_ANSWER_SECONDS", 60.0)  # the dead refuse at once, and who is late is not dead
+    gc.collect()  # gRPC prints when it collects a call of an earlier test, and CliRunner would capture that
     return lambda *arguments, **more: CliRunner().invoke(main, arguments, **more)

@@ -480,10 +480,16 @@ class Service:
     """A `Cluster` in a thread of its own, for tests that block. `do` runs a coroutine there."""
 
     def __init__(self) -> None:
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="double")
+        self._runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
+        self._loop = self._runner.get_loop()
+        self._thread = threading.Thread(target=self._run, name="double")
         self._thread.start()
         self.cluster = self.do(Cluster().__aenter__())
+
+    def _run(self) -> None:
+        # The runner ends the tasks that are left. If they were only collected, gRPC would print into a later test.
+        with self._runner:
+            self._loop.run_forever()
 
     def do(self, work: Coroutine[Any, Any, Any]) -> Any:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(60)
@@ -497,4 +503,3 @@ class Service:
         finally:
             self._loop.call_soon_threadsafe(self._loop.stop)
             self._thread.join()
-            self._loop.close()
