@@ -101,6 +101,8 @@ LONG = (
     "test_package.py",
     "integration/test_zookeeper.py",
     "ansible/test_build_release.py",
+    # It runs the masters of an earlier release.
+    "integration/test_upgrade.py",
     # They test the tools that measure.
     "chaos/test_bench_crowd.py",
     "chaos/test_bench_peers.py",

@@ -125,6 +125,8 @@ EXPECTED = {
             "reader": True,
             "next_node": 44,
             "listed": [{"name": "name", "node": 2, "reader": True}],
+            "level": 50,
+            "release_level": 51,
             "trouble": "problem",
             "fsync": True,
         }

@@ -15,7 +15,8 @@ if __name__ == "__main__":
 
     def status(self):
         found = current(self)
-        found.deletes_posts = not Path(sys.argv[1]).with_name(OLDER).exists()
+        if Path(sys.argv[1]).with_name(OLDER).exists():
+            found.deletes_posts, found.retention_posts, found.level, found.release_level = False, 0, 0, 0
         return found
 
     MasterService._status = status

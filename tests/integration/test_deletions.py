@@ -1,4 +1,4 @@
-"""Authors and operators delete posts, on all masters, and only while all masters can."""
+"""Authors and operators delete posts, on all masters. test_releases.py has deletions after an upgrade."""
 
 import asyncio
 import os
@@ -8,11 +8,10 @@ import pytest
 
 from tests.client.double import Cluster
 from tests.integration.checks import digests_agree
-from tests.integration.older_master import OLDER, OLDER_MASTER
-from tinysns.client import Client, Definite, Indefinite, Limits, UpgradeNeeded
+from tinysns.client import Client, Definite, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
-CLUSTER = {"hosts": 3, "run_master": OLDER_MASTER}
+CLUSTER = {"hosts": 3}
 
 
 async def posted(client: Client, author: str, reader: str) -> int:
@@ -60,23 +59,14 @@ async def test_a_registered_author_needs_the_token_and_an_operator_does_not(serv
         assert await texts(anyone, bob) == ["a"]
 
 
-async def test_no_deletion_enters_the_log_while_a_master_is_older_or_down(service: LocalCluster, tag: str) -> None:
+async def test_a_post_is_deleted_while_a_voter_is_down(service: LocalCluster, tag: str) -> None:
     ann, bob = tag + "ann", tag + "bob"
-    leader = await service.leader()
-    standby = next(name for name in reversed(service.names) if name != leader)
-    async with service.client() as client, service.client(Limits(deadline_seconds=1.0, connect_seconds=60)) as hasty:
-        position = await posted(client, ann, bob)
-        (service.folder / standby / OLDER).touch()
-        with pytest.raises(UpgradeNeeded, match=standby):
-            await client.delete_post(ann, position)
-        (service.folder / standby / OLDER).unlink()
-        service.stop_slave(standby)
-        with pytest.raises(Indefinite, match="try again"):
-            await hasty.delete_post(ann, position)
-        assert await texts(client, bob) == ["a", "b", "c"]
-        deleting = asyncio.ensure_future(client.delete_post(ann, position))
-        service.revive(standby)
-        assert await deleting
+    service.kill_host("h3")
+    async with service.client() as client:
+        assert await client.delete_post(ann, await posted(client, ann, bob))
+        service.revive("h3")
+        await service.ready()
+        assert await texts(client, bob, service.client_masters["h3"]) == ["a", "c"]
 
 
 async def test_the_command_deletes_a_post_once(service: LocalCluster, tag: str) -> None:

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,8 @@ import raftnode
 
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
-from tests.storage.logs import entry
+from tests.storage.logs import entry, lower_level
+from tinysns.domain import levels
 from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
 from tinysns.master.member_data import ROLLED_BACK
@@ -19,6 +21,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups, disk, layout
 from tinysns.storage.backups import Contents
 from tinysns.storage.reader import Reader
+from tinysns.storage.retention import Expiry
 from tinysns.storage.schema import StateError
 from tinysns.storage.state import StateMachine
 
@@ -45,6 +48,16 @@ def backup(tmp_path: Path) -> Path:
     host, file = host_with_posts(tmp_path / "first"), tmp_path / "backup.db"
     assert backups.make(host.data / "state", file, 5, 0.0) == Contents(OLD, 5, 2, 1, 1)
     return file
+
+
+def test_a_backup_of_an_earlier_release_starts_at_the_newest_level(tmp_path: Path) -> None:
+    old, new, file = host_with_posts(tmp_path / "old"), host_with_posts(tmp_path / "new"), tmp_path / "backup.db"
+    lower_level(old.data / "state", levels.OLDEST)
+    backups.make(old.data / "state", file, 5, 0.0)
+    restore(new, file, OLD)
+    with closing(StateMachine.open(new.data / "state", NEW)) as state:
+        assert state.level == levels.NEWEST
+        assert state.plan_expiry(1) == Expiry(1, 0, 0), "the limit may be that of the old cluster"
 
 
 def restore(host: MasterSettings, backup: Path, named: str = "") -> None:

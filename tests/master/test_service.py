@@ -70,7 +70,7 @@ def service(
     folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
 ) -> MasterService:
     reader, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
-    return MasterService(settings(folder), "c1", 1, replica, nobody, state, reader, Counters(), nobody)
+    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, reader, Counters(), nobody)
 
 
 @pytest.fixture

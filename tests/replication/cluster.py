@@ -13,6 +13,8 @@ from pathlib import Path
 import raftnode
 
 from tests.replication.network import Network
+from tests.storage.logs import lower_level
+from tinysns.domain import levels
 from tinysns.domain.writes import Answer, Command, Write
 from tinysns.local.ports import free_ports
 from tinysns.master.snapshot_sender import SnapshotSender
@@ -47,7 +49,10 @@ class _Service(master_pb2_grpc.MasterServicer):
     async def GetStatus(self, request, context):
         member = self._member
         return master_pb2.MasterStatus(
-            node=member.node, short_of_space=member.replica.is_short, retention_posts=member.settings.retention_posts
+            node=member.node,
+            short_of_space=member.replica.is_short,
+            retention_posts=member.settings.retention_posts,
+            deletes_posts=True,
         )
 
 
@@ -194,6 +199,7 @@ async def running(
     logs: Mapping[int, Path] | None = None,
     reserve_bytes: int = 1,
     retention_posts: int = 0,
+    level: int = levels.NEWEST,
     durations_ms: Durations = lambda _: {},
     **limits: float,
 ) -> AsyncIterator[Cluster]:
@@ -208,6 +214,8 @@ async def running(
         await cluster.network.open()
     for member in cluster.members.values():
         member.found()
+        if level < levels.NEWEST:
+            lower_level(member.folder / "state", level)
     try:
         for member in cluster.members.values():
             await member.start()

@@ -119,7 +119,6 @@ async def test_without_a_quorum_with_room_all_serve_but_refuse_posts(tmp_path: P
 async def test_a_limit_frees_full_disks_once_all_members_have_it(
     tmp_path: Path, free, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A member without a limit stands for release 0.2.0, which reports none."""
     caplog.set_level(logging.INFO)
     async with running(tmp_path) as cluster:
         await with_posts(cluster, 40)

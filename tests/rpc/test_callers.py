@@ -72,6 +72,7 @@ def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> 
         f"{master}/FetchState": MASTER,
         f"{master}/TransferLeadership": OPERATOR,
         f"{master}/ChangeMember": OPERATOR,
+        f"{master}/RaiseLevel": OPERATOR,
         "/tinysns.v1.Sns/HasTimeline": ROUTER,
         "/tinysns.v1.Slave/GetDiary": HOST,
     }

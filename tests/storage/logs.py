@@ -2,13 +2,15 @@
 
 import contextlib
 import sqlite3
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from tinysns.domain import levels
 from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
-from tinysns.storage.entries import encode_command, encode_expiry
+from tinysns.storage.entries import Item, encode_command, encode_item
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.reader import Reader
-from tinysns.storage.retention import Expiry
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
@@ -24,8 +26,8 @@ def entry(index: int, *commands: Command, time_unix_ns: int = 7) -> Entry:
     return index, log_pb2.Entry(time_unix_ns=time_unix_ns, items=items).SerializeToString()
 
 
-def expiry_entry(index: int, expiry: Expiry) -> Entry:
-    return index, log_pb2.Entry(items=[log_pb2.Item(command=encode_expiry(expiry))]).SerializeToString()
+def item_entry(index: int, item: Item) -> Entry:
+    return index, log_pb2.Entry(items=[log_pb2.Item(command=encode_item(item))]).SerializeToString()
 
 
 def post(session: int, number: int, author: str, *texts: str) -> Command:
@@ -40,6 +42,26 @@ def lose_first_page(database: Path, table: str) -> None:
     with database.open("r+b") as file:
         file.seek((roots[table] - 1) * page_bytes)
         file.write(bytes(page_bytes))
+
+
+def lower_level(folder: Path, level: int) -> None:
+    """Remove from a closed state what the release of this level did not store."""
+    with contextlib.closing(sqlite3.connect(database_in_force(folder))) as database:
+        for column in ("level", "limit_posts") if level == levels.OLDEST else ("level",):
+            database.execute(f"ALTER TABLE meta DROP COLUMN {column}")
+        database.execute("PRAGMA user_version = 3")
+
+
+@contextlib.contextmanager
+def state_at(level: int) -> Iterator[StateMachine]:
+    """Open an empty state, as the release of this level creates it."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name) / "state"
+        StateMachine.create(folder, CLUSTER).close()
+        if level < levels.NEWEST:
+            lower_level(folder, level)
+        with contextlib.closing(StateMachine.open(folder, CLUSTER)) as machine:
+            yield machine
 
 
 class Log:

@@ -1,25 +1,23 @@
-"""A deletion has the same result however a master splits the log into transactions."""
+"""A deletion has the same result however a master splits the log into transactions, and backups lack the text."""
 
 from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import digest, entry
+from tests.storage.logs import Log, digest, entry, item_entry
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Deletion, Login, Post
-from tinysns.storage.entries import encode_deletion
+from tinysns.storage import backups
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
-from tinysns.wire.v1 import log_pb2
 
 
 @pytest.mark.parametrize(("position", "kept"), [(position_at(2, 0), 1), (position_at(4, 0), 2), ((1 << 64) - 1, 2)])
 def test_only_an_earlier_post_is_deleted(tmp_path: Path, position: int, kept: int) -> None:
-    item = log_pb2.Item(command=encode_deletion(Deletion("ann", position)))
     log = [
         entry(1, Command(1, 1, Login("ann"))),
         entry(2, Command(1, 2, Post("ann", ("earlier",)))),
-        (3, log_pb2.Entry(items=[item]).SerializeToString()),
+        item_entry(3, Deletion("ann", position)),
         entry(4, Command(1, 3, Post("ann", ("later",)))),
     ]
     at_once, one_by_one = (StateMachine.create(tmp_path / name, "test") for name in "ab")
@@ -31,3 +29,14 @@ def test_only_an_earlier_post_is_deleted(tmp_path: Path, position: int, kept: in
     assert sum(reader.has_post("ann", position_at(index, 0)) for index in (2, 4)) == kept
     for opened in (reader, at_once, one_by_one):
         opened.close()
+
+
+@pytest.mark.parametrize("length", [40, 20_000], ids=["within a page", "on pages of its own"])
+def test_a_later_backup_does_not_contain_the_deleted_text(log: Log, tmp_path: Path, length: int) -> None:
+    log.login("ann")
+    position = log.post("ann", *(f"kept {n}" for n in range(500)), "secret".ljust(length, "!"), "last") + 500
+    index = log.machine.applied_index + 1
+    log.machine.apply([item_entry(index, Deletion("ann", position))], index)
+    assert backups.make(tmp_path / "state", tmp_path / "backup.db", index, 0.0).posts == 501
+    content = (tmp_path / "backup.db").read_bytes()
+    assert [text in content for text in (b"kept 499", b"secret", b"!" * 20)] == [True, False, False]

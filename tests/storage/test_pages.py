@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from tests.storage.logs import Log, entry
+from tests.storage.logs import Log, entry, item_entry
 from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow
@@ -31,6 +31,8 @@ class Model:
         self.follows = set()
         self.timelines, self.posts = ({user: [] for user in USERS} for _ in range(2))
         apply(machine, map(Login, USERS))
+        if keep_posts:
+            machine.apply([item_entry(2, machine.plan_expiry(keep_posts))], 2)
         posting = rng.choice((0.2, 0.5, 0.9))
         for number in range(400):
             user, other = rng.sample(USERS, 2)

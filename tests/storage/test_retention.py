@@ -1,29 +1,34 @@
 """All members keep the same newest posts, however they divide the log into batches."""
 
 import sqlite3
-import tempfile
+from contextlib import ExitStack, closing
 from pathlib import Path
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.storage.logs import CLUSTER, Log, digest, entry, expiry_entry
-from tests.storage.test_model import empty_state
+from tests.storage.logs import CLUSTER, Log, digest, entry, item_entry, state_at
+from tinysns.domain.levels import NEWEST, OLDEST, ONE_LIMIT, REMOVALS
 from tinysns.domain.writes import Command, Login, Post
+from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.reader import Reader
 from tinysns.storage.retention import Expiry
 from tinysns.storage.state import StateMachine
 
 AUTHORS = ("ann", "bob", "cid")
 BATCHES = st.lists(st.tuples(st.sampled_from(AUTHORS), st.integers(1, 7)), max_size=60)
+LEVELS = st.sampled_from((REMOVALS, NEWEST))
 
 
-def begin(machine: StateMachine) -> None:
-    """One who reads all authors."""
+def begin(machine: StateMachine, limit: int = 0) -> None:
+    """Let eve follow all authors."""
     log = Log(machine)
     log.login("eve", *AUTHORS)
     for author in AUTHORS:
         log.follow("eve", author)
+    if limit:
+        apply_item(machine, machine.plan_expiry(limit))
 
 
 def seen(machine: StateMachine) -> list[str]:
@@ -54,14 +59,16 @@ def posts(batches: list[tuple[str, int]], keep: int) -> tuple[list[str], list[Co
 
 
 @settings(max_examples=40, deadline=None)
-@given(BATCHES, st.integers(1, 40), st.data())
-def test_all_members_keep_the_same_newest_posts(batches: list[tuple[str, int]], keep: int, data: st.DataObject) -> None:
+@given(BATCHES, st.integers(1, 40), st.sampled_from((OLDEST, REMOVALS, NEWEST)), st.data())
+def test_all_members_keep_the_same_newest_posts(
+    batches: list[tuple[str, int]], keep: int, level: int, data: st.DataObject
+) -> None:
+    """The logs of earlier releases need no expiry: their posts bring the limit."""
     texts, commands = posts(batches, keep)
-    with empty_state() as one, tempfile.TemporaryDirectory() as folder:
-        state = Path(folder) / "state"
-        other = StateMachine.create(state, CLUSTER)
+    with state_at(level) as one, state_at(level) as other, ExitStack() as reopened:
+        state = other.database().parents[1]
         for machine in (one, other):
-            begin(machine)
+            begin(machine, keep if level == NEWEST else 0)
         entries = [entry(index, command) for index, command in enumerate(commands, one.applied_index + 1)]
         for index, content in entries:
             one.apply([(index, content)], index)
@@ -75,14 +82,13 @@ def test_all_members_keep_the_same_newest_posts(batches: list[tuple[str, int]], 
             entries = entries[size:]
             if data.draw(st.booleans(), label="restart"):
                 other.close()
-                other = StateMachine.open(state, CLUSTER)
+                other = reopened.enter_context(closing(StateMachine.open(state, CLUSTER)))
         assert digest(other) == digest(one)
-        other.close()
 
 
 def test_rows_of_posts_that_are_gone_are_removed_little_by_little() -> None:
-    with empty_state() as machine:
-        begin(machine)
+    with state_at(NEWEST) as machine:
+        begin(machine, 350)
         _, commands = posts([("ann", 7)] * 100, keep=350)
         for index, command in enumerate(commands, machine.applied_index + 1):
             machine.apply([entry(index, command)], index)
@@ -93,7 +99,7 @@ def test_rows_of_posts_that_are_gone_are_removed_little_by_little() -> None:
 
 
 def test_all_posts_are_kept_without_a_limit() -> None:
-    with empty_state() as machine:
+    with state_at(NEWEST) as machine:
         begin(machine)
         texts, commands = posts([("ann", 5)] * 10, keep=0)
         index = machine.applied_index + 1
@@ -106,46 +112,86 @@ def apply_each(machine: StateMachine, commands: list[Command]) -> None:
         machine.apply([entry(index, command)], index)
 
 
-def expire(machine: StateMachine, expiry: Expiry) -> None:
+def apply_item(machine: StateMachine, item: Item) -> None:
     index = machine.applied_index + 1
-    assert machine.apply([expiry_entry(index, expiry)], index) == []
+    assert machine.apply([item_entry(index, item)], index) == []
 
 
 @settings(max_examples=40, deadline=None)
-@given(BATCHES, st.sampled_from((0, 50)), st.integers(1, 40), st.data())
+@given(BATCHES, st.sampled_from((0, 50)), st.integers(1, 40), LEVELS, st.data())
 def test_a_new_or_lower_limit_applies_to_the_existing_posts(
-    batches: list[tuple[str, int]], before: int, keep: int, data: st.DataObject
+    batches: list[tuple[str, int]], before: int, keep: int, level: int, data: st.DataObject
 ) -> None:
     """Some posts already carry the limit when the expiry is planned, and more arrive until it is applied."""
     texts, commands = posts(batches, keep)
     lowered, planned, applied = sorted(data.draw(st.integers(0, len(batches))) for _ in range(3))
     commands[:lowered] = [command._replace(keep_posts=before) for command in commands[:lowered]]
-    with empty_state() as machine:
-        begin(machine)
+    with state_at(level) as machine:
+        begin(machine, before)
         apply_each(machine, commands[:planned])
         assert machine.needs_expiry(keep)
         expiry = machine.plan_expiry(keep)
         apply_each(machine, commands[planned:applied])
-        expire(machine, expiry)
+        apply_item(machine, expiry)
+        # At the newest level, these posts could set no mark of the new limit. They stay until the second one.
+        late = sum(size for _, size in batches[planned:applied]) if level == NEWEST else 0
         for done in range(applied, len(commands) + 1):
             written, kept = texts[: sum(size for _, size in batches[:done])], seen(machine)
             assert kept == written[len(written) - len(kept) :]
-            assert min(len(written), keep) <= len(kept) <= (keep if done == planned else 2 * (keep + 7))
+            assert min(len(written), keep) <= len(kept) <= (keep if done == planned else 2 * (keep + 7) + late)
             assert not machine.needs_expiry(keep)
             apply_each(machine, commands[done : done + 1])
 
 
 def test_a_limit_is_applied_again_only_after_posts_with_a_higher_one(tmp_path: Path, machine: StateMachine) -> None:
     begin(machine)
-    expire(machine, machine.plan_expiry(10))
+    apply_item(machine, machine.plan_expiry(10))
     machine.close()
     machine = StateMachine.open(tmp_path / "state", CLUSTER)
     assert [machine.needs_expiry(keep) for keep in (0, 9, 10, 11)] == [False, True, False, False]
     for session, higher in enumerate((11, 0, (1 << 64) - 1), 5):
         apply_each(machine, [Command(session, 1, Post("ann", ("x",)), keep_posts=higher)])
         assert machine.needs_expiry(10)
-        expire(machine, machine.plan_expiry(10))
+        apply_item(machine, machine.plan_expiry(10))
     machine.close()
+
+
+@pytest.mark.parametrize("limit", [0, 100])
+def test_a_post_cannot_lower_the_limit(machine: StateMachine, limit: int) -> None:
+    begin(machine, limit)
+    texts, commands = posts([("ann", 1)] * 50, keep=2)
+    apply_each(machine, commands)
+    assert (seen(machine), machine.limit_posts) == (texts, limit)
+
+
+@pytest.mark.parametrize("rises", [False, True])
+def test_the_first_limit_on_data_of_the_oldest_level_drops_nothing(rises: bool) -> None:
+    """Its limit came late, so it has far more posts than that."""
+    texts, commands = posts([("ann", 1)] * 50, keep=10)
+    with state_at(OLDEST) as machine:
+        begin(machine)
+        apply_each(machine, [*(command._replace(keep_posts=0) for command in commands[:45]), *commands[45:]])
+        assert machine.needs_expiry(10)
+        apply_item(machine, LevelRise(ONE_LIMIT, 10) if rises else machine.plan_expiry(10))
+        assert (seen(machine), machine.needs_expiry(10)) == (texts, False)
+        apply_item(machine, machine.plan_expiry(9))
+        assert seen(machine) == texts[-9:]
+
+
+@pytest.mark.parametrize("level", [OLDEST, REMOVALS])
+def test_only_a_known_rise_changes_the_level_and_locks_earlier_releases_out(level: int) -> None:
+    def version(machine: StateMachine) -> int:
+        return machine._opened.writer.execute("PRAGMA user_version").fetchone()[0]
+
+    with state_at(level) as machine:
+        begin(machine, 5)
+        apply_item(machine, LevelRise(NEWEST + 1, 1))
+        assert (machine.level, machine.limit_posts, version(machine)) == (level, 5, 3)
+        for limit in (7, 1):
+            apply_item(machine, LevelRise(ONE_LIMIT, limit))
+        machine.close()
+        with closing(StateMachine.open(machine.database().parents[1], CLUSTER)) as again:
+            assert (again.level, again.limit_posts, version(again)) == (ONE_LIMIT, 7, 4)
 
 
 def test_an_expiry_brings_no_post_back_and_drops_no_later_one(machine: StateMachine) -> None:
@@ -154,21 +200,21 @@ def test_an_expiry_brings_no_post_back_and_drops_no_later_one(machine: StateMach
     apply_each(machine, commands[:5])
     late = machine.plan_expiry(4)
     for expiry in (machine.plan_expiry(2), late):
-        expire(machine, expiry)
+        apply_item(machine, expiry)
     assert seen(machine) == ["3", "4"]
-    expire(machine, Expiry(*[(1 << 64) - 1] * 3))
+    apply_item(machine, Expiry(*[(1 << 64) - 1] * 3))
     apply_each(machine, commands[5:])
     assert seen(machine) == ["5"]
 
 
-def test_a_member_that_has_skipped_an_expiry_is_equal_after_two_marks(machine: StateMachine) -> None:
+def test_a_member_that_has_skipped_an_expiry_is_equal_after_two_marks() -> None:
     """A member skips it if it returns to release 0.2.0 before it has applied the entry."""
     _, commands = posts([("ann", 1)] * 40, keep=10)
-    with empty_state() as skipping:
+    with state_at(REMOVALS) as machine, state_at(REMOVALS) as skipping:
         for member in (machine, skipping):
             begin(member)
             apply_each(member, [command._replace(keep_posts=0) for command in commands[:20]])
-        expire(machine, machine.plan_expiry(10))
+        apply_item(machine, machine.plan_expiry(10))
         skipping.apply([], machine.applied_index)
         for member in (machine, skipping):
             apply_each(member, commands[20:])
@@ -179,7 +225,7 @@ def test_an_idle_state_frees_its_log_and_the_space_of_dropped_posts(tmp_path: Pa
     machine = log.machine
     log.login("ann")
     log.post("ann", *["x" * 10_000] * 300)
-    expire(machine, machine.plan_expiry(20))
+    apply_item(machine, machine.plan_expiry(20))
     before = digest(machine)
     while machine.has_dropped_rows:
         machine.tidy()
@@ -197,6 +243,7 @@ def test_the_sweeper_keeps_up_with_many_small_authors(machine: StateMachine) -> 
     authors, keep = [f"user{number}" for number in range(5000)], 200
     machine.apply([entry(1, *(Command(1, number, Login(name)) for number, name in enumerate(authors, 1)))], 1)
     _, commands = posts([(authors[number * 7 % 5000], 1) for number in range(5000)], keep)
-    for index, first in enumerate(range(0, len(commands), 50), 2):
+    apply_item(machine, machine.plan_expiry(keep))
+    for index, first in enumerate(range(0, len(commands), 50), 3):
         machine.apply([entry(index, *commands[first : first + 50])], index)
         assert rows(machine) <= 2 * keep + 50

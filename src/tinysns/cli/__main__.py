@@ -283,7 +283,7 @@ def help_(context: click.Context, command: str | None) -> None:
     main.main([command, "--help"] if command else ["--help"], context.find_root().info_name)
 
 
-for _command in (*read_commands.COMMANDS, *inspecting.COMMANDS, deleting.delete, members.members, play.play):
+for _command in (*read_commands.COMMANDS, *inspecting.COMMANDS, *members.COMMANDS, deleting.delete, play.play):
     main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers

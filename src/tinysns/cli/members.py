@@ -5,6 +5,7 @@ import click
 from tinysns.cli import client_config, options, running
 
 _NODE = click.IntRange(1, options.UINT64)
+_RAISE_SECONDS = 60.0
 
 
 @click.command()
@@ -38,3 +39,17 @@ def members(
         show(found or await group.look(known, seconds, ca), as_json)
 
     running.run(work())
+
+
+@click.command("raise-level", hidden=True)
+@options.router
+def raise_level(routers: tuple[str, ...]) -> None:
+    """Raise the level of the cluster, for playbooks/finish_upgrade.yml. Earlier releases then cannot open the data."""
+    from tinysns.cli.members_table import to_masters
+    from tinysns.client import members as group
+
+    known, ca = client_config.endpoints(routers)
+    running.run(group.raise_level(known, _RAISE_SECONDS, to_masters(), ca))
+
+
+COMMANDS = (members, raise_level)

@@ -44,6 +44,7 @@ transfer_leadership = _unary(
     "Master/TransferLeadership", master_pb2.TransferLeadershipRequest, master_pb2.TransferLeadershipReply
 )
 change_member = _unary("Master/ChangeMember", master_pb2.ChangeMemberRequest, master_pb2.ChangeMemberReply)
+raise_level = _unary("Master/RaiseLevel", master_pb2.RaiseLevelRequest, master_pb2.RaiseLevelReply)
 slave_status = _unary("Slave/GetStatus", slave_pb2.SlaveStatusRequest, slave_pb2.SlaveStatus)
 slave_recent_log = _unary("Slave/GetDiary", slave_pb2.DiaryRequest, slave_pb2.Diary)
 

@@ -1,4 +1,4 @@
-"""Remove members from the consensus group, add new ones, and give or take votes.
+"""Remove members from the consensus group, add new ones, give or take votes, and raise its level.
 
 The leader decides whether a change is safe (native/member/src/changes.rs). A call returns once a majority of the voters
 has applied the change durably. Every quorum then knows of it, so a removed host can be destroyed.
@@ -14,7 +14,7 @@ import grpc
 from tinysns.client import calls
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.reasons import reason
-from tinysns.client.status import ClusterStatus, MasterState, cluster_status
+from tinysns.client.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
 from tinysns.domain.membership import Part
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.failures import info
@@ -68,6 +68,16 @@ async def make_reader(
     return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.give(node, Part.LEARNER))
 
 
+async def raise_level(
+    routers: Sequence[str], deadline_seconds: float, to_master: Opener = open_channel, ca: str | Path | None = None
+) -> ClusterStatus:
+    """Raise the level of the cluster to that of its release. Earlier releases then cannot open its data.
+
+    Raise Definite if a member runs an earlier release. For parameters and other errors, see `dismiss`.
+    """
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, _MemberCalls.raise_level)
+
+
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
     """Return the status as soon as there is a leader. Raise Indefinite at the deadline."""
     return await _MemberCalls(routers, ca).within(deadline_seconds, _MemberCalls.status)
@@ -108,13 +118,21 @@ class _MemberCalls:
             found, leader = await self._read_status()
             if _part(leader, node) is not part:
                 index = None
-                await self._ask(leader.address, node, part)
+                request = master_pb2.ChangeMemberRequest(node=node, part=master_pb2.Part.Name(part))
+                await self._ask(leader.address, calls.change_member, request)
                 continue
             index = leader.commit_index if index is None else index
             agreeing = {m.node for m in found.masters if _part(m, node) is part} & _reached(found, index)
             if 2 * len(agreeing.intersection(leader.voters)) > len(leader.voters):
                 return found
             self._obstacle = "no majority of the voters has applied the change yet"
+
+    async def raise_level(self) -> ClusterStatus:
+        while True:
+            found, leader = await self._read_status()
+            if leader.level and leader.level == leader.release_level:
+                return found
+            await self._ask(leader.address, calls.raise_level, master_pb2.RaiseLevelRequest())
 
     async def _read_status(self) -> tuple[ClusterStatus, MasterState]:
         """Query the status until there is a leader. An election or a busy master can delay this."""
@@ -129,15 +147,14 @@ class _MemberCalls:
                 return found, found.leader
             self._obstacle = "no master leads"
 
-    async def _ask(self, leader: str, node: int, part: Part) -> None:
-        """Ask the leader for the change. Raise Definite if it is unsafe or not permitted."""
-        request = master_pb2.ChangeMemberRequest(node=node, part=master_pb2.Part.Name(part))
+    async def _ask(self, leader: str, call: "Call[Request, Reply]", request: Request) -> None:
+        """Ask the leader for a change. Raise Definite if it is unsafe or not permitted."""
         try:
             async with self._to_master(leader) as channel:
-                await calls.change_member(channel)(request, timeout=ANSWER_SECONDS)
+                await call(channel)(request, timeout=ANSWER_SECONDS)
         except grpc.aio.AioRpcError as e:
             self._obstacle = reason(e)
-            if info(e)[0] in ("UNSAFE", "STRANGER"):
+            if info(e)[0] in ("UNSAFE", "STRANGER", "UPGRADE_NEEDED", "UNIMPLEMENTED"):
                 raise Definite(self._obstacle) from None
 
 

@@ -5,6 +5,8 @@ import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 
+import grpc
+
 from tinysns.client import calls, results
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.limits import Limits
@@ -15,7 +17,26 @@ from tinysns.client.retrying import read
 from tinysns.client.timeline import HEARTBEAT_MS, batches_of
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import Refused, check_name
+from tinysns.rpc.failures import info
 from tinysns.wire.v1 import sns_pb2
+
+
+class _Refusals:
+    """The failed tries of one deletion, which decide whether its error is definite."""
+
+    def __init__(self, deadline_seconds: float) -> None:
+        # A try that the deadline cuts off has an unknown outcome. So stop early to wait for a voter that is down.
+        self._give_up = asyncio.get_running_loop().time() + deadline_seconds / 2
+        self.may_have_applied = False
+
+    def note(self, error: BaseException) -> None:
+        if not isinstance(error, grpc.aio.AioRpcError):
+            self.may_have_applied = True
+            return
+        reason, is_definite = info(error)
+        self.may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
+        if reason == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
+            raise Definite(error.details() or reason) from error
 
 
 class Reads(Pages):
@@ -129,26 +150,36 @@ class Reads(Pages):
     async def delete_post(self, author: str, position: int) -> bool:
         """Delete a post. Return False if there is none at this position, perhaps because an earlier try deleted it.
 
-        Clients that have the post keep it. All masters with a vote must be running. You can safely repeat the call.
-        Raise Indefinite at the deadline, UpgradeNeeded, and Definite for an unknown author or a missing token.
+        Clients that have the post keep it. You can safely repeat the call. Raise Indefinite if the post may be deleted
+        or not. Raise UpgradeNeeded, or Definite for an unknown author or a missing token.
         """
         _check_name(author)
         if not 0 <= position < 1 << 64:
             raise Definite(f"{position} is not a position; use that of a post")
         request = sns_pb2.DeletePostRequest(author=author, position=position)
+        refusals = _Refusals(self._limits.deadline_seconds)
         try:
             with definite_errors("delete posts"):
-                return (await self._read("a deletion", calls.delete_post, request)).found
-        except Unreachable as e:
-            raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
+                return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found
+        except Definite as e:
+            if isinstance(e, Unreachable) or refusals.may_have_applied:
+                raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
+            raise
 
-    async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
+    async def _read(
+        self,
+        what: str,
+        method: "Method[Q, A]",
+        request: Q,
+        on_error: Callable[[BaseException], None] = lambda _: None,
+    ) -> A:
         self._check_connected()
         limit_seconds = self._limits.deadline_seconds
         with self._waits.waiting(what) as waiting:
             try:
                 async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
-                    return await read(self._masters, waiting, method, request, self._limits.try_seconds, self._token)
+                    try_seconds = self._limits.try_seconds
+                    return await read(self._masters, waiting, method, request, try_seconds, self._token, on_error)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 

@@ -97,10 +97,12 @@ async def read(
     request: Q,
     try_seconds: float,
     token: str = "",
+    on_error: Callable[[BaseException], None] = lambda _: None,
 ) -> A:
     """Return the first answer. This never gives up, so the caller must set a deadline.
 
-    Raise Definite if all masters would return the same error; its cause is the error of the master.
+    Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
+    the error of each failed try, and may raise.
     """
     newer: list[str] = []  # after a master has not known the method: those that may run a newer release
     tries = Tries(masters, waiting, newer)
@@ -113,6 +115,7 @@ async def read(
                 newer[:] = [a for a in masters.route.order if a != link.address and (a in newer or not newer)]
                 if newer:
                     continue
+            on_error(e)
             raise_if_final(e)
             await tries.failed(link, e)
 

@@ -78,6 +78,8 @@ class MasterState:
     reader: bool = False
     next_node: int = 0
     listed: tuple[ListedMaster, ...] = ()
+    level: int = 0
+    release_level: int = 0
 
     @property
     def leads(self) -> bool:

@@ -135,7 +135,7 @@ class Command(NamedTuple):
 
     `since` is a log index that the log had reached before the write was first sent; 0: unknown. `proof` is the SHA-256
     of the token that came with the write; empty: none came. `keep_posts` belongs to a post: how many of all posts to
-    keep (storage/retention.py); 0: all.
+    keep at least (storage/retention.py); 0: all.
     """
 
     session: int

@@ -9,16 +9,20 @@ from pathlib import Path
 from grpc import StatusCode
 
 from tinysns import __version__
+from tinysns.domain.levels import NEWEST
 from tinysns.domain.membership import Part
 from tinysns.master import snapshot_sender
+from tinysns.master.levels import Levels
 from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
+from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
+from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
 from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
@@ -42,6 +46,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         incarnation: int,
         replica: Replica,
         members: Members,
+        levels: Levels,
         state: StateMachine,
         reader: Reader,
         counters: Counters,
@@ -49,7 +54,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
     ) -> None:
         self._settings, self._cluster_id, self._incarnation = settings, cluster_id, incarnation
         self._started_unix_ns = time.time_ns()  # for display
-        self._replica, self._members, self._state = replica, members, state
+        self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
         self._digest = SingleFlight(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
@@ -134,6 +139,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             short_of_space=replica.is_short,
             retention_posts=settings.retention_posts,
             deletes_posts=True,
+            level=self._state.level,
+            release_level=NEWEST,
             reader=not settings.me.votes,
             listed=[pb.ListedMember(name=m.name, node=m.node, reader=not m.votes) for m in settings.members],
             next_node=status.next_node if group.voters else 0,
@@ -163,6 +170,17 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"{self._settings.name} has not applied the change yet; try again"
             raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
         return pb.ChangeMemberReply(voters=sorted(group.voters), learners=sorted(group.learners))
+
+    @sends_errors
+    async def RaiseLevel(self, request: pb.RaiseLevelRequest, context: AnyContext) -> pb.RaiseLevelReply:
+        try:
+            await self._levels.rise()
+        except (NotServing, Overloaded) as e:
+            raise failed(e, definite=True) from None
+        except TimeoutError:
+            sentence = f"{self._settings.name} has not applied the new level yet; try again"
+            raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
+        return pb.RaiseLevelReply()
 
 
 def _resident_bytes() -> int:

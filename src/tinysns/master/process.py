@@ -13,6 +13,7 @@ import raftnode
 from tinysns.master import founding
 from tinysns.master.deletions import Deletions
 from tinysns.master.heartbeats import Heartbeats
+from tinysns.master.levels import Levels
 from tinysns.master.lock import hold_lock
 from tinysns.master.master_service import MasterService
 from tinysns.master.member_changes import Members
@@ -93,7 +94,7 @@ class Master:
     async def _serve(self, node: raftnode.Node, state: StateMachine) -> Server:
         settings = self._settings
         replica = self._replica = Replica(settings, self._cluster_id, node, state, self._crash)
-        members = Members(node, replica)
+        members, levels = Members(node, replica), Levels(replica, state)
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
         reader = Reader(state)
@@ -104,13 +105,14 @@ class Master:
             self._incarnation,
             replica,
             members,
+            levels,
             state,
             reader,
             services.counters,
             self._router_links,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
-        deletions = Deletions(replica, services.reads, settings.hold_seconds)
+        deletions = Deletions(replica, levels, services.reads, settings.hold_seconds)
         server.handlers.add_generic_rpc_handlers((deletions.handlers(),))
         plain = [settings.listen] if settings.plaintext else []
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)

@@ -18,16 +18,17 @@ from dataclasses import dataclass
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
+from tinysns.domain.writes import Answer, Command, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
 from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
+from tinysns.replication.retention_limit import RetentionLimit
 from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.storage.entries import encode_command, encode_deletion
+from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.state import StateMachine
 
 log = logging.getLogger(__name__)
@@ -76,7 +77,8 @@ class Replica:
         self._applier = Applier(node, state, self._applied, crash, self._locked)
         self._compactor = Compactor(settings, node, state, self._applier)
         self._problems = Problems(settings, node, self._reconsider)
-        self.survey = Survey(settings, node, state, self._problems, self._note_space)
+        self.retention = RetentionLimit(settings, node, state)
+        self.survey = Survey(settings, node, self.retention, self._problems, self._note_space)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -113,7 +115,7 @@ class Replica:
                 command = command._replace(write=stand_in(command.write))
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
             since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
-            encoded = encode_command(command._replace(since=since, keep_posts=self._settings.retention_posts))
+            encoded = encode_command(command._replace(since=since, keep_posts=self.retention.keep_posts))
             if self._pending.size_bytes + len(encoded) > MAX_PENDING_BYTES:
                 refused: asyncio.Future[Answer] = self._loop.create_future()
                 refused.set_exception(Overloaded(f"{self._settings.name}: too many writes are pending"))
@@ -183,12 +185,12 @@ class Replica:
         """How long this member has been the leader; infinite if it is not."""
         return self._loop.time() - self._leads_since if self.view.leads else math.inf
 
-    def propose_deletion(self, deletion: Deletion) -> None:
-        """Put a deletion into the log, without waiting for it. Raise NotServing or Overloaded."""
+    def propose(self, item: Item) -> None:
+        """Put an item into the log, without waiting for it. Raise NotServing or Overloaded."""
         if refusal := self.problem:
             raise NotServing(refusal)
         try:
-            self._node.propose([encode_deletion(deletion)])
+            self._node.propose([encode_item(item)])
         except raftnode.Overloaded as e:
             raise Overloaded(f"{self._settings.name}: {e}") from None
 

@@ -4,14 +4,11 @@ Posts are refused while the voters with room are no quorum. Every master stores 
 voters that the cluster needs, even for reads. While the others are a quorum, a short master only leaves the work to
 them.
 
-A new retention limit applies to the existing posts once every member reports that limit. Release 0.2.0 reports none. So
-it never gets an expiry (storage/retention.py), which it would skip. Deletions are checked in the same way
-(master/deletions.py). A reader never runs that release, which rejects its settings.
+The answers also show the retention limit that each voter asks for (retention_limit.py).
 """
 
 import asyncio
 import contextlib
-import logging
 from collections.abc import Callable
 
 import grpc
@@ -19,15 +16,12 @@ import raftnode
 
 from tinysns.replication.disk_space import reserve_bytes
 from tinysns.replication.problems import Problems
+from tinysns.replication.retention_limit import RetentionLimit, Statuses
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, Member
-from tinysns.storage.entries import encode_expiry
-from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc as services
-
-log = logging.getLogger(__name__)
 
 # The pause between surveys is short while an expiry is due, or posts could use up the room of a disk within a long one.
 SHORT_PAUSE_SECONDS = 1.0
@@ -43,17 +37,18 @@ class Survey:
         self,
         settings: MasterSettings,
         node: raftnode.Node,
-        state: StateMachine,
+        limit: RetentionLimit,
         problems: Problems,
         changed: Callable[[], None],
     ) -> None:
-        self._settings, self._node, self._state = settings, node, state
+        self._settings, self._node, self._limit = settings, node, limit
         self._problems, self._changed = problems, changed
         self._peers = [member for member in settings.members if member != settings.me]
         self._open_channel: Opener = opener(settings.tls, MASTER)
         self._idle_channels: dict[Member, grpc.aio.Channel] = {}  # to the peers that answered last time
         self._wanted = asyncio.Event()
-        self._waits_for = ""
+        self.voters: Statuses = {}
+        """The answers of the other voters in the last survey."""
 
     def hurry(self) -> None:
         """Start the next survey at once."""
@@ -75,28 +70,29 @@ class Survey:
                 async with asyncio.timeout(SHORT_PAUSE_SECONDS if is_urgent else _LONG_PAUSE_SECONDS):
                     await self._wanted.wait()
             self._wanted.clear()
-            found = await self._ask()
+            found = await self._ask(self._readers())
+            self.voters = self._by_member(found, self._readers())
             self._note_space(found)
-            await self._expire(found)
+            await self._limit.update(self.voters, self.ask_voters)
             is_near = any(status.free_bytes < near_bytes for status in found.values())
-            is_urgent = is_near or self._problems.is_short or self._needs_expiry
-
-    @property
-    def _needs_expiry(self) -> bool:
-        return self._state.needs_expiry(self._settings.retention_posts)
+            is_urgent = is_near or self._problems.is_short or self._limit.is_due
 
     @property
     def _leads(self) -> bool:
         return self._node.status().role == raftnode.LEADER
 
-    async def ask_members(self) -> dict[str, pb.MasterStatus | None]:
-        """Return the status of all other members except readers, by name; None for those that do not answer."""
-        return self._by_member(await self._ask())
+    async def ask_voters(self) -> Statuses:
+        """Ask all other members except readers."""
+        return self._by_member(await self._ask(self._readers()), self._readers())
 
-    def _by_member(self, found: dict[Member, pb.MasterStatus]) -> dict[str, pb.MasterStatus | None]:
+    async def ask_members(self) -> Statuses:
+        """Ask all other members."""
+        return self._by_member(await self._ask(set()), set())
+
+    def _by_member(self, found: dict[Member, pb.MasterStatus], left_out: set[int]) -> Statuses:
         names = {member.node: member.name for member in self._peers}
         statuses = {status.node: status for status in found.values()}
-        others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node} - self._readers()
+        others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node} - left_out
         return {names.get(node, f"member {node}"): statuses.get(node) for node in sorted(others)}
 
     def _readers(self) -> set[int]:
@@ -104,10 +100,9 @@ class Survey:
         voters, _ = self._node.members()
         return {peer.node for peer in self._peers if not peer.votes and peer.node not in voters}
 
-    async def _ask(self) -> dict[Member, pb.MasterStatus]:
-        """Return the status of each peer that answers."""
-        readers = self._readers()
-        peers = [peer for peer in self._peers if peer.node not in readers]
+    async def _ask(self, left_out: set[int]) -> dict[Member, pb.MasterStatus]:
+        """Return the status of each peer that answers, except these nodes."""
+        peers = [peer for peer in self._peers if peer.node not in left_out]
         replies = await asyncio.gather(*(self._status(peer) for peer in peers))
         return {peer: reply for peer, reply in zip(peers, replies, strict=True) if reply is not None}
 
@@ -137,23 +132,3 @@ class Survey:
         self._changed()
         if problems.is_short and not problems.no_space and self._leads:
             self._node.transfer()
-
-    async def _expire(self, found: dict[Member, pb.MasterStatus]) -> None:
-        """Propose an expiry if one is due. If it is not applied until the next survey, a second one does no harm."""
-        keep_posts = self._settings.retention_posts
-        if self._needs_expiry and self._leads and self._all_agree(found):
-            expiry = await asyncio.to_thread(self._state.plan_expiry, keep_posts)
-            # That can take minutes, in which a master may have returned to release 0.2.0.
-            if self._all_agree(await self._ask()):
-                with contextlib.suppress(raftnode.Overloaded):  # the next survey tries again
-                    self._node.propose([encode_expiry(expiry)])
-                    log.info("applying master_retention_posts (%d) to the existing posts", keep_posts)
-
-    def _all_agree(self, found: dict[Member, pb.MasterStatus]) -> bool:
-        keep_posts = self._settings.retention_posts
-        missing = [name for name, s in self._by_member(found).items() if not s or s.retention_posts != keep_posts]
-        waits_for = ", ".join(missing)
-        if waits_for and waits_for != self._waits_for:
-            log.info("master_retention_posts (%d) applies to existing posts once it runs on %s", keep_posts, waits_for)
-        self._waits_for = waits_for
-        return not missing

@@ -19,10 +19,19 @@ from contextlib import closing
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from tinysns.domain import levels
+from tinysns.storage.database import translate_damage
 from tinysns.storage.disk import replace_durably, sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING, database_in_force, put_in_force, remove_leftovers
-from tinysns.storage.schema import FOREVER, StateError, connect, read_applied_index, read_cluster_id
-from tinysns.storage.snapshots import copy_state
+from tinysns.storage.schema import (
+    FOREVER,
+    StateError,
+    complete_schema,
+    connect,
+    read_applied_index,
+    read_cluster_id,
+    write_level,
+)
 
 _FOLDER, _PLAN = "restoring", "plan.json"
 _POLL_SECONDS = 0.02
@@ -48,36 +57,43 @@ class RestorePlan:
     applied_index: int  # the index at which the new log begins
 
 
-class _InForce:
-    """The database in force of a master that may be running in another process."""
-
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-
-    def commit(self) -> None:
-        """Do nothing: the master commits within 0.1 s."""
-
-    def database(self) -> Path:
-        database = database_in_force(self._folder)
-        if database is None:
-            raise StateError(f"there is no state in {self._folder}; back up another host")
-        return database
-
-
 def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: float) -> Contents:
     """Copy the state in `folder` to the new file `target`, and check the copy. Its master can keep running.
 
     Wait until the state has reached `at_least_index`. Raise StateError, OSError or sqlite3.Error.
     """
-    source, deadline = _InForce(folder), time.monotonic() + deadline_seconds
-    while (index := _applied_index(source.database())) < at_least_index:
+    deadline = time.monotonic() + deadline_seconds
+    while (index := _applied_index(_in_force(folder))) < at_least_index:
         if time.monotonic() > deadline:
             raise StateError(f"the state in {folder} is at {index}, behind {at_least_index}; back up another host")
         time.sleep(_POLL_SECONDS)  # the master applies its log in another process
-    copy_state(source, target)
+    if target.exists():
+        raise FileExistsError(f"{target} exists already; copy the state to a new file")
+    try:
+        _copy_rows(folder, target)
+    except BaseException:  # after any error, the file is incomplete and useless
+        target.unlink(missing_ok=True)
+        raise
     found = check(target)
     sync_file(target)
+    sync_folder(target.parent)
     return found
+
+
+def _copy_rows(folder: Path, target: Path) -> None:
+    """Copy the rows in one read transaction. A copy of the pages would include the texts of deleted posts."""
+    path = _in_force(folder)
+    with closing(connect(path, read_only=True)) as database, translate_damage(path):
+        database.execute("VACUUM INTO CAST(? AS TEXT)", (os.fsencode(target.absolute()),))
+    if _in_force(folder) != path:  # a file that is being removed may have lost its write-ahead log
+        raise StateError(f"a snapshot has replaced the state in {folder} during the copy; try again")
+
+
+def _in_force(folder: Path) -> Path:
+    database = database_in_force(folder)
+    if database is None:
+        raise StateError(f"there is no state in {folder}; back up another host")
+    return database
 
 
 def check(path: Path) -> Contents:
@@ -113,6 +129,8 @@ def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Cont
         database.execute(
             "UPDATE meta SET cluster_id = ?, applied_index = ?, installed_index = ?", (cluster_id, index, index)
         )
+        complete_schema(database)
+        write_level(database, levels.NEWEST)
     backup.rename(folder / DATABASE)
     sync_file(folder / DATABASE)
     replace_durably(folder / _PLAN, json.dumps(asdict(RestorePlan(cluster_id, sha256, index))))

@@ -24,6 +24,7 @@ from tinysns.storage.schema import (
     read_retention,
     signed,
     unsigned,
+    write_level,
 )
 from tinysns.storage.sessions import SessionRecord
 
@@ -87,6 +88,7 @@ class Database:
             ledger.sessions.load(unsigned(session), SessionRecord(*record))
         ledger.sessions.forgotten_index = read_meta(self.writer, "forgotten_index")
         ledger.retention = Retention(*read_retention(self.writer))
+        ledger.level = read_meta(self.writer, "level")
         return ledger
 
     def token_of(self, user: str) -> bytes | None:
@@ -133,6 +135,8 @@ class Database:
             " gone_position = ?, mark_position = ?, marked_posts = ?, limit_posts = ?",
             (applied_index, sessions.forgotten_index, self.sweeper.swept_position, *structs.astuple(retention)),
         )
+        if changes.has_level_risen:
+            write_level(database, ledger.level)
         database.execute("COMMIT")
         ledger.committed()
 

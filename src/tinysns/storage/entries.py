@@ -3,23 +3,38 @@
 The native member packs encoded commands into entries, and adds the leader's time to each entry (log.proto). Entries of
 release 0.1.0 hold their commands in another field.
 
-Every member skips the same commands and entries that it cannot decode, so bad data cannot stop the cluster. If you
-extend what a command can express, raise FORMAT (native/node/src/link/greeting.rs) and SCHEMA_VERSION (schema.py) to the
-same number. Members with different values do not connect, and do not open each other's state. A deployment uses the
-number to decide whether it can replace masters one by one (plugins/plugin_utils/preflight/hosts.py).
+Every member skips the same commands and entries that it cannot decode, so bad data cannot stop the cluster. An earlier
+release skips more. So a new item or rule needs a new level (domain/levels.py), and is used only at that level.
 
-Expiries and deletions need no new number: they enter the log only while all members know them (replication/survey.py).
+FORMAT (native/node/src/link/greeting.rs) and SCHEMA_VERSION (schema.py) are for changes that need a full stop.
+Members with different values do not connect, and a deploy does not replace them one by one
+(plugins/plugin_utils/preflight/hosts.py). Raise both to the same number, above the newest level.
 """
 
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from typing import NamedTuple
 
 from google.protobuf.message import DecodeError
 
 from tinysns.codec import command_to_wire, write_from_wire
+from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion
 from tinysns.storage.retention import Expiry
 from tinysns.wire.v1 import log_pb2, retention_pb2, sns_pb2
+
+
+@dataclass(frozen=True, slots=True)
+class LevelRise:
+    """A higher level of the cluster. retention.proto describes the fields."""
+
+    level: int
+    limit_posts: int
+
+
+Item = Expiry | Deletion | LevelRise
+"""A log item that is no command. It has no session, because a second one does no harm."""
+
+_MESSAGES = {Expiry: retention_pb2.Expiry, Deletion: retention_pb2.Deletion, LevelRise: retention_pb2.LevelRise}
 
 
 class Decoded(NamedTuple):
@@ -28,19 +43,16 @@ class Decoded(NamedTuple):
     time_unix_ns: int  # the leader's clock
     commands: list[Command]  # not validated
     unreadable: int = 0  # the number of skipped commands; 1 if the whole entry was skipped
-    removals: tuple[Expiry | Deletion, ...] = ()  # they take effect after the commands
+    items: tuple[Item, ...] = ()  # they take effect after the commands
 
 
 def encode_command(command: Command) -> bytes:
     return command_to_wire(command).SerializeToString()
 
 
-def encode_expiry(expiry: Expiry) -> bytes:
-    return retention_pb2.Expiry(**asdict(expiry)).SerializeToString()
-
-
-def encode_deletion(deletion: Deletion) -> bytes:
-    return retention_pb2.Deletion(**asdict(deletion)).SerializeToString()
+def encode_item(item: Item) -> bytes:
+    encoded: bytes = _MESSAGES[type(item)](**asdict(item)).SerializeToString()
+    return encoded
 
 
 def decode_entry(data: bytes) -> Decoded:
@@ -51,13 +63,13 @@ def decode_entry(data: bytes) -> Decoded:
         return Decoded(0, [], unreadable=1)
     read = [*map(_read, entry.commands), *(_parse(item.command) for item in entry.items)]
     commands = [item for item in read if isinstance(item, Command)]
-    removals = tuple(item for item in read if isinstance(item, Expiry | Deletion)) if len(commands) < len(read) else ()
-    return Decoded(entry.time_unix_ns, commands, len(read) - len(commands) - len(removals), removals)
+    items = tuple(item for item in read if isinstance(item, Item)) if len(commands) < len(read) else ()
+    return Decoded(entry.time_unix_ns, commands, len(read) - len(commands) - len(items), items)
 
 
-def _parse(data: bytes) -> Command | Expiry | Deletion | None:
+def _parse(data: bytes) -> Command | Item | None:
     try:
-        return _read(sns_pb2.Command.FromString(data)) or _read_expiry(data) or _read_deletion(data)
+        return _read(sns_pb2.Command.FromString(data)) or _read_expiry(data) or _read_deletion(data) or _read_rise(data)
     except DecodeError:
         return None
 
@@ -65,6 +77,12 @@ def _parse(data: bytes) -> Command | Expiry | Deletion | None:
 def _read_deletion(data: bytes) -> Deletion | None:
     message = retention_pb2.Deletion.FromString(data)
     return Deletion(message.author, message.position) if message.position else None
+
+
+def _read_rise(data: bytes) -> LevelRise | None:
+    message = retention_pb2.LevelRise.FromString(data)
+    is_known = levels.ONE_LIMIT <= message.level <= levels.NEWEST
+    return LevelRise(message.level, message.limit_posts) if is_known else None
 
 
 def _read_expiry(data: bytes) -> Expiry | None:

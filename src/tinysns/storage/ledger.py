@@ -15,6 +15,7 @@ without a text is INVALID as well.
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from tinysns.domain import levels
 from tinysns.domain.positions import MAX_NUMBER, position_at
 from tinysns.domain.writes import (
     Answer,
@@ -30,8 +31,10 @@ from tinysns.domain.writes import (
     Write,
     user_of,
 )
+from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.facts import Facts, NothingStored, Stored
 from tinysns.storage.retention import Expiry, Retention
+from tinysns.storage.schema import FOREVER
 from tinysns.storage.sessions import Sessions
 
 _MAX_FORGOTTEN = 64
@@ -56,6 +59,7 @@ class Changes:
     sessions: set[int] = field(default_factory=set)
     """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
+    has_level_risen: bool = False
 
     def use(self, session: int) -> None:
         """Mark a session as used, even if an earlier entry dropped it."""
@@ -79,6 +83,7 @@ class Ledger:
         self.user_count = user_count
         self.sessions = Sessions()
         self.retention = Retention()
+        self.level = levels.NEWEST
 
     def execute(
         self, entry_index: int, time_unix_ns: int, commands: Iterable[Command], changes: Changes
@@ -104,7 +109,7 @@ class Ledger:
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
                     is_limited = command.keep_posts or self.retention.limit_posts
                     if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
-                        self.retention.count(size, position + size - 1, command.keep_posts)
+                        self.retention.count(size, position + size - 1, command.keep_posts, self.level)
                     answer = Answer(outcome, position)
                     self.sessions.remember(command.session, command.number, entry_index, answer, proof)
                     changes.use(command.session)
@@ -114,12 +119,16 @@ class Ledger:
             changes.forget(self.sessions.drop_excess())
         return effects
 
-    def remove(self, removal: Expiry | Deletion, entry_index: int, changes: Changes) -> None:
-        """Remove posts of earlier entries. If a later post could be meant, the result would depend on the batches."""
-        if isinstance(removal, Expiry):
-            self.retention.expire(removal, entry_index)
-        elif removal.position < position_at(entry_index, 0):
-            changes.deleted.append((removal.author, removal.position))
+    def apply(self, item: Item, entry_index: int, changes: Changes) -> None:
+        """Apply an item. It removes only posts of earlier entries: else the result would depend on the batches."""
+        match item:
+            case Expiry():
+                self.retention.expire(item, entry_index)
+            case Deletion(author, position) if position < position_at(entry_index, 0):
+                changes.deleted.append((author, position))
+            case LevelRise(level, limit_posts) if level > self.level:
+                self.level, self.retention.limit_posts = level, min(limit_posts, FOREVER)
+                changes.has_level_risen = True
 
     def drop_expired(self, entry_index: int, changes: Changes) -> None:
         """Drop up to _MAX_FORGOTTEN sessions that are expired at this index."""

@@ -1,10 +1,11 @@
-"""Keep only the newest posts: at least as many as the settings say, and at most twice as many.
+"""Keep only the newest posts: at least as many as the limit in the state, and at most twice as many.
 
-Each post carries the number of posts that its master wants to keep (`Command.keep_posts`). After that many posts, a
-mark is set, and all posts up to the previous mark are dropped. This takes only a few numbers, and no list of all posts.
+After that many posts, a mark is set, and all posts up to the previous mark are dropped. This takes only a few numbers,
+and no list of all posts.
 
-Marks count only new posts. So if the limit is new or lower, the leader finds the newest posts that exist, and puts the
-result into the log as an `Expiry`. Release 0.2.0 skips that item, so all masters must know it (replication/survey.py).
+Two log items change the limit. A post raises it if it carries a higher one (`Command.keep_posts`). Only an `Expiry`
+lowers it (replication/retention_limit.py). Marks count only new posts, so the expiry also names the existing posts to
+drop. Below the level ONE_LIMIT, a mark is due by the limit that the post carries, as earlier releases apply it.
 
 All members drop posts at the same log entry, and no reader sees them from there on. Their rows are deleted later, a few
 with each transaction, and SQLite uses the space again.
@@ -15,8 +16,9 @@ from sqlite3 import Connection
 
 from msgspec import Struct
 
+from tinysns.domain import levels
 from tinysns.domain.positions import position_at
-from tinysns.storage.schema import FOREVER, read_retention
+from tinysns.storage.schema import FOREVER, UNKNOWN_LIMIT, read_retention
 from tinysns.storage.views import ReadView
 
 _PARTS = 16  # each scan of the posts divides a range of positions into so many parts
@@ -49,10 +51,12 @@ class Retention(Struct):
     marked_posts: int = 0
     limit_posts: int = 0
 
-    def count(self, posts: int, last_position: int, keep_posts: int) -> None:
+    def count(self, posts: int, last_position: int, keep_posts: int, level: int) -> None:
         """Count new posts, of which the last one has `last_position`. Drop old ones if a mark is due."""
-        if self.limit_posts and not 0 < keep_posts <= self.limit_posts:
+        if self.limit_posts > 0 and not 0 < keep_posts <= self.limit_posts:
             self.limit_posts = min(keep_posts, FOREVER)  # SQLite cannot store every number that the log can hold
+        if level >= levels.ONE_LIMIT:
+            keep_posts = max(self.limit_posts, 0)
         if keep_posts:
             self.marked_posts += posts
             if self.marked_posts >= keep_posts:
@@ -69,13 +73,18 @@ class Retention(Struct):
         self.limit_posts = min(expiry.keep_posts, FOREVER)
 
     def needs_expiry(self, keep_posts: int) -> bool:
-        """Return whether this limit is lower than the one under which the existing posts were kept."""
-        return keep_posts > 0 and not 0 < self.limit_posts <= keep_posts
+        """Return whether this limit is lower than the one in the state, or the state has yet to learn its limit."""
+        return self.limit_posts == UNKNOWN_LIMIT or 0 < keep_posts < (self.limit_posts or FOREVER)
 
 
 def plan_expiry(view: ReadView, keep_posts: int) -> Expiry:
-    """Return the expiry that keeps the newest `keep_posts` posts, or 1 % more. This scans all posts several times."""
+    """Return the expiry that keeps the newest `keep_posts` posts, or 1 % more. This scans all posts several times.
+
+    If the limit of the data is unknown, it may be this one. The expiry then drops nothing, so an upgrade loses no post.
+    """
     retention = Retention(*read_retention(view.database))
+    if retention.limit_posts == UNKNOWN_LIMIT:
+        return Expiry(keep_posts, 0, 0)
     slack_posts = keep_posts // 100
     gone = _before_newest(view, retention.gone_position, keep_posts, slack_posts)
     # The next mark comes when `marked_posts` has reached the limit. It must keep all posts that were counted.

@@ -3,8 +3,13 @@
 import sqlite3
 from pathlib import Path
 
+from tinysns.domain import levels
+
 FOREVER = 1 << 62
 """`until` of a follow in force: greater than every position"""
+
+UNKNOWN_LIMIT = -1
+"""`limit_posts` in the data of release 0.2.0 and earlier, which did not store their limit"""
 
 SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
@@ -12,8 +17,8 @@ _APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns
 
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
-# Release 0.2.0 ignores these columns, and no answer to a client depends on them. So they need no new schema version.
-_NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("limit_posts", "swept_position", "user_count"))
+# Earlier releases ignore these columns, the limit and the level. So they need no new schema version.
+_NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("swept_position", "user_count"))
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -32,7 +37,8 @@ _TABLES = f"""
 -- forgotten_index: sessions that were last used up to this entry may have been dropped, because there were too many.
 -- gone_position: posts up to it have expired, and their rows are deleted gradually; 0: all posts are kept.
 -- mark_position: the next gone_position, once enough posts follow it. marked_posts counts these posts.
--- limit_posts: the retention limit that the existing posts obey; 0: none. swept_position: rows up to it are deleted.
+-- limit_posts: the retention limit of the cluster; 0 or {FOREVER}: none; {UNKNOWN_LIMIT}: not known yet.
+-- swept_position: rows up to it are deleted. level: the features that all members can apply.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
@@ -40,7 +46,9 @@ CREATE TABLE meta(
   installed_index INTEGER NOT NULL,
   {_FORGOTTEN_INDEX},
   {", ".join(_RETENTION)},
-  {", ".join(_NOTES)}
+  limit_posts INTEGER NOT NULL DEFAULT 0,
+  {", ".join(_NOTES)},
+  level INTEGER NOT NULL DEFAULT {levels.NEWEST}
 );
 
 -- since: position (log entry << 16 | number in the entry) of the first login.
@@ -86,7 +94,7 @@ CREATE TABLE sessions(
 {_ACCOUNTS};
 
 PRAGMA application_id = {_APPLICATION_ID};
-PRAGMA user_version = {SCHEMA_VERSION};
+PRAGMA user_version = {levels.NEWEST};
 """
 
 
@@ -159,9 +167,9 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
         raise UnknownSchema(
             "the file is not a state of Tiny SNS; restore the state or rebuild this member from the others"
         )
-    if not _FIRST_VERSION <= version <= SCHEMA_VERSION:
+    if not _FIRST_VERSION <= version <= levels.NEWEST:
         raise UnknownSchema(
-            f"the state has schema version {version}, but this release supports at most {SCHEMA_VERSION};"
+            f"the state has schema version {version}, but this release supports at most {levels.NEWEST};"
             " run the release that wrote it"
         )
     (found,) = database.execute("SELECT cluster_id FROM meta").fetchone()
@@ -170,17 +178,26 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 
 def complete_schema(database: sqlite3.Connection) -> None:
     """Add the columns, the table, the index and the trigger that states of earlier versions lack."""
-    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *_NOTES))
+    # The level comes before the limit, which shows the release, so that an interrupted call finds the same one again.
+    level = levels.REMOVALS if "limit_posts" in _columns(database, "meta") else levels.OLDEST
+    by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
+    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES))
     for table, column in (*of_meta, ("sessions", _OWNER)):
-        if column.split()[0] not in {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}:
+        if column.split()[0] not in _columns(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
     database.execute(_FOLLOWED)
     if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):
         count = "UPDATE meta SET user_count = (SELECT count(*) FROM users)"
         database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
-    if _number(database, "PRAGMA user_version") != SCHEMA_VERSION:
+    if _number(database, "PRAGMA user_version") < SCHEMA_VERSION:
         database.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+
+
+def write_level(database: sqlite3.Connection, level: int) -> None:
+    """Store a level above SCHEMA_VERSION. It is also the version of the file, so that earlier releases refuse that."""
+    database.execute("UPDATE meta SET level = ?", (level,))
+    database.execute(f"PRAGMA user_version = {level}")
 
 
 def read_applied_index(database: sqlite3.Connection) -> int:
@@ -206,6 +223,10 @@ def signed(session: int) -> int:
 def unsigned(stored: int) -> int:
     """Convert a stored integer to the session id."""
     return stored & ((1 << 64) - 1)
+
+
+def _columns(database: sqlite3.Connection, table: str) -> set[str]:
+    return {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}
 
 
 def _number(database: sqlite3.Connection, query: str) -> int:

@@ -150,6 +150,16 @@ class StateMachine:
         return self._installed_index
 
     @property
+    def level(self) -> int:
+        """The level of the cluster (domain/levels.py)."""
+        return self._ledger.level
+
+    @property
+    def limit_posts(self) -> int:
+        """The retention limit of the cluster, as in the table meta (schema.py)."""
+        return self._ledger.retention.limit_posts
+
+    @property
     def has_dropped_rows(self) -> bool:
         """Whether the file may hold rows of posts that retention has dropped."""
         return self._opened.sweeper.swept_position < self._ledger.retention.gone_position
@@ -297,8 +307,8 @@ class StateMachine:
     def _execute_entry(self, index: int, data: bytes, changes: Changes) -> list[Effect]:
         entry = decode_entry(data)
         effects = self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
-        for removal in entry.removals:
-            self._ledger.remove(removal, index, changes)
+        for item in entry.items:
+            self._ledger.apply(item, index, changes)
         if entry.unreadable:
             self._log_unreadable(index)
         return effects

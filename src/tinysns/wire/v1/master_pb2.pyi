@@ -58,7 +58,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class MasterStatus(_message.Message):
-    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "fsync", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "deletes_posts", "reader", "listed", "next_node")
+    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "fsync", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "deletes_posts", "reader", "listed", "next_node", "level", "release_level")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -103,6 +103,8 @@ class MasterStatus(_message.Message):
     READER_FIELD_NUMBER: _ClassVar[int]
     LISTED_FIELD_NUMBER: _ClassVar[int]
     NEXT_NODE_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_LEVEL_FIELD_NUMBER: _ClassVar[int]
     name: str
     address: str
     node: int
@@ -147,7 +149,9 @@ class MasterStatus(_message.Message):
     reader: bool
     listed: _containers.RepeatedCompositeFieldContainer[ListedMember]
     next_node: int
-    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., fsync: _Optional[bool] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., deletes_posts: _Optional[bool] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ...) -> None: ...
+    level: int
+    release_level: int
+    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., fsync: _Optional[bool] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., deletes_posts: _Optional[bool] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ...) -> None: ...
 
 class ListedMember(_message.Message):
     __slots__ = ("name", "node", "reader")
@@ -198,3 +202,11 @@ class ChangeMemberReply(_message.Message):
     voters: _containers.RepeatedScalarFieldContainer[int]
     learners: _containers.RepeatedScalarFieldContainer[int]
     def __init__(self, voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class RaiseLevelRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class RaiseLevelReply(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

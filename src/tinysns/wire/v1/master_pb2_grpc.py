@@ -59,6 +59,11 @@ class MasterStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberReply.FromString,
                 _registered_method=True)
+        self.RaiseLevel = channel.unary_unary(
+                '/tinysns.v1.Master/RaiseLevel',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.FromString,
+                _registered_method=True)
 
 
 class MasterServicer:
@@ -99,6 +104,14 @@ class MasterServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def RaiseLevel(self, request, context):
+        """Raises the level of the cluster to that of this master's release, which all members must run. Earlier releases then
+        cannot open the data. Returns once this master has applied the change.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_MasterServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -126,6 +139,11 @@ def add_MasterServicer_to_server(servicer, server):
                     servicer.ChangeMember,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberReply.SerializeToString,
+            ),
+            'RaiseLevel': grpc.unary_unary_rpc_method_handler(
+                    servicer.RaiseLevel,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -263,6 +281,33 @@ class Master:
             '/tinysns.v1.Master/ChangeMember',
             tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_master__pb2.ChangeMemberReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def RaiseLevel(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Master/RaiseLevel',
+            tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -21,3 +21,11 @@ class Deletion(_message.Message):
     author: str
     position: int
     def __init__(self, author: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
+
+class LevelRise(_message.Message):
+    __slots__ = ("level", "limit_posts")
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_POSTS_FIELD_NUMBER: _ClassVar[int]
+    level: int
+    limit_posts: int
+    def __init__(self, level: _Optional[int] = ..., limit_posts: _Optional[int] = ...) -> None: ...

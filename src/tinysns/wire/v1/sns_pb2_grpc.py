@@ -145,7 +145,7 @@ class SnsServicer:
 
     def DeletePost(self, request, context):
         """Deletes a post. It needs the author's token, if there is one, or an operator's certificate. You can repeat the call.
-        All masters except readers must be running, with release 0.3.0 or later.
+        All masters need release 0.3.0 or later.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,16 @@
+"""The level of a cluster: which log items all of its members can apply, and by which rules.
+
+A release skips items that it does not know, and would then differ from the other members. So a master uses a feature
+only at the level that brings it. The state holds the level, and only a log entry raises it (master/levels.py).
+
+A new cluster starts at the newest level. The data of an earlier release starts at the level of that release. It rises
+when the operator gives up the rollback, because earlier releases do not open a state of a higher level.
+"""
+
+OLDEST = 2
+"""Release 0.2.0 and earlier: commands."""
+REMOVALS = 3
+"""Release 0.3.0: deletions and expiries."""
+ONE_LIMIT = 4
+"""Release 0.4.0: posts expire by the limit in the state, whichever limit they carry (storage/retention.py)."""
+NEWEST = ONE_LIMIT

@@ -1,0 +1,109 @@
+"""The cluster keeps posts by the highest limit in the settings of its voters."""
+
+import asyncio
+import itertools
+from pathlib import Path
+
+import pytest
+
+from tests.replication.cluster import Cluster, Member, running, until
+from tinysns.domain import levels
+from tinysns.domain.writes import Login, Post
+from tinysns.local.local_cluster import until as until_true
+from tinysns.replication import survey
+from tinysns.storage.reader import Reader
+
+pytestmark = pytest.mark.parametrize("level", [levels.REMOVALS, levels.NEWEST])
+_sessions = itertools.count(1)
+
+
+@pytest.fixture(autouse=True)
+def _frequent_surveys(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(survey, "SHORT_PAUSE_SECONDS", 0.05)
+
+
+async def post(member: Member, count: int) -> None:
+    session = next(_sessions)
+    for number, write in enumerate((Login("ann"), *[Post("ann", ("x",))] * count), 1):
+        await member.write(session, number, write)
+
+
+def kept(member: Member) -> int:
+    reader = Reader(member.state)
+    try:
+        with reader.view() as view:
+            query = "SELECT count(*) FROM posts WHERE position > ?"
+            return view.database.execute(query, (view.gone_position(),)).fetchone()[0]
+    finally:
+        reader.close()
+
+
+async def restart(cluster: Cluster, node: int, limit: int) -> Member:
+    cluster.retention_posts = limit
+    await cluster.members[node].kill()
+    await cluster.members[node].start()
+    await cluster.settled()
+    return cluster.members[node]
+
+
+async def in_force(cluster: Cluster, limit: int) -> None:
+    def everywhere() -> bool:
+        return all((m.state.limit_posts, m.replica.retention.keep_posts) == (limit, limit) for m in cluster.alive)
+
+    await until(everywhere, f"all members have the limit {limit}")
+
+
+@pytest.mark.parametrize("others", [0, 100])
+async def test_the_limit_of_one_host_deletes_no_post(tmp_path: Path, level: int, others: int) -> None:
+    async with running(tmp_path, retention_posts=others, level=level) as cluster:
+        await in_force(cluster, others)
+        await post(await cluster.settled(), 20)
+        strict = await restart(cluster, 1, limit=2)
+        await post(strict, 10)
+        await cluster.lead(1)
+        await until(lambda: len(strict.replica.survey.voters) == 2, "h1 has asked the others")
+        await post(strict, 10)
+        await cluster.members[3].kill()
+        await post(strict, 10)
+        await cluster.equal()
+        assert kept(strict) == 50
+
+
+async def test_a_higher_limit_on_one_host_applies_from_its_first_post(tmp_path: Path, level: int) -> None:
+    async with running(tmp_path, retention_posts=2, level=level) as cluster:
+        await in_force(cluster, 2)
+        generous = await restart(cluster, 1, limit=100)
+        await post(generous, 10)
+        assert (kept(generous), generous.state.limit_posts) == (10, 100)
+
+
+async def test_a_lower_limit_comes_into_force_while_posts_are_in_flight(tmp_path: Path, level: int) -> None:
+    """These posts carry the earlier limit, and raise the new one again."""
+    async with running(tmp_path, level=level) as cluster:
+        await post(await cluster.settled(), 20)
+        for node in (1, 2):
+            await restart(cluster, node, limit=5)
+
+        is_done = asyncio.Event()
+
+        async def keep_posting(member: Member) -> None:
+            member.be_patient()
+            while not is_done.is_set():
+                await post(member, 10)
+
+        async with asyncio.TaskGroup() as tasks:
+            for node in (1, 2):
+                tasks.create_task(keep_posting(cluster.members[node]))
+            try:
+                await restart(cluster, 3, limit=5)
+                await in_force(cluster, 5)
+            finally:
+                is_done.set()
+
+        async def settles() -> bool:
+            await post(cluster.members[1], 10)
+            return 5 <= kept(cluster.members[1]) <= 10
+
+        await in_force(cluster, 5)
+        await until_true(settles, "the marks follow the new limit")
+        await cluster.equal()
