@@ -2,6 +2,7 @@
 # It upgrades one voter at a time, the leader last, and then the readers.
 # A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
 # back, all hosts return to the previous release.
+# It first gives up the rollback of the upgrade before, as finish_upgrade.yml does.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
@@ -43,6 +44,17 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.release
         tasks_from: keep.yml
+
+    - name: Read the levels
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: level.yml
+
+    - name: Raise the level to that of the saved release  # an interrupted upgrade has saved an earlier one
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: raise_level.yml
+      when: ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'upgrading']) | select | length == 0
 
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
@@ -163,9 +175,11 @@
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'the new one' }}"
           - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
-          - "next       {{ 'fix it, and try again' if upgrade_problem else 'playbooks/rollback.yml undoes it' }}"
+          - "level      that of the previous release, until playbooks/finish_upgrade.yml or the next upgrade"
+          - "next       {{ 'fix it, and try again' if upgrade_problem else upgrade_next }}"
       run_once: true
       vars:
+        upgrade_next: playbooks/rollback.yml undoes it; playbooks/finish_upgrade.yml gives up that rollback
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"
 
     - name: Report the rollback

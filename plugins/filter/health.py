@@ -20,6 +20,7 @@ _value:
     - C(leader) is a name or empty, and C(commit_index) is the leader's. C(backup_routers) is their number.
     - C(serving) lists masters and readers, the most advanced last. C(lag) has the log entries that each of these lacks.
     - C(down) lists the voters that do not serve. C(problems) has sentences.
+    - C(level) is the leader's. C(release_level) is the highest that all masters can apply, or 0 if one reports none.
 """
 
 
@@ -42,6 +43,8 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "serving": serving,
         "lag": {name: max(applied.values()) - applied[name] for name in serving},
         "down": down,
+        "level": masters.get(leader, {}).get("level", 0),
+        "release_level": min((master.get("release_level", 0) for master in masters.values()), default=0),
         "problems": status.get("problems", []),
     }
 

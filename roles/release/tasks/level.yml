@@ -1,0 +1,18 @@
+# Sets release_levels: the level of the cluster, and the highest one that all its masters can apply.
+# Each host answers, because a host with the files of an earlier release knows no level.
+- name: Read the status
+  ansible.builtin.command: /usr/local/bin/sns status --json
+  register: release_status
+  changed_when: false
+  failed_when: false  # a reader may be down
+  check_mode: false
+
+- name: Find the levels
+  ansible.builtin.set_fact:
+    release_levels:
+      now: "{{ release_reports | map(attribute='level') | max }}"
+      possible: "{{ release_reports | map(attribute='release_level') | min }}"
+  run_once: true
+  vars:
+    release_reports: >-
+      {{ ansible_play_hosts | map('extract', hostvars, 'release_status') | map('tinysns.cluster.health', []) }}
