@@ -8,7 +8,7 @@ import pytest
 from tests.client.double import Cluster
 from tinysns.cli.lines import Line
 from tinysns.cli.posting import post_lines
-from tinysns.client import Client
+from tinysns.client import Client, SnsError
 from tinysns.domain.writes import SESSION_WINDOW
 
 
@@ -38,3 +38,21 @@ async def test_the_last_posted_line_is_known_even_with_a_full_window(
         cluster.resume_masters()
     said = "posted: 3, up to line 3; lines 4 to 68 may have been posted"
     assert said in capsys.readouterr().err
+
+
+async def test_the_last_posted_line_is_known_if_a_full_window_is_refused() -> None:
+    """As on full disks: the first refusal makes room for one more batch, before the command notices it."""
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+        session = client.session()
+        await session.login("ada")
+        cluster.invalid_text = "refused"
+
+        async def lines() -> AsyncIterator[list[Line]]:
+            yield [Line(n, "good") for n in (1, 2, 4)]
+            (posts,) = set(client._sessions) - {session}
+            await posts.drain()
+            for number in range(6, 6 + 2 * SESSION_WINDOW):
+                yield [Line(number, "refused")]
+
+        with pytest.raises(SnsError, match=r"posted: 3, up to line 4; continue with line 6$"):
+            await post_lines(client, "ada", lines())

@@ -14,7 +14,6 @@ import click
 from tinysns.cli.lines import Line
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
 from tinysns.client.post_pipeline import PostPipeline, packed
-from tinysns.domain.writes import SESSION_WINDOW
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
@@ -25,44 +24,44 @@ async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]
             texts, problem = _texts(some)
             numbers = iter(texts)
             for batch in packed(texts.values()):
-                sent.add(tuple(islice(numbers, len(batch))))
+                sent.settle(pipeline.posted)
+                sent.in_flight.extend(islice(numbers, len(batch)))
                 await pipeline.add(batch)
             if problem:
                 await pipeline.finish()
-                problem.posted = pipeline.posted
                 raise problem
         return await pipeline.finish()
     except SnsError as e:
         kind = Unreachable if isinstance(e, Unreachable) else Definite if e.definite else Indefinite
-        raise kind(f"{e}; {sent.progress(e.posted, e.definite)}") from None
+        sent.settle(pipeline.posted)
+        raise kind(f"{e}; {sent.progress(e.definite)}") from None
     except asyncio.CancelledError:  # Ctrl-C: report the progress before the process ends
-        click.echo(f"sns: interrupted; {sent.progress(pipeline.posted, pipeline.posted == sent.posts)}", err=True)
+        sent.settle(pipeline.posted)
+        click.echo(f"sns: interrupted; {sent.progress(not sent.in_flight)}", err=True)
         raise
 
 
 class _Sent:
-    """The line numbers of recent batches: those in flight, one that waits for room, and the last acknowledged one."""
+    """The line numbers of the last acknowledged post, and of all later ones. The window limits how many these are."""
 
     def __init__(self) -> None:
-        self.posts = 0
-        self._batches: deque[tuple[int, ...]] = deque(maxlen=SESSION_WINDOW + 2)
+        self.in_flight = deque[int]()
+        self._posted = self._last_posted_line = 0
 
-    def add(self, numbers: tuple[int, ...]) -> None:
-        self.posts += len(numbers)
-        self._batches.append(numbers)
+    def settle(self, posted: int) -> None:
+        """Record that the first `posted` posts took effect."""
+        for _ in range(posted - self._posted):
+            self._last_posted_line = self.in_flight.popleft()
+        self._posted = posted
 
-    def progress(self, posted: int, definite: bool) -> str:
-        """Describe the progress after `posted` posts took effect. `definite`: the others certainly did not."""
-        numbers = [number for batch in self._batches for number in batch]
-        before = len(numbers) - (self.posts - posted)  # how many of `numbers` took effect
-        if posted == 0:
-            done, begin = "nothing was posted", numbers[0] if numbers else 1
-        else:
-            done = f"posted: {posted}, up to line {numbers[before - 1]}"
-            begin = numbers[before] if posted < self.posts else numbers[-1] + 1
-        if definite:
+    def progress(self, definite: bool) -> str:
+        """Describe the progress. `definite`: the posts in flight certainly had no effect."""
+        done = f"posted: {self._posted}, up to line {self._last_posted_line}" if self._posted else "nothing was posted"
+        begin = self.in_flight[0] if self.in_flight else self._last_posted_line + 1
+        if definite or not self.in_flight:
             return f"{done}; continue with line {begin}"
-        return f"{done}; lines {begin} to {numbers[-1]} may have been posted: check a timeline before you continue"
+        unknown = f"lines {begin} to {self.in_flight[-1]} may have been posted"
+        return f"{done}; {unknown}: check a timeline before you continue"
 
 
 def _texts(lines: list[Line]) -> tuple[dict[int, str], SnsError | None]:
