@@ -42,7 +42,8 @@ async def test_lines_are_the_same_however_their_bytes_arrive(form: Form, monkeyp
     raw = saved("café\n\n東京 \U0001f600\nlast", form)
     for chunks in (lines._chunks, byte_by_byte):
         monkeypatch.setattr(lines, "_chunks", chunks)
-        read = [(line.number, line.text()) async for batch in lines.lines(io.BytesIO(raw)) for line in batch]
+        batches = lines.lines(io.BytesIO(raw), None if form[0] or form[1] == "utf-8" else form[1])
+        read = [(line.number, line.text()) async for batch in batches for line in batch]
         assert read == [(1, "café"), (2, ""), (3, "東京 \U0001f600"), (4, "last")]
 
 
@@ -69,6 +70,28 @@ def test_blank_lines_are_skipped_and_other_encodings_can_be_named(service: Servi
     assert (shell.exit_code, shell.stderr) == (0, "")
     assert "Cmd> commands: LIST" in shell.stdout
     assert service.cluster.posted == ["5 €", "çà"]
+
+
+def test_input_that_may_be_utf_16_without_a_mark_is_refused(service: Service, sns: Sns) -> None:
+    service.write(Login("ada"))
+    texts = ("hello\r\n", "“hi”", "привет", "привет\n", "上海\n")  # as UTF-8, most have only ASCII
+    unmarked = [text.encode(encoding) for text in texts for encoding in ("utf-16-le", "utf-16-be", "utf-32-le")]
+    for raw in (b"7\0ann\0hello\n", b"x\0y\0\n", *unmarked):
+        result = sns("post", "ada", "-", input=raw)
+        assert (result.exit_code, "--encoding utf-16-le" in result.stderr) == (1, True), raw
+    shell = sns("shell", "ada", input="TIMELINE\nhello\n".encode("utf-16-le"))
+    assert (shell.exit_code, "--encoding utf-16-le" in shell.stderr) == (1, True)
+    assert service.cluster.posted == []
+    sns("post", "ada", "-", input=b"a later zero\nis te\0xt\n")
+    assert service.cluster.posted == ["a later zero", "is te\0xt"]
+
+
+def test_a_named_encoding_wins_over_zero_bytes_and_marks(service: Service, sns: Sns) -> None:
+    service.write(Login("ada"))
+    named = {"UTF-8": "7\0ann\0hello", "latin-1": "ÿþab", "utf-16-be": "Āb", "utf-16-le": "hello"}
+    for encoding, text in named.items():
+        sns("post", "ada", "-", "--encoding", encoding, input=f"{text}\n".encode(encoding))
+    assert service.cluster.posted == list(named.values())
 
 
 @pytest.fixture(scope="module")

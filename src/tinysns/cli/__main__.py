@@ -176,7 +176,7 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
 @options.json
 @options.router
 @running.with_client
-async def post(client: "Client", user: str, text: str, encoding: str, as_json: bool) -> None:
+async def post(client: "Client", user: str, text: str, encoding: str | None, as_json: bool) -> None:
     """Post TEXT as USER. If TEXT is -, post each line of standard input that is not blank."""
     from tinysns.cli import lines, posting
 
@@ -244,7 +244,7 @@ def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
 @options.user
 @options.encoding
 @options.router
-def shell(user: str, encoding: str, routers: tuple[str, ...]) -> None:
+def shell(user: str, encoding: str | None, routers: tuple[str, ...]) -> None:
     """Open the course client's interactive screen as USER.
 
     The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE, HELP and EXIT, in upper or lower case. In the timeline, each line

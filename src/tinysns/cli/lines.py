@@ -3,6 +3,7 @@
 import asyncio
 import codecs
 import os
+import re
 import stat
 import threading
 from collections.abc import AsyncIterator
@@ -14,10 +15,18 @@ from typing import BinaryIO
 from tinysns.client import Definite
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.runtime.tasks import readable
-from tinysns.runtime.text_files import BYTE_ORDER_MARK, LINE_END, encoding_of
+from tinysns.runtime.text_files import BYTE_ORDER_MARK, LINE_END, marked_encoding
 
 _READ_BYTES = 64 * 1024
 _KEPT_CHARACTERS = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even after a byte order mark
+
+# Bytes that are often valid as UTF-8, but are more likely UTF-16 or UTF-32 without a byte order mark.
+_MAY_BE_UTF_16 = re.compile(
+    rb"\A[^\r\n]*\0"  # a zero in the first line: half of a Latin letter, a digit or a space
+    rb"|[\r\n]\0|\0[\r\n]"  # a zero beside a line end
+    rb"|\A.?[\x01-\x06].[\x01-\x06]",  # two letters of an alphabet such as Greek, Cyrillic or Arabic
+    re.DOTALL,
+)
 
 # Decode invalid bytes to a lone surrogate, which no valid text has. The lines before them are then still posted.
 _MARK_INVALID = "tinysns-mark-invalid"
@@ -45,16 +54,16 @@ class Line:
         return text
 
 
-async def lines(stream: BinaryIO, encoding: str = "UTF-8") -> AsyncIterator[list[Line]]:
-    """Yield the lines in batches as they arrive. The last line needs no line end.
+async def lines(stream: BinaryIO, encoding: str | None = None) -> AsyncIterator[list[Line]]:
+    """Yield the lines in batches as they arrive. The last line needs no line end. Raise Definite.
 
-    `encoding`: that of the stream, unless its first bytes show another one.
+    `encoding`: that of the stream. None: the one that its byte order mark names, or else UTF-8.
     """
     chunks, chunk = _chunks(stream), b""
     async for more in chunks:  # four bytes show the encoding, but a shorter line from a keyboard must not wait
         if len(chunk := chunk + more) >= 4 or chunk.endswith((b"\n", b"\r")):
             break
-    encoding = encoding_of(chunk, encoding)
+    encoding = encoding or _encoding_of(chunk)
     decoder = codecs.getincrementaldecoder(encoding)(_MARK_INVALID)
     rest, number, after_return = "", 0, False
     while chunk:
@@ -66,6 +75,18 @@ async def lines(stream: BinaryIO, encoding: str = "UTF-8") -> AsyncIterator[list
         chunk = await anext(chunks, b"")
     if rest := rest + _decode(decoder, b""):
         yield [Line(number + 1, rest, encoding)]
+
+
+def _encoding_of(head: bytes) -> str:
+    """Return the encoding of input that begins with these bytes. Raise Definite if only the user can know it."""
+    if marked := marked_encoding(head):
+        return marked
+    if _MAY_BE_UTF_16.search(head):
+        raise Definite(
+            f"standard input may be UTF-16 without a byte order mark: it begins with {head[:8].hex(' ')};"
+            " pass its encoding, such as --encoding utf-16-le or --encoding utf-8"
+        )
+    return "UTF-8"
 
 
 def _decode(decoder: codecs.IncrementalDecoder, chunk: bytes) -> str:

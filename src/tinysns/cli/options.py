@@ -24,7 +24,10 @@ class CommandWithText(click.Command):
         return extra
 
 
-def _check_encoding(context: click.Context, parameter: click.Parameter, name: str) -> str:
+def _check_encoding(context: click.Context, parameter: click.Parameter, name: str) -> str | None:
+    """Return None unless the user has named an encoding: only then may a byte order mark choose one."""
+    if context.get_parameter_source("encoding") is click.core.ParameterSource.DEFAULT:
+        return None
     try:
         b"\0\0\0\0".decode(name)
     except (LookupError, ValueError):
@@ -45,5 +48,5 @@ encoding = click.option(
     show_default=True,
     metavar="NAME",
     callback=_check_encoding,
-    help="Read standard input in this encoding, such as cp1252. A byte order mark overrides it.",
+    help="Read standard input in this encoding, such as cp1252. Without this option, a byte order mark counts.",
 )

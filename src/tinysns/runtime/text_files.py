@@ -17,7 +17,7 @@ _MARKS = {
     codecs.BOM_UTF16_BE: "UTF-16-BE",
     codecs.BOM_UTF8: "UTF-8",
 }
-# Without a mark, the zero bytes of a first character from ASCII show the encoding.
+# Settings, tokens and certificates never have a zero character. So without a mark, zero bytes show their encoding.
 _ZEROS = {
     rb"[^\0]\0\0\0": "UTF-32-LE",
     rb"\0\0\0[^\0]": "UTF-32-BE",
@@ -26,10 +26,9 @@ _ZEROS = {
 }
 
 
-def encoding_of(head: bytes, default: str = "UTF-8") -> str:
-    """Return the encoding of a text that begins with these bytes. Four are enough."""
-    marked = (name for mark, name in _MARKS.items() if head.startswith(mark))
-    return next(marked, None) or next((name for zeros, name in _ZEROS.items() if re.match(zeros, head)), default)
+def marked_encoding(head: bytes) -> str | None:
+    """Return the encoding that a byte order mark names, or None if these first bytes have none. Four are enough."""
+    return next((name for mark, name in _MARKS.items() if head.startswith(mark)), None)
 
 
 def read_text(path: Path, errors: str = "strict") -> str:
@@ -38,7 +37,7 @@ def read_text(path: Path, errors: str = "strict") -> str:
     `errors`: as in `bytes.decode`.
     """
     raw = path.read_bytes()
-    encoding = encoding_of(raw)
+    encoding = marked_encoding(raw) or next((name for zeros, name in _ZEROS.items() if re.match(zeros, raw)), "UTF-8")
     try:
         text = raw.decode(encoding, errors)
     except UnicodeDecodeError as e:

@@ -17,7 +17,7 @@ from tinysns.domain.writes import Outcome
 HELP = "commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (or QUIT)"
 
 
-async def run_shell(endpoints: Endpoints, user: str, encoding: str) -> int:
+async def run_shell(endpoints: Endpoints, user: str, encoding: str | None) -> int:
     """Run the shell and return its exit status. `encoding`: of a pipe or file. Raise SnsError if the login fails."""
     notices = asyncio.Queue[str]()
 
@@ -36,7 +36,7 @@ async def run_shell(endpoints: Endpoints, user: str, encoding: str) -> int:
                 await asyncio.gather(printer, names.close(), return_exceptions=True)
 
 
-def _screen(names: Names, encoding: str) -> contextlib.AbstractContextManager[Screen]:
+def _screen(names: Names, encoding: str | None) -> contextlib.AbstractContextManager[Screen]:
     if sys.stdin.isatty() and sys.stdout.isatty() and sys.platform != "win32":  # Windows has no termios
         from tinysns.cli.shell.terminal import Terminal  # prompt_toolkit is not for pipes
 

@@ -45,7 +45,7 @@ class Plain:
 
     interactive: ClassVar[bool] = False
 
-    def __init__(self, stream: BinaryIO, encoding: str) -> None:
+    def __init__(self, stream: BinaryIO, encoding: str | None) -> None:
         self._batches = lines(stream, encoding)
         self._lines = deque[Line]()
 
