@@ -98,7 +98,9 @@ impl fmt::Display for Refusal {
             Refusal::OtherFormat { node, format } => {
                 write!(f, "member #{node} uses format {format}, this one {FORMAT}; deploy one release to both")
             }
-            Refusal::Stranger(node) => write!(f, "{node} is not a member, according to the log and the settings"),
+            Refusal::Stranger(node) => {
+                write!(f, "node {node} is not a member by the log and the settings; run `sns why` on its host")
+            }
             Refusal::Impostor { dialed, answers } => {
                 write!(f, "member #{answers} answers at the address of #{dialed}; check the addresses of the peers")
             }

@@ -248,8 +248,12 @@ impl Links {
 
     fn greet(&mut self, token: usize, hello: &LinkHello, turn: &mut Turn) {
         let dialed = self.connections[&token].dialed();
-        // the certificate first: a hello can report that the data here is an older copy, and this member then stops
-        let known = self.check_certificate(token, hello.node).and_then(|()| self.identity.check(hello, dialed));
+        let known = match self.identity.check(hello, dialed) {
+            // no name is known for its certificate, which may well be valid
+            Err(refusal @ (Refusal::OtherCluster(_) | Refusal::Stranger(_))) => Err(refusal),
+            // the certificate first: a hello can report that the data here is an older copy, and this member then stops
+            checked => self.check_certificate(token, hello.node).and(checked),
+        };
         let (peer, purpose) = match known {
             Ok(known) => known,
             Err(refusal) => {

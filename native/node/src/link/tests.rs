@@ -625,6 +625,18 @@ mod encrypted {
     }
 
     #[test]
+    fn a_removed_member_is_refused_as_no_member_and_not_for_its_certificate() {
+        ENCRYPTED.set(true);
+        let mut side = Side::new(1, 10, &[]);
+        let mut raw = Raw::dial(&side);
+        raw.show(&AUTHORITY.with(|authority| authority.credentials("h4.master.tinysns")));
+        raw.hello(&identity(4, 1).hello());
+        raw.expect_refusal(&mut side);
+        let notes = side.notes().concat();
+        assert!(notes.contains("4 is not a member") && !notes.contains("certificate"), "{notes}");
+    }
+
+    #[test]
     fn whoever_speaks_on_behind_its_goodbye_is_cut_off() {
         let (done, ended) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
