@@ -76,15 +76,15 @@ impl Node {
         let _signals = Signals::block(); // signals must reach Python's main thread, not these threads
         let log = Arc::new(Log::open(&settings.path, settings.file_mb, settings.keep_mb)?);
         let member = open_member(&settings, &log)?;
-        let poll = Poll::new().map_err(no_resources)?;
+        let poll = Poll::new().map_err(no_descriptor)?;
         let listener = listen(settings.listen, poll.registry(), LISTENER).map_err(|error| {
             StartError::CannotListen(format!("cannot listen for members on {}: {error}", settings.listen))
         })?;
-        let space = Space::of(&settings.path).map_err(no_resources)?;
+        let space = Space::of(&settings.path).map_err(|error| no_statistics(&settings.path, &error))?;
         let space = Arc::new(SpaceNote::new(space));
-        let waker = Waker::new(poll.registry(), WAKER).map_err(no_resources)?;
+        let waker = Waker::new(poll.registry(), WAKER).map_err(no_descriptor)?;
         let inbox = Arc::new(Inbox::new(waker, settings.first_ticket(), member.room()));
-        let outbox = Arc::new(Outbox::new(log.clone()).map_err(no_resources)?);
+        let outbox = Arc::new(Outbox::new(log.clone()).map_err(no_descriptor)?);
         let published = Arc::new(Published::new(&member));
         let (jobs, queue) = mpsc::channel();
         let event_loop = EventLoop {
@@ -92,7 +92,7 @@ impl Node {
                 identity(&settings, &log, &member),
                 settings.timing,
                 other_addresses(&settings),
-                poll.registry().try_clone().map_err(no_resources)?,
+                poll.registry().try_clone().map_err(no_descriptor)?,
                 listener,
                 tls,
             ),
@@ -115,8 +115,8 @@ impl Node {
             space: space.clone(),
         };
         let threads = vec![
-            threads::spawn("tinysns-log", move || log_thread.run()).map_err(no_resources)?,
-            threads::spawn("tinysns-loop", move || event_loop.run()).map_err(no_resources)?,
+            threads::spawn("tinysns-log", move || log_thread.run()).map_err(no_thread)?,
+            threads::spawn("tinysns-loop", move || event_loop.run()).map_err(no_thread)?,
         ];
         Ok(Node { inbox, outbox, published, log, space, threads: Mutex::new(threads) })
     }
@@ -260,6 +260,15 @@ fn other_addresses(settings: &Settings) -> BTreeMap<NodeId, SocketAddr> {
     settings.peers.iter().filter(|(node, _)| *node != settings.node).copied().collect()
 }
 
-fn no_resources(error: io::Error) -> StartError {
-    StartError::NoResources(format!("cannot get a thread, a descriptor or disk statistics: {error}"))
+fn no_thread(error: io::Error) -> StartError {
+    StartError::NoResources(format!("cannot start a thread: {error}; raise TasksMax= of the unit, or free some memory"))
+}
+
+fn no_descriptor(error: io::Error) -> StartError {
+    StartError::NoResources(format!("cannot get a file descriptor: {error}; raise LimitNOFILE= of the unit"))
+}
+
+fn no_statistics(path: &Path, error: &io::Error) -> StartError {
+    let path = path.display();
+    StartError::NoResources(format!("cannot measure the free space of {path}: {error}; see `sudo dmesg`"))
 }
