@@ -154,14 +154,15 @@ def test_an_unknown_schema_is_refused(machine: StateMachine, tmp_path: Path, pra
         StateMachine.open(tmp_path / "state", CLUSTER)
 
 
-@pytest.mark.parametrize("content", ["", "7\n", "../elsewhere\n"])
+@pytest.mark.parametrize("content", ["", "7\n", "../elsewhere\n", "\0" * 4096, "x" * 4096], ids=lambda c: repr(c[:9]))
 def test_a_dangling_pointer_is_reported_and_nothing_is_removed(
     machine: StateMachine, tmp_path: Path, content: str
 ) -> None:
     machine.close()
     (tmp_path / "state" / "current").write_text(content)
-    with pytest.raises(StateError, match="holds no state"):
+    with pytest.raises(StateError, match="holds no state") as raised:
         StateMachine.open(tmp_path / "state", CLUSTER)
+    assert len(str(raised.value)) < len(str(tmp_path)) + 200
     assert machine.database().exists()
 
 

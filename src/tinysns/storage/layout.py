@@ -21,6 +21,8 @@ from tinysns.storage.schema import StateError
 DATABASE = "sns.db"
 INCOMING = "incoming"
 _POINTER = "current"
+_MAX_NAME_CHARACTERS = 21  # the greatest index, and a "b"
+_SHOWN_CHARACTERS = 12  # of a damaged name
 
 Step = Callable[[str], None]
 """Called after each step with its name. Tests simulate a crash there."""
@@ -37,9 +39,10 @@ def database_in_force(folder: Path) -> Path | None:
     except FileNotFoundError:
         return None
     database = folder / name / DATABASE
-    if not name or "/" in name or not database.is_file():
+    if not name or "/" in name or len(name) > _MAX_NAME_CHARACTERS or not database.is_file():
+        shown = repr(name[:_SHOWN_CHARACTERS]) + ("..." if len(name) > _SHOWN_CHARACTERS else "")
         raise StateError(
-            f"{folder / _POINTER} names {name!r}, which holds no state; rebuild this member from the others"
+            f"{folder / _POINTER} names {shown}, which holds no state; rebuild this member from the others"
         )
     return database
 
