@@ -40,9 +40,9 @@ def test_dead_processes_are_listed_with_the_reason(service: Service, sns: Sns) -
     assert "not serving" in result.stdout
     assert result.stderr.splitlines() == [
         "sns: unhealthy:",
-        "- the master h2 does not serve: its disk is full. Next: run `sns why` on h2.",
-        "- the master h3 does not answer: nothing listens there. Next: run `sns why` on h3.",
         "- the slave h2 does not answer: nothing listens there. Next: start h2 if it is off, or run `sns why` on it.",
+        "- the master h3 does not answer: nothing listens there. Next: run `sns why` on h3.",
+        "- the master h2 does not serve: its disk is full. Next: run `sns why` on h2.",
     ]
 
 
@@ -82,11 +82,11 @@ EXPECTED = {
     "leader": "name",
     "term": 12,
     "problems": [
+        "the master name is not a member",
+        "only 0 of 1 voters have reported to the routers",
         "the master name refuses posts: problem",
         "the master name cannot report to a router: router_problems",
         "the slave name reports that its master is state: master_problem",
-        "the master name is not a member",
-        "only 0 of 1 voters have reported to the routers",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],
     "masters": [

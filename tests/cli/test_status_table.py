@@ -92,6 +92,29 @@ def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, 
     assert re.fullmatch(problem, found)
 
 
+def test_causes_come_before_their_consequences() -> None:
+    """h2 is off, the master of h3 cannot start, and so h1 has no quorum."""
+    status, dead = without("h2"), "nothing listens there"
+    masters = (
+        dataclasses.replace(status.masters[0], role="follower", serving=False, problem="no contact"),
+        *(MasterState(m.address, dead, m.name) for m in status.masters[1:]),
+    )
+    slaves = (
+        status.slaves[0],
+        SlaveState(status.slaves[1].address, dead, "h2"),
+        dataclasses.replace(status.slaves[2], state="backing-off", master_problem="the port is taken"),
+    )
+    assert [s.partition(":")[0] for s in dataclasses.replace(status, masters=masters, slaves=slaves).problems()] == [
+        "the slave h2 does not answer",
+        "the master h2 does not answer",
+        "the slave h3 reports that its master is backing-off",
+        "the master h3 does not answer",
+        "the backup router 10.0.0.2",
+        "no master leads",
+        "the master h1 does not serve",
+    ]
+
+
 def with_readers(*down: str) -> ClusterStatus:
     """h1 is the only voter, and h2 and h3 are readers. The masters in `down` do not answer."""
     listed = tuple(ListedMaster(name, node, node > 1) for node, name in enumerate(HOSTS, start=1))

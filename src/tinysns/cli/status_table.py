@@ -123,15 +123,18 @@ def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | T
     restarts = "" if slave.unreachable else str(slave.restarts)
     if master.unreachable:
         return master.name, "master", "", "", _bad("no answer"), "", "", "", restarts
-    state = role if master.serving else _bad("not serving")
     numbers = (master.term, master.commit_index, master.applied_index)
     return (
-        master.name, "master", str(master.pid), str(master.incarnation), state, *map(str, numbers), restarts,
+        master.name, "master", str(master.pid), str(master.incarnation), role, *map(str, numbers), restarts,
         _since(master.started_unix_ns),
     )  # fmt: skip
 
 
 def _role(master: MasterState, status: ClusterStatus) -> Text:
+    if master in status.removed:
+        return _bad("removed")
+    if not master.serving:
+        return _bad("not serving")
     if master is status.leader:
         return Text("leader", style="bold green")
     if master.name in status.readers:

@@ -68,6 +68,13 @@ class ClusterStatus:
         return tuple(name for name in self.listed if name not in {m.name for m in self.masters})
 
     @property
+    def removed(self) -> tuple[MasterState, ...]:
+        """The masters that still answer, although the log and the settings of the others have dropped them."""
+        witness = self._best_informed
+        others = (m for m in self.masters if m is not witness and m.node not in {one.node for one in witness.listed})
+        return tuple(filter(witness.has_removed, others))
+
+    @property
     def voters(self) -> tuple[int, ...]:
         """The node ids of the voters. A quorum is more than half of them."""
         return self._best_informed.voters
@@ -85,6 +92,7 @@ class ClusterStatus:
     def problems(self) -> tuple[str, ...]:
         """Return one sentence for each reason why the cluster is not healthy. If it is healthy, the result is empty.
 
+        Causes come before their consequences.
         `sns status`, playbooks, chaos runs and benchmarks all use this definition.
         """
         return tuple(problem.sentence for problem in problems_of(self))
