@@ -1,15 +1,22 @@
 """`sns why` needs only its own host, even if all processes there are dead."""
 
+import json
 import os
+import re
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from tinysns.cli.causes import Unit, of_data_folder
+from tests.cli.conftest import Sns
+from tests.client.double import NOWHERE
+from tinysns.cli import client_config
+from tinysns.cli.causes import Unit, of_data_folder, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
-from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
+from tinysns.client.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.domain.events import Elected, Ended
+from tinysns.local.local_settings import LocalHost, settings_files, to_toml
 from tinysns.runtime.recent_log import Entry
 
 NOW = 1_000_000.0
@@ -87,7 +94,9 @@ def test_the_cause_of_a_failed_start_is_shown_once(tries_again: bool) -> None:
     slave = replace(known().slave, state="backing-off", master_problem="starting" if tries_again else why)
     log = (Entry(NOW - 18, "slave", 20, "WARNING", ended),)
     found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log)))
-    assert [name for name, sentence in found if why in sentence] == ["cause"]
+    problem, remedy = why.split("; ")
+    assert [name for name, sentence in found if problem in sentence] == ["cause"]
+    assert [name for name, sentence in found if remedy in sentence] == ["next"]
     assert "`sudo systemctl restart tinysns-slave`" in dict(found)["next"]
 
 
@@ -118,10 +127,90 @@ def test_a_silent_slave_is_the_only_cause_although_its_master_is_silent(unit: Un
     assert command in step
 
 
-def test_a_healthy_host_has_no_cause_and_no_next_step() -> None:
+def test_a_healthy_host_has_no_cause_and_says_what_to_do_if_status_names_it() -> None:
     found = said(known())
     assert found["cause"].startswith("none")
-    assert "next" not in found
+    assert "`sns status`" in found["next"]
+    assert "run the interrupted playbook again" in found["next"]
+
+
+def test_a_failure_without_a_remedy_gets_a_command_as_next_step() -> None:
+    slave = replace(known().slave, state="backing-off", master_problem="the log is in use")
+    found = said(known(slave=slave, master=SILENT_MASTER))
+    assert found["cause"].endswith("the log is in use")
+    assert found["next"].startswith("see `sudo journalctl -u tinysns-slave")
+
+
+@pytest.mark.parametrize("file", ["pki/ca.pem", "h1/master.toml"])
+def test_an_empty_file_is_a_cause_with_a_next_step(
+    file: str, sns: Sns, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = LocalHost("h1", 1, True, {}, *[NOWHERE] * 8)
+    for name, table in (settings_files(tmp_path, [host], {}, ["false"]) | {file: {}}).items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(to_toml(table))
+    monkeypatch.setattr(client_config, "CONFIG", tmp_path / "h1/client.toml")
+    result = sns("why", "--json")
+    assert result.exit_code == 1, result.output
+    found = dict(json.loads(result.stdout))
+    assert str(tmp_path / file) in found["cause"]
+    assert "deploy.yml" in found["next"]
+
+
+@pytest.mark.parametrize(("limit", "causes"), [("16", 2), ("4915", 1), ("infinity", 1)])
+def test_a_low_limit_of_threads_is_named_before_the_crash_that_it_causes(
+    limit: str, causes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "systemctl").write_text(f"#!/bin/sh\necho 'TasksMax={limit}\nLoadState=loaded\nActiveState=active'\n")
+    (tmp_path / "systemctl").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    log = (Entry(NOW - 1, "slave", 20, "WARNING", str(Ended(kind="master", pid=41, signal="SIGSEGV"))),)
+    slave = replace(known().slave, state="backing-off")
+    found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log, slave_unit=read_unit("slave", tmp_path))))
+    assert [name for name, _ in found].count("cause") == causes
+    assert ("16 threads" in found[0][1] and "TasksMax=infinity" in found[1][1]) == (causes == 2)
+
+
+def elected(age: float, pid: int, event: Elected) -> Entry:
+    return Entry(NOW - age, "master", pid, "INFO", str(event), event.leader, event.term)
+
+
+LED = elected(600, 40, Elected(leader="h2", term=6, here=True))
+FOLLOWED = elected(600, 40, Elected(leader="h1", term=6))
+KILLED = Entry(NOW - 90, "slave", 20, "WARNING", str(ENDED))
+FOUND_H3 = elected(30, 41, Elected(leader="h3", term=7))
+
+
+@pytest.mark.parametrize(
+    ("log", "reason"),
+    [
+        ((LED, KILLED, FOUND_H3), "the master of this host led until it ended .*: killed by SIGKILL"),
+        ((LED, FOUND_H3), "the master of this host led until it ended"),
+        ((FOLLOWED, KILLED, FOUND_H3), "unknown: .*`sns logs`.*"),
+        ((elected(100, 40, ELECTED), KILLED, FOUND_H3), r"leader h1 .*\(its link ended\)"),
+        ((FOLLOWED, replace(FOUND_H3, pid=40)), "h1 has handed over, or other masters have lost it first.*"),
+    ],
+)
+def test_the_reason_of_an_election_is_only_what_the_log_shows(log: tuple[Entry, ...], reason: str) -> None:
+    assert re.fullmatch(reason, said(known(log=log))["because"])
+
+
+@pytest.mark.parametrize(
+    ("change", "step"),
+    [
+        ({}, "-e remove_hosts=h2"),
+        ({"listed": (ListedMaster("h2", 4),)}, "disable --now tinysns-slave"),  # remove_hosts would remove node 4
+        ({"learners": (2,)}, "repair the network"),
+        ({"cluster_id": "another"}, "repair the network"),
+        ({"next_node": 2}, "repair the network"),  # it was never added
+        ({"next_node": 0}, "repair the network"),  # release 0.2.0
+    ],
+)
+def test_a_host_counts_as_removed_only_if_the_log_of_its_cluster_shows_it(change: dict[str, Any], step: str) -> None:
+    alone = MasterState("b:1", name="h2", node=2, problem="no leader", voters=(1, 2, 3), next_node=4)
+    other = replace(MasterState("a:1", name="h1", node=1, voters=(1, 3, 4), next_node=5), **change)
+    (found,) = (sentence for name, sentence in lines(known(master=alone, other_masters=[other])) if name == "next")
+    assert step in found
 
 
 def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -35,7 +35,7 @@ async def test_a_damaged_entry_is_explained_by_status_and_why_and_tried_again_sl
             problems = (await status.cluster_status(service.routers)).problems()
             known = await asyncio.to_thread(why.look, service.folder / host)
             told = [name for name, sentence in why.lines(known) if command in sentence]
-            return told == ["cause"] and any("the log is damaged" in s and command in s for s in problems)
+            return told == ["next"] and any("the log is damaged" in s and command in s for s in problems)
 
         async def waits_long() -> bool:
             return (await status.slave_state(service.slaves[host])).next_start_in_seconds > 3

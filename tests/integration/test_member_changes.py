@@ -1,17 +1,22 @@
 """Voters and readers come and go, while a client posts and reads."""
 
 import asyncio
+import contextlib
 import re
 import shutil
 import subprocess
 import sys
+import tomllib
+from collections.abc import Callable
 
 import pytest
 
 from tests.integration import conftest
 from tests.integration.traffic import Traffic
-from tinysns.client import Definite, members
+from tinysns.cli import status_table, why
+from tinysns.client import Definite, Unreachable, members, status
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.local.local_settings import Table, to_toml
 
 CLUSTER = conftest.CLUSTER | {"hosts": 3, "readers": 2}
 HOWEVER_SLOW_SECONDS = 300.0
@@ -35,6 +40,49 @@ def join_again(service: LocalCluster, nodes: dict[str, int]) -> None:
         join = ["-m", "tinysns.master", "found", "--join", "local", str(service.folder / host / "master.toml")]
         subprocess.run([sys.executable, *join], check=True)
         service.revive_host(host)
+
+
+def without(table: Table, name: str, addresses: set[str]) -> Table:
+    """Return the settings that a deploy writes after it has removed this host."""
+    kept = dict(table)
+    for key, value in table.items():
+        if isinstance(value, dict):
+            kept[key] = without(value, name, addresses)
+        elif isinstance(value, list):
+            kept[key] = [one for one in value if (one["name"] != name if key == "members" else one not in addresses)]
+    return kept
+
+
+async def test_a_host_that_was_off_during_its_removal_is_told_how_to_clean_it(
+    make_service: Callable[..., LocalCluster],
+) -> None:
+    service = make_service(3)
+    service.start()
+    await service.ready()
+    service.kill_host("h3")
+    await change(service, members.dismiss, 3)
+    gone = service.hosts["h3"]
+    for file in (service.folder / "router.toml", *service.folder.glob("h[12]/*.toml")):
+        table = without(tomllib.loads(file.read_text()), "h3", {gone.router, gone.inner_router, gone.tls_router})
+        file.write_text(to_toml(table))
+    for host in ("h1", "h2"):
+        service.kill_host(host)
+    service.start()
+    problems, diagnosis = [], []
+
+    async def is_told() -> bool:
+        with contextlib.suppress(Unreachable):
+            found = await status.cluster_status(service.client_routers, service.ca)
+            problems[:] = status_table.problem_lines(found).splitlines()[1:]
+        lines = await asyncio.to_thread(why.explain, service.folder / "h3")
+        diagnosis[:] = [sentence for key, sentence in lines if key in ("cause", "next")]
+        return (
+            (len(problems), len(diagnosis)) == (1, 2) and "was removed" in problems[0] and "was removed" in diagnosis[0]
+        )
+
+    await until(is_told, "`sns status` and `sns why` on h3 report only its removal")
+    assert "deploy.yml -e remove_hosts=h3" in problems[0]
+    assert "deploy.yml -e remove_hosts=h3" in diagnosis[1]
 
 
 async def test_a_reader_that_is_down_blocks_no_deletion_and_applies_it_later(service: LocalCluster) -> None:

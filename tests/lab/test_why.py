@@ -99,6 +99,12 @@ DAMAGES = {
         "master.toml: .*unknown field `reserve`",
         "deploy.yml",
     ),
+    "threads": Damage(
+        f"systemctl set-property --runtime {SLAVE} TasksMax=16",
+        f"systemctl set-property --runtime {SLAVE} TasksMax=infinity",
+        "only 16 threads",
+        "TasksMax=infinity",
+    ),
     "closed /opt": Damage(
         "chmod 750 /opt", "chmod 755 /opt", "cannot enter /opt", "chmod a\\+rx /opt", asked_by=("", "sudo")
     ),

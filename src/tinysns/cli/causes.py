@@ -10,19 +10,29 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from tinysns.client import health
 from tinysns.client.status import MasterState, RouterState, SlaveState
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.domain.events import Ended
 from tinysns.runtime import failed_starts, recent_log
 
 _SYSTEMCTL_SECONDS = 10.0
+_FEW_TASKS = 128  # with a lower limit, a slave and its master may lack threads
 _BY_ITSELF = f"it recovers by itself within {OPERATOR_BACK_OFF_SECONDS[-1]:g} s"
 
 
 @dataclass(frozen=True, slots=True)
 class Cause:
+    """`sns why` prints at least one, and always both fields."""
+
     sentence: str
     next_step: str
+
+
+HEALTHY = Cause(
+    "none: this host is healthy by its own settings",
+    f"run `sns status` to see the others; if it keeps naming this host, {health.FINISH}",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +43,7 @@ class Unit:
     is_stopped: bool = False
     is_masked: bool = False
     failure: str = ""  # why its last start has failed
+    max_tasks: int | None = None  # its limit for threads and processes together
 
     @property
     def name(self) -> str:
@@ -41,13 +52,39 @@ class Unit:
 
 def read_unit(kind: str, runtime: Path) -> Unit:
     """Query systemd, which needs no root. If that fails, the unit counts as started."""
-    command = ("systemctl", "show", "--value", "--property=ActiveState,LoadState", Unit(kind).name)
+    command = ("systemctl", "show", "--property=ActiveState,LoadState,TasksMax", Unit(kind).name)
     try:
-        states = subprocess.run(command, capture_output=True, text=True, timeout=_SYSTEMCTL_SECONDS).stdout.split()
+        shown = subprocess.run(command, capture_output=True, text=True, timeout=_SYSTEMCTL_SECONDS).stdout
     except (OSError, subprocess.TimeoutExpired):
-        states = []
-    is_stopped = "inactive" in states or "failed" in states
-    return Unit(kind, is_stopped, "masked" in states, failed_starts.reason(runtime, kind))
+        shown = ""
+    properties = dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
+    max_tasks = properties.get("TasksMax", "")
+    return Unit(
+        kind,
+        is_stopped=properties.get("ActiveState") in ("inactive", "failed"),
+        is_masked=properties.get("LoadState") == "masked",
+        failure=failed_starts.reason(runtime, kind),
+        max_tasks=int(max_tasks) if max_tasks.isdecimal() else None,
+    )
+
+
+def of_file(problem: str) -> Cause:
+    """Explain a file with settings or certificates that cannot be used."""
+    return Cause(problem, "run ansible-playbook deploy.yml, which writes the file again")
+
+
+def of_removal(master: MasterState, others: Sequence[MasterState]) -> Iterator[Cause]:
+    """Yield a cause if the log of this master, or of another one, shows that it was removed."""
+    if any(witness.has_removed(master) for witness in (master, *others)):
+        problem = health.of_removed(master, others)
+        yield Cause(problem.sentence, problem.next_step)
+
+
+def of_task_limit(unit: Unit) -> Iterator[Cause]:
+    """Yield a cause if the unit allows few threads. Libraries crash without a message when they get none."""
+    if not unit.is_stopped and unit.max_tasks is not None and unit.max_tasks < _FEW_TASKS:
+        sentence = f"{unit.name} may run only {unit.max_tasks} threads (TasksMax), and can need {_FEW_TASKS}"
+        yield Cause(sentence, f"run `sudo systemctl set-property {unit.name} TasksMax=infinity`; then {_BY_ITSELF}")
 
 
 def of_address(no_address: str) -> Cause:
@@ -90,7 +127,7 @@ def of_unit(unit: Unit, unreachable: str) -> Cause:
         unmask = f"sudo systemctl unmask {unit.name} && " if unit.is_masked else ""
         return Cause(f"the {unit.kind} is stopped", f"run `{unmask}sudo systemctl start {unit.name}`")
     if unit.failure:
-        return Cause(f"the {unit.kind} cannot start: {unit.failure}", _after_repair(unit.name))
+        return _of_failure(f"the {unit.kind} cannot start: {unit.failure}", unit.name)
     return Cause(f"the {unit.kind} does not answer: {unreachable}", _if_it_stays(_journal(unit.name)))
 
 
@@ -107,7 +144,7 @@ def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recen
     if why in ("", "starting"):  # during another attempt, the master has not reported its problem yet
         why = ended.why if ended else ""
     if why:
-        return Cause(f"the master cannot start: {why}", _after_repair("tinysns-slave"))
+        return _of_failure(f"the master cannot start: {why}", "tinysns-slave")
     if ended:
         error = _last_error(log, "master", ended.pid)
         step = "for a lack of memory, see `sudo dmesg`; else " if ended.signal == "SIGKILL" else ""
@@ -128,7 +165,7 @@ def of_master(master: MasterState, router: RouterState) -> Iterator[Cause]:
 
 def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
     if error := _last_error(log, "slave", slave.pid):
-        return Cause(error, f"fix that, and {_BY_ITSELF}")
+        return _of_failure(error, "tinysns-slave")
     return Cause(f"the backup router does not answer: {router.unreachable}", _if_it_stays(_journal("tinysns-slave")))
 
 
@@ -146,8 +183,12 @@ def _last_error(log: Sequence[recent_log.Entry], kind: str, pid: int) -> str:
     return next((entry.sentence for entry in errors), "")
 
 
-def _after_repair(unit: str) -> str:
-    return f"fix that; then {_BY_ITSELF}, or at once with `sudo systemctl restart {unit}`"
+def _of_failure(failure: str, unit: str) -> Cause:
+    """Make the remedy of a failed start the next step. It follows the last semicolon (runtime/errors.py)."""
+    problem, has_remedy, remedy = failure.rpartition("; ")
+    if not has_remedy:
+        problem, remedy = failure, f"{_journal(unit)}, and run ansible-playbook deploy.yml, which checks this host"
+    return Cause(problem, f"{remedy}; then {_BY_ITSELF}, or at once with `sudo systemctl restart {unit}`")
 
 
 def _if_it_stays(step: str) -> str:

@@ -1,6 +1,7 @@
 """The commands with which an operator inspects the service: `sns status`, `sns why` and `sns logs`."""
 
 import json
+import sys
 
 import click
 
@@ -38,11 +39,15 @@ def why(as_json: bool) -> None:
     """
     from tinysns.cli import why as why_
 
-    found = why_.explain(client_config.CONFIG.parent)
+    try:
+        found, exit_code = why_.explain(client_config.CONFIG.parent), 0
+    except why_.CannotLook as e:
+        found, exit_code = list(why_.diagnosis([e.cause])), e.exit_code
     if as_json:
         click.echo(json.dumps(found))
     else:
         why_.show(found)
+    sys.exit(exit_code)
 
 
 @click.command()

@@ -3,6 +3,8 @@
 It needs no other host. It reads the recent log (runtime/recent_log.py), and asks the slave, the master and the router
 or backup router of this host. That router knows how far the other masters are. A reboot empties the recent log, so
 earlier crashes come from the journal.
+
+If the master has no leader, `sns why` also asks the other masters. Only they know of a removal while this host was off.
 """
 
 import asyncio
@@ -12,6 +14,7 @@ import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import TypeVar
 
@@ -39,14 +42,13 @@ _JOURNAL = (
 )  # fmt: skip
 _JOURNAL_SECONDS = 10.0
 _RUN = Path("/run")
-_DEPLOY = "run ansible-playbook deploy.yml, which writes the file again"
 _NOT_ASKED = "this host lacks its address"
 _STARTED_SLAVE = Unit("slave")
 
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """The facts that are available without other hosts."""
+    """The facts that are available on this host."""
 
     slave: SlaveState
     master: MasterState
@@ -59,13 +61,29 @@ class Known:
     slave_unit: Unit = _STARTED_SLAVE
     router_unit: Unit | None = None  # None: the router runs on another host
     has_backup_router: bool = False
+    other_masters: Sequence[MasterState] = ()  # asked only if the master has no leader
+
+
+class CannotLook(click.ClickException):
+    """A file of this host cannot be used, so that `cause` is all that `sns why` finds."""
+
+    def __init__(self, cause: Cause) -> None:
+        super().__init__(f"{cause.sentence}; {cause.next_step}")
+        self.cause = cause
 
 
 def explain(config: Path) -> list[tuple[str, str]]:
     """Return the key and the sentence of each line. `config`: the folder with the settings of this host.
 
-    Raise click.ClickException if the settings cannot be read.
+    Raise CannotLook, or click.ClickException on a machine that is not a host of the service.
     """
+    try:
+        return _explain(config)
+    except OSError as e:  # the CA certificate, or the folder itself
+        raise CannotLook(causes.of_file(f"cannot use {e.filename or config}: {e.strerror}")) from None
+
+
+def _explain(config: Path) -> list[tuple[str, str]]:
     has_master = (config / "slave.toml").exists() or (config / "master.toml").exists()
     if not has_master and (config / "router.toml").exists():
         router = _settings(config / "router.toml", RouterSettings)
@@ -73,23 +91,25 @@ def explain(config: Path) -> list[tuple[str, str]]:
         if router.tls is not None and router.tls_routers:
             address, ca = router.tls_routers[router.routers.index(address)], router.tls.ca
         silent = asyncio.run(router_state(address, ca)).unreachable
-        return list(_diagnosis([causes.of_unit(_router_unit(), silent)] if silent else []))
+        return list(diagnosis([*_of_silent_unit(_router_unit(), silent)] if silent else []))
     return list(lines(look(config)))
 
 
 def look(config: Path) -> Known:
-    """Collect the facts. Raise click.ClickException if the folder `config` does not have the settings of a host."""
+    """Collect the facts. Raise CannotLook for unusable settings in `config`, and OSError for an unusable CA."""
     slave = _settings(config / "slave.toml", SlaveSettings)
     master = _settings(config / "master.toml", MasterSettings)
     router = slave.backup_router.listen if slave.backup_router is not None else slave.routers[0]
     ca, own = None, master.listen
     if master.tls is not None and master.me.tls:
         ca, own, router = master.tls.ca, master.me.tls, master.tls_routers[master.routers.index(router)]
-        if not os.access(ca, os.R_OK):
-            raise click.ClickException(f"cannot read {ca}; {_DEPLOY}")
 
     async def ask() -> tuple[SlaveState, MasterState, RouterState]:
         return await asyncio.gather(slave_state(slave.listen), master_state(own, ca), router_state(router, ca))
+
+    async def ask_others() -> list[MasterState]:
+        others = (member.tls if ca else member.address for member in master.members if member != master.me)
+        return await asyncio.gather(*(master_state(address, ca) for address in others))
 
     of_host = list(causes.of_disk(master.data, master.reserve_mb))
     if lacking := no_address(slave.listen.rpartition(":")[0]):  # another host may have it: do not call it
@@ -111,6 +131,7 @@ def look(config: Path) -> Known:
         slave_unit=slave_unit,
         router_unit=_router_unit() if is_deployed and (config / "router.toml").exists() else None,
         has_backup_router=slave.backup_router is not None,
+        other_masters=() if states[1].unreachable or states[1].leader else asyncio.run(ask_others()),
     )
 
 
@@ -120,7 +141,7 @@ def _settings(file: Path, kind: type[T]) -> T:
     try:
         return load(file, kind)
     except SettingsError as e:
-        raise click.ClickException(f"the service cannot start with its settings: {e}; {_DEPLOY}") from None
+        raise CannotLook(causes.of_file(f"the service cannot start with its settings: {e}")) from None
 
 
 def _router_unit() -> Unit:
@@ -167,14 +188,14 @@ def show(found: Sequence[tuple[str, str]]) -> None:
 def lines(known: Known) -> Iterator[tuple[str, str]]:
     """Yield the key and the sentence of each line."""
     found = list(_causes(known))
-    yield from _diagnosis(found)
+    yield from diagnosis(found)
     yield from _leadership(known)
     yield "slave", _slave(known)
     yield "master", _master(known)
     yield "log", _positions(known)
     yield "disk", known.disk
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
-    bad = [entry for entry in recent if not any(_gist(entry) in cause.sentence for cause in found)]
+    bad = [entry for entry in recent if not any(_gist(entry) in f"{c.sentence}; {c.next_step}" for c in found)]
     if not bad:
         yield "matters", f"no {'other ' if recent else ''}warnings in the last 24 hours"
     for entry in bad[-_SHOWN_WARNINGS:]:
@@ -182,27 +203,35 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
 
 
 def _causes(known: Known) -> Iterator[Cause]:
-    """Yield the problems of this host, without those that only follow from a missing address or slave."""
+    """Yield the problems of this host, without those that only follow from a removal, a missing address or slave."""
+    if removal := list(causes.of_removal(known.master, known.other_masters)):
+        yield from removal
+        return
     yield from known.of_host
     if known.slave.unreachable == _NOT_ASKED:
         return
     if known.slave.unreachable:
-        yield causes.of_unit(known.slave_unit, known.slave.unreachable)
+        yield from _of_silent_unit(known.slave_unit, known.slave.unreachable)
     elif known.master.unreachable:
+        yield from causes.of_task_limit(known.slave_unit)
         yield causes.of_silent_master(known.master, known.slave, known.log)
     yield from causes.of_master(known.master, known.router)
     if known.router.unreachable and known.router_unit is not None:
-        yield causes.of_unit(known.router_unit, known.router.unreachable)
+        yield from _of_silent_unit(known.router_unit, known.router.unreachable)
     elif known.router.unreachable and known.has_backup_router and not known.slave.unreachable:
         yield causes.of_backup_router(known.router, known.slave, known.log)
 
 
-def _diagnosis(found: Sequence[Cause]) -> Iterator[tuple[str, str]]:
-    for cause in found:
+def _of_silent_unit(unit: Unit, unreachable: str) -> Iterator[Cause]:
+    yield from causes.of_task_limit(unit)
+    yield causes.of_unit(unit, unreachable)
+
+
+def diagnosis(found: Sequence[Cause]) -> Iterator[tuple[str, str]]:
+    """Yield the lines of each cause. The last line is always a next step."""
+    for cause in found or (causes.HEALTHY,):
         yield "cause", cause.sentence
         yield "next", cause.next_step
-    if not found:
-        yield "cause", "none: this host is healthy. `sns status` shows the others"
 
 
 def _gist(entry: recent_log.Entry) -> str:
@@ -210,22 +239,37 @@ def _gist(entry: recent_log.Entry) -> str:
 
 
 def _leadership(known: Known) -> Iterator[tuple[str, str]]:
-    last = next((entry for entry in reversed(known.log) if entry.leader), None)
-    if last is None:
+    elections = [entry for entry in known.log if entry.leader]
+    if not elections:
         yield "leads", "unknown: no leader since this host was started"
         return
+    # Each new master logs the leader again. The first of these entries has the time and the reason.
+    newest = elections[-1].leader, elections[-1].term
+    *_, last = takewhile(lambda entry: (entry.leader, entry.term) == newest, reversed(elections))
     sentence = f"{last.leader} since {_clock(last.at)} ({duration(known.at - last.at)}), term {last.term}"
     if known.master.unreachable:
         sentence = f"unknown: the master of this host does not answer; the last one was {sentence}"
     elif not known.master.leader:
         sentence = f"unknown: this host has no contact with a leader; the last one was {sentence}"
     yield "leads", sentence
-    if not isinstance(last.event, Elected):  # an earlier release logged it
-        yield "because", last.text
-    elif last.event.lost:
-        yield "because", last.event.reason
-    else:
-        yield "because", "planned handover, or the first leader since this master started"
+    yield "because", _reason(last, known.log[: known.log.index(last)])
+
+
+def _reason(election: recent_log.Entry, earlier: Sequence[recent_log.Entry]) -> str:
+    """Return what this host knows about the end of the previous leader. `earlier`: the log before the election."""
+    if not isinstance(election.event, Elected):  # an earlier release logged it
+        return election.text
+    if election.event.lost:
+        return election.event.reason
+    previous = next((entry for entry in reversed(earlier) if entry.leader), None)
+    if previous is not None and previous.pid == election.pid:
+        return f"{previous.leader} has handed over, or other masters have lost it first; `sns logs` shows which"
+    if previous is None or not (isinstance(previous.event, Elected) and previous.event.here):
+        return "unknown: this is the first leader since this master started; `sns logs` shows the election"
+    for entry in reversed(earlier):
+        if isinstance(entry.event, Ended) and (entry.event.kind, entry.event.pid) == ("master", previous.pid):
+            return f"the master of this host led until it ended {_clock(entry.at)}: {entry.event.how}"
+    return "the master of this host led until it ended"
 
 
 def _slave(known: Known) -> str:

@@ -123,7 +123,7 @@ def membership(settings: MasterSettings) -> Membership:
     found = _read(settings.data / "cluster.json")
     if found is None:
         if not settings.data.is_dir():
-            raise CannotStart(f"the data folder {settings.data} is missing: mount its disk, or restore the folder")
+            raise CannotStart(f"the data folder {settings.data} is missing; mount its disk, or restore the folder")
         raise CannotStart(
             f"{settings.data} holds no member: the first deploy is incomplete, or the disk was lost;"
             " run ansible-playbook deploy.yml, which prints the next step"

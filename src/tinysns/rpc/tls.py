@@ -110,5 +110,5 @@ def _read(tls: Tls) -> tuple[bytes, bytes, bytes]:
         return tls.ca.read_bytes(), tls.key.read_bytes(), tls.certificate.read_bytes()
     except (OSError, ssl.SSLError) as e:
         raise CannotStart(
-            f"{tls.ca} and {tls.certificate} cannot be used for TLS ({e}); ansible-playbook deploy.yml writes them"
+            f"{tls.ca} and {tls.certificate} cannot be used for TLS ({e}); run ansible-playbook deploy.yml"
         ) from e

@@ -2,4 +2,7 @@
 
 
 class CannotStart(Exception):
-    """An operator must change something before this process can start. str() is a sentence that says what."""
+    """An operator must change something before this process can start.
+
+    str() is the problem, a semicolon, and the remedy. `sns why` prints the remedy as the next step.
+    """
