@@ -101,6 +101,7 @@ LONG = (
     "test_package.py",
     "integration/test_zookeeper.py",
     "ansible/test_build_release.py",
+    "ansible/test_collection.py::test_the_oldest_and_the_newest_control_machine_install_a_release_file",
     # It runs the masters of an earlier release.
     "integration/test_upgrade.py",
     # They test the tools that measure.

@@ -53,9 +53,10 @@ def play(
     seconds: float = 1800,
     folder: Path = REPOSITORY,
     environment: Mapping[str, str] = os.environ,
+    programs: Path = BIN,
 ) -> Outcome:
-    """Runs it in `folder`, without a terminal; `seconds` is its deadline."""
-    command = [str(BIN / "ansible-playbook"), playbook, *arguments]
+    """Runs it in `folder`, without a terminal; `seconds` is its deadline, and `programs` has ansible-playbook."""
+    command = [str(programs / "ansible-playbook"), playbook, *arguments]
     own = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_FORCE_COLOR": "0"}
     if folder == REPOSITORY:
         own["ANSIBLE_CONFIG"] = str(REPOSITORY / "ansible.cfg")

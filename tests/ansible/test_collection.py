@@ -1,16 +1,39 @@
 """The checkout installs as a collection that needs nothing but Ansible. tests/lab/test_life.py deploys with it."""
 
 import json
+import platform
 import shutil
 import subprocess
+import sys
+import tarfile
+import tomllib
+import zipfile
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.ansible import collection
-from tests.ansible.playbook import REPOSITORY, play
+from tests.ansible.playbook import BIN, REPOSITORY, play
 from tinysns import __version__
+
+CONTROL_LOCKS = REPOSITORY / "requirements/control"
+# The steps of a deploy that make files on the control machine, and use them in later tasks. The host is a folder.
+USES_LOCAL_FILES = """
+- hosts: a
+  gather_facts: false
+  tasks:
+    - set_fact:
+        cluster_seen: {python: "3.11", machine: x86_64, releases: []}
+        packed: "{{ lookup('tinysns.cluster.archive', {'src': playbook_dir ~ '/hosts.ini'}, folder='files') }}"
+    - import_role: {name: tinysns.cluster.release, tasks_from: build.yml}
+    - import_role: {name: tinysns.cluster.release}
+    - unarchive: {src: "{{ packed }}", dest: "{{ release_root }}"}
+"""
+MAKES_CERTIFICATES = """
+- import_playbook: collections/ansible_collections/tinysns/cluster/playbooks/parts/check_invocation.yml
+- {hosts: a, gather_facts: false, roles: [tinysns.cluster.pki]}
+"""
 
 
 @pytest.fixture(scope="module")
@@ -63,3 +86,59 @@ def test_the_ca_is_beside_the_inventory_where_ansible_does_not_read_it(project: 
     for source, ca in {"sites/live": "sites/pki/hosts", "sites/live/hosts.ini": "sites/live/pki/hosts"}.items():
         play("site.yml", "-i", source, folder=project, environment=collection.environment()).succeeded()
         assert (project / ca / "a.master.pem").exists()
+
+
+def check_release_file(project: Path, folder: Path, programs: Path, first_plays: str = "") -> None:
+    """Install a tiny release file with the Ansible in `programs`, which must leave no temporary file."""
+    (folder / "collections").symlink_to(project / "collections")
+    (folder / "host").mkdir()
+    (folder / "hosts.ini").write_text("[router]\na\n[masters]\na\n[slaves]\na\n")
+    (folder / "site.yml").write_text(first_plays + USES_LOCAL_FILES)
+    with tarfile.open(folder / "one.tar", "w") as archive:
+        archive.addfile(tarfile.TarInfo("zz-complete"))
+    with zipfile.ZipFile(folder / "release.zip", "w") as file:
+        release = {"python": "3.11", "machine": "x86_64", "id": "one", "compiled": True, "archive": "one.tar"}
+        file.writestr("manifest.json", json.dumps({"version": __version__, "releases": [release]}))
+        file.write(folder / "one.tar", "one.tar")
+    settings = {
+        "release_file": "release.zip",
+        "release_root": f"{folder}/host",
+        "ansible_python_interpreter": sys.executable,
+    }
+    words = ("--inventory=hosts.ini", "--connection=local", f"--extra-vars={json.dumps(settings)}")
+    environment = collection.environment() | {"ANSIBLE_LOCAL_TEMP": f"{folder}/tmp", "ANSIBLE_PIPELINING": "true"}
+    play("site.yml", *words, folder=folder, environment=environment, programs=programs).succeeded()
+    assert files(folder / "host") == {"zz-complete", "files/1"}
+    assert list((folder / "tmp").rglob("*")) == []
+
+
+def test_a_release_file_reaches_the_host_and_leaves_no_temporary_file(project: Path, tmp_path: Path) -> None:
+    check_release_file(project, tmp_path, BIN)
+
+
+def test_the_oldest_control_machine_has_the_lowest_versions_that_are_declared() -> None:
+    python = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["requires-python"]
+    ansible = yaml.safe_load((REPOSITORY / "meta/runtime.yml").read_text())["requires_ansible"]
+    assert f"\npython=={python.removeprefix('>=')}.0=" in (CONTROL_LOCKS / "oldest-python.txt").read_text()
+    assert f"\nansible-core=={ansible.removeprefix('>=')} " in (CONTROL_LOCKS / "oldest-ansible.txt").read_text()
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba is missing; it fetches the Pythons")
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="the Pythons are locked for x86_64")
+@pytest.mark.parametrize("machine", ["oldest", "newest"])
+def test_the_oldest_and_the_newest_control_machine_install_a_release_file(
+    machine: str, project: Path, tmp_path: Path
+) -> None:
+    """scripts/lock_control has their versions."""
+    programs = tmp_path / "python/bin"
+    conda = ("create", "--yes", "--no-deps", "--override-channels", "--channel=conda-forge")
+    places = (f"--root-prefix={tmp_path.parent}/conda", f"--prefix={programs.parent}")
+    subprocess.run(("micromamba", *conda, *places, f"--file={CONTROL_LOCKS}/{machine}-python.txt"), check=True)
+    pip = (sys.executable, "-m", "uv", "--system-certs", "pip", "install", "--require-hashes")
+    locked = f"--requirements={CONTROL_LOCKS}/{machine}-ansible.txt"
+    subprocess.run((*pip, f"--python={programs}/python", locked), check=True)
+    check_release_file(project, tmp_path, programs, MAKES_CERTIFICATES)
+    assert (tmp_path / "pki/hosts/a.master.pem").exists()
+    words = ("tinysns.cluster.deploy", "--inventory=hosts.ini", "--syntax-check")
+    environment = collection.environment() | {"ANSIBLE_COLLECTIONS_PATH": f"{project}/collections"}
+    play(*words, folder=tmp_path, environment=environment, programs=programs).succeeded()

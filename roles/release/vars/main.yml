@@ -1,7 +1,7 @@
 # With release_file, scripts/build_release only copies an archive into Ansible's temporary folder.
 release_source: >-
   {{ ['--from=' ~ release_file | expanduser | realpath,
-      '--out=' ~ lookup('ansible.builtin.config', 'DEFAULT_LOCAL_TMP')] if release_file else [] }}
+      '--out=' ~ lookup('tinysns.cluster.temporary_folder')] if release_file else [] }}
 
 # The output of scripts/build_release for this host's Python and machine type.
 release_build: >-
