@@ -22,7 +22,7 @@ def no_access(error: OSError) -> str:
 def no_port(address: str) -> str:
     """Return why a server has failed to listen on "IP:port", and a remedy, as one sentence."""
     ip, _, port = address.rpartition(":")
-    why = no_address(ip) or f"another process uses that port; end the one that `sudo ss -ltnp sport = :{port}` names"
+    why = no_address(ip) or f"another process uses that port; end what `sudo ss -ltnp sport = :{port}` lists"
     return f"cannot listen on {address}: {why}"
 
 
