@@ -74,7 +74,7 @@ def test_blank_lines_are_skipped_and_other_encodings_can_be_named(service: Servi
 
 def test_input_that_may_be_utf_16_without_a_mark_is_refused(service: Service, sns: Sns) -> None:
     service.write(Login("ada"))
-    texts = ("hello\r\n", "“hi”", "привет", "привет\n", "上海\n")  # as UTF-8, most have only ASCII
+    texts = ("hello\r\n", "“hi”", "привет", "привет\n", "上海\n", "上海 2")  # as UTF-8, most have only ASCII
     unmarked = [text.encode(encoding) for text in texts for encoding in ("utf-16-le", "utf-16-be", "utf-32-le")]
     for raw in (b"7\0ann\0hello\n", b"x\0y\0\n", *unmarked):
         result = sns("post", "ada", "-", input=raw)

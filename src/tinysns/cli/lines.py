@@ -81,9 +81,10 @@ def _encoding_of(head: bytes) -> str:
     """Return the encoding of input that begins with these bytes. Raise Definite if only the user can know it."""
     if marked := marked_encoding(head):
         return marked
-    if _MAY_BE_UTF_16.search(head):
+    if _MAY_BE_UTF_16.search(head) or b"\0" in head.rpartition(b"\n")[2]:  # or a zero in a last line without an end
+        why = "it has zero bytes" if b"\0" in head else f"it begins with {head[:4].hex(' ')}"
         raise Definite(
-            f"standard input may be UTF-16 without a byte order mark: it begins with {head[:8].hex(' ')};"
+            f"standard input may be UTF-16 without a byte order mark: {why};"
             " pass its encoding, such as --encoding utf-16-le or --encoding utf-8"
         )
     return "UTF-8"
