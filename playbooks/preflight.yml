@@ -15,6 +15,17 @@
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml
 
+- name: Inspect the hosts to remove
+  hosts: "{{ groups['tinysns_removed'] | default(['!all']) }}"
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  tasks:
+    - name: Find out whose data they have
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: inspect.yml
+
 - name: Check the hosts  # adds reachable hosts to the group `taking_part`
   hosts: tinysns_hosts
   gather_facts: false

@@ -16,5 +16,5 @@
     - name: Empty the replaced hosts
       ansible.builtin.include_role:
         name: tinysns.cluster.members
-        tasks_from: empty.yml
-      when: inventory_hostname in members_plan.emptied
+        tasks_from: replace.yml
+      when: inventory_hostname in members_plan.emptied | map(attribute='host')

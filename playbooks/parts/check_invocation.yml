@@ -1,4 +1,5 @@
 # Refuses a run that would do nothing or fail halfway, and puts all hosts of the cluster into the group `tinysns_hosts`.
+# Other hosts that remove_hosts names get the group `tinysns_removed`.
 # It connects to no host. A part of every playbook that you run.
 - name: Check how Ansible was started
   # With --limit and no inventory, not even localhost matches, and no task could report the problem.
@@ -44,15 +45,17 @@
     - name: Complete the inventory
       ansible.builtin.add_host:
         name: "{{ item }}"
-        groups: "{{ ['tinysns_hosts'] + (['slaves'] if item in groups.get('readers', []) else []) }}"
+        groups: >-
+          {{ (['tinysns_hosts'] if item in invocation_hosts else ['tinysns_removed'])
+             + (['slaves'] if item in groups.get('readers', []) else []) }}
         service_ip: "{{ given.service_ip | default(given.ansible_host | default(item), true) }}"
         ansible_python_interpreter: >-
           {{ given.ansible_python_interpreter | default(given.tinysns_python | default('/usr/bin/python3', true)) }}
         # The folder for the CA, backups and logs. An installed collection has no galaxy.yml, and an update replaces it.
         cluster_home: "{{ root if (root ~ '/galaxy.yml') is file else source | dirname }}"
-      loop: "{{ invocation_hosts }}"
+      loop: "{{ (invocation_hosts + hostvars | tinysns.cluster.removed_hosts(groups)) | unique }}"
       changed_when: false
-      when: item not in groups.get('tinysns_hosts', [])
+      when: item not in groups.get('tinysns_hosts', []) + groups.get('tinysns_removed', [])
       vars:
         given: "{{ hostvars[item] }}"
         root: "{{ playbook_dir | realpath | dirname | dirname }}"

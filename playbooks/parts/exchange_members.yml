@@ -14,15 +14,12 @@
         members_host: "{{ item.host }}"  # if its address is new, only its own backup router knows it
 
 - name: Remove the service from former members
-  hosts: >-
-    {{ hostvars[groups['taking_part'] | first].members_plan.leaving | default([]) | intersect(groups['all'])
-       or '!all' }}
+  hosts: "{{ members_plan.leaving | default([]) | map(attribute='host') | list or '!all' }}"
   gather_facts: false
   any_errors_fatal: true
   become: true
   vars:
-    ansible_python_interpreter: >-
-      {{ hostvars[inventory_hostname].ansible_python_interpreter | default(tinysns_python) }}
+    members_plan: "{{ hostvars[groups['taking_part'] | first].members_plan if 'taking_part' in groups else {} }}"
   tasks:
     - name: Clean the hosts
       ansible.builtin.import_role:

@@ -1,10 +1,10 @@
-"""The filters `witness` and `plan_members`, which pass Ansible's variables to plugin_utils/members."""
+"""The filters that pass Ansible's variables to plugin_utils/members."""
 
 from collections.abc import Callable
 
-from ..plugin_utils.members.variables import plan_members, witness
+from ..plugin_utils.members.variables import deletion_problem, plan_members, removed_hosts, witness
 
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"witness": witness, "plan_members": plan_members}
+        return {one.__name__: one for one in (removed_hosts, witness, plan_members, deletion_problem)}

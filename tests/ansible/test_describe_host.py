@@ -44,7 +44,9 @@ def host(tmp_path: Path) -> Host:
 def test_the_facts_describe_an_installed_service(host: Host) -> None:
     (host.folder / "cluster.json").write_text('{"cluster_id": "c1", "node": 3}')
     certificates.make(host.folder / "tls", "c.master")
+    (host.folder / "client.toml").write_text('routers = ["127.0.0.3:3010"]')
     facts = host.facts()
+    assert facts["client"] == {"routers": ["127.0.0.3:3010"]}
     expected = {"founded": "founded", "cluster": "c1", "node": 3, "schema": 7, "tls": False, "stranded": ""}
     assert {key: facts[key] for key in expected} == expected
     assert (facts["members"]["c"]["node"], facts["members"]["c"]["votes"]) == (3, True)

@@ -79,7 +79,8 @@ class Cluster:
         return {name: self.hosts.get(name, Host()) for name in wanted.hosts if name not in self.off}
 
     def plan(self, wanted: Wish) -> Plan:
-        return change(wanted, self.seen(wanted), self.consensus())
+        former = {name: self.hosts.get(name, Host()) for name in wanted.remove - self.off}
+        return change(wanted, self.seen(wanted), self.consensus(), former)
 
     def deploy(self, wanted: Wish, actions: int | None = None) -> None:
         """Carry out the plan, or only its first actions."""
@@ -95,7 +96,7 @@ class Cluster:
         plan, taking_part = self.plan(wanted), self.seen(wanted)
         assert not plan.founding
         yield from (self._step(step, wanted) for step in plan.before)
-        for name in plan.emptied:
+        for name in (deletion.host for deletion in plan.emptied):
             assert self.hosts[name].node not in self.voters | self.learners
             self.hosts[name] = Host()
             yield
@@ -109,7 +110,7 @@ class Cluster:
             self.used.add(node)
             self.hosts[name], self.loaded[name] = Host("founded", "c1", node, plan.members), set(plan.members)
             yield
-        for name in set(plan.leaving) - self.off:
+        for name in (deletion.host for deletion in plan.leaving):
             assert self.hosts.pop(name, Host()).node not in self.voters | self.learners
             yield
         yield from (self._step(step, wanted) for step in plan.between)
@@ -237,8 +238,10 @@ def test_a_reader_that_has_missed_new_voters_gets_no_vote() -> None:
 
 
 def test_a_plan_is_described_in_the_order_of_its_steps() -> None:
-    first, second, restart, last, warning = Cluster.of("abc").plan(wish("a", "bd", move="b", remove="c")).sentences()
-    assert (first, second) == ("remove c (node 3) from the cluster, and delete its data", "make b (node 2) a reader")
+    plan = Cluster.of("abc").plan(wish("a", "bd", move="b", remove="c"))
+    first, second, deletion, restart, last, warning = plan.sentences()
+    assert (first, second) == ("remove c (node 3) from the cluster", "make b (node 2) a reader")
+    assert deletion == "delete the service and the data of c (node 3)"
     assert "writes wait" in restart
     assert last == "add d (node 4) as a reader"
     assert "survives no failure" in warning
@@ -338,7 +341,8 @@ def hostvars(**more: object) -> dict[str, dict[str, object]]:
     facts = {"founded": "founded", "cluster": "c1", "runs": True, "members": members}
     seen = {name: facts | found for name, found in members.items()}
     seen["e"] = {"founded": "", "cluster": "", "runs": False, "members": {}, "node": None}
-    return {name: {"cluster_seen": found, **more} for name, found in seen.items()}
+    common = {"addresses": [], "stranded": ""}
+    return {name: {"cluster_seen": found | common, "service_ip": name, **more} for name, found in seen.items()}
 
 
 OLD_ANSWER = {"cluster_id": "c1", "leader": 1, "voters": [1, 2, 3, 4], "learners": [], "down": []}
@@ -349,7 +353,7 @@ def test_release_0_2_0_grows_in_the_deploy_that_upgrades_it_and_shrinks_only_lat
     groups = {"masters": [*"abcde"], "taking_part": [*"abcde"]}
     plan = plan_members(hostvars(), groups, True, OLD_RESULT)
     assert plan["after"] == [{"option": "admit", "host": "e", "node": 5}]
-    groups = {"masters": ["a"], "taking_part": ["a"]}
+    groups = {"router": ["a"], "masters": ["a"], "taking_part": ["a"]}
     assert "upgrade.yml" in plan_members(hostvars(remove_hosts="b, c,d"), groups, True, OLD_RESULT)["refused"]
 
 

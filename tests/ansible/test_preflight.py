@@ -24,7 +24,7 @@ FINE: Facts = {
     "python": "3.11", "init": "systemd", "glibc": "2.28", "kernel": "5.10.0-32-amd64", "sqlite": "3.34.1",
     "has_tar": True, "addresses": ["10.0.0.1", *ADDRESSES.values()][:6], "blocked": [], "taken": [], "closed": [],
     "free_mb": 2000, "foreign": NO_FOREIGN, "stranded": "", "members": {}, "founded": "", "cluster": "", "owner": "",
-    "schema": None, "runs": False, "authorities": [],
+    "schema": None, "runs": False, "authorities": [], "node": None,
 }  # fmt: skip
 """The facts of a fresh host that is as old as it may be."""
 FOUNDED = FINE | {"founded": "founded", "cluster": "c1", "owner": "tinysns"}
@@ -197,7 +197,10 @@ def test_unsuitable_hosts_are_refused(seen: Facts, sentence: str) -> None:
 
 def test_a_running_host_must_be_stopped_before_its_address_changes() -> None:
     ports = {"address": 3011, "slave": 3012, "peers": 3013, "tls": 3017}
-    members = {host: {name: f"{ADDRESSES[host]}:{port}" for name, port in ports.items()} for host in ALL}
+    members = {
+        host: {"node": node} | {name: f"{ADDRESSES[host]}:{port}" for name, port in ports.items()}
+        for node, host in enumerate(ALL, 1)
+    }
     looks = dict.fromkeys(ALL, FOUNDED | {"runs": True, "members": members})
     assert preflight(looks=looks) == ""
     assert preflight(settings={"slave_port": 4012}, looks=looks) == ""
@@ -215,7 +218,7 @@ def test_a_running_host_must_be_stopped_before_its_address_changes() -> None:
 
 def test_a_release_that_is_incompatible_with_the_running_one_is_refused() -> None:
     now = schema_version()
-    old = FOUNDED | {"runs": True, "schema": now - 1, "members": {"b": {"address": "192.0.2.9:1"}}}
+    old = FOUNDED | {"runs": True, "schema": now - 1, "members": {"b": {"node": 2, "address": "192.0.2.9:1"}}}
     said = preflight(looks=dict.fromkeys(ALL, old))
     assert said.startswith("a, b, c, d: the masters run an older, incompatible release")
     assert "Run `ansible-playbook playbooks/stop.yml` and then `ansible-playbook deploy.yml`" in said

@@ -42,10 +42,17 @@ def test_a_cluster_grows_and_shrinks_under_load(lab: Lab, tmp_path: Path) -> Non
         assert (refused.status != 0, refused.changed) == (True, {})
 
         with load.undisturbed():
-            run("245", "", "-e", "remove_hosts=h1,h3,h6").succeeded()
+            removal = run("245", "", "-e", "remove_hosts=h1,h3,h6").succeeded()
+        assert "delete the service and the data of h6 (node 6)" in removal.prose
         assert members("h2") == ([2, 4, 5], [])
         for host in ("h1", "h3", "h6"):
             assert first.on(host, "ls /srv/data; ! pgrep -l tinysns") == "lost+found\n"
+
+        reused = inventory("245")
+        reused["all"]["hosts"]["h3"] = dict(reused["all"]["hosts"]["h4"])
+        refused = play("deploy.yml", "-i", write(tmp_path, reused), "-e", "remove_hosts=h3")
+        assert "h3, which has the data of the member h4 (node 4)" in refused.errors
+        assert (refused.status != 0, refused.changed) == (True, {})
 
         with Service(["h2", "h4", "h5"]) as last:
             last.nothing_is_lost(load)

@@ -5,6 +5,7 @@ A process reads its list of members once, and connects only to hosts in that lis
     before     promote, demote and remove members. All of them are still in every list.
     (install)  write the new list, and create the data of new members
     between    add replaced voters, whose names the processes know. The cluster needs their votes for the restarts.
+    (clean)    remove the service and its data from former members
     (restart)  one master at a time
     after      add all other new members
 

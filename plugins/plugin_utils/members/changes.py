@@ -6,15 +6,18 @@ These hold after every step, wherever a deploy is interrupted. tests/ansible/tes
 - The list of every voter has all other voters.
 - A node id belongs to one data folder, for ever. A host without data gets an id that no list contains.
 - No member leaves, changes its role or loses data unless the operator has named its host.
+- The data of a member that stays is never deleted, whichever name the inventory gives its host.
 """
 
 from collections.abc import Mapping
 from itertools import count, takewhile
 
+from . import disks
 from .model import (
     MAX_VOTERS,
     MIN_VOTERS_FOR_A_FAILURE,
     Consensus,
+    Deletion,
     Host,
     Member,
     Plan,
@@ -27,9 +30,12 @@ from .model import (
 )
 
 
-def change(wish: Wish, hosts: Mapping[str, Host], group: Consensus) -> Plan:
-    """Return the plan, which may have no steps. Raise Refused. `hosts`: those that take part, with all masters."""
-    return _Planner(wish, hosts, group).plan()
+def change(wish: Wish, hosts: Mapping[str, Host], group: Consensus, former: Mapping[str, Host]) -> Plan:
+    """Return the plan, which may have no steps. Raise Refused.
+
+    `hosts`: those that take part, with all masters. `former`: those in remove_hosts that could be inspected.
+    """
+    return _Planner(wish, hosts, group).plan(former)
 
 
 class _Planner:
@@ -44,7 +50,7 @@ class _Planner:
         self._names = {node: names.get(node, "") for node in sorted(group.nodes)}
         self._nodes = {name: node for node, name in self._names.items()}
 
-    def plan(self) -> Plan:
+    def plan(self, former: Mapping[str, Host]) -> Plan:
         wish, group = self._wish, self._group
         self._check_names()
         joining = self._joining()
@@ -63,6 +69,9 @@ class _Planner:
         if before or additions:
             self._check_quorum({name: members[name].node for name in staying})
             self._check_restarts(voters, before, after)
+        kept = {member.node: name for name, member in members.items()}
+        emptied = [name for name in joining if name in wish.replace]
+        leaving, spared = self._removals(former, kept)
         return Plan(
             members,
             voters,
@@ -71,10 +80,11 @@ class _Planner:
             before=before,
             between=between,
             after=after,
-            emptied=tuple(name for name in joining if name in wish.replace),
+            emptied=tuple(disks.replacement(name, self._hosts[name], group.cluster, kept) for name in emptied),
             intact=intact,
             joining=joining,
-            leaving=tuple(sorted(wish.remove)),
+            leaving=leaving,
+            spared=spared,
         )
 
     # -- who is who ----------------------------------------------------------------------------------------------------
@@ -116,10 +126,7 @@ class _Planner:
         if host.cluster == group.cluster and (is_waiting or self._names.get(host.node) == name):
             return
         if host.cluster == group.cluster and host.node in group.nodes:
-            raise Refused(
-                f"{name} has the data of {self._names[host.node]}: mount the right disks, or set the name back."
-                " To rename a host, remove it and add it again."
-            )
+            raise Refused(disks.has_data_of(name, self._names[host.node], host.node))
         remedy = f"take it out of its group, deploy with -e remove_hosts={name}, and then add it again"
         if name in self._listed:
             remedy = f"run {replace_command([name])} -e replace_discard=yes"
@@ -136,6 +143,20 @@ class _Planner:
                 f"{listed(unknown)} is new, and must answer over SSH to be added: boot it, and leave out --limit."
             )
         return {name: Member(nodes[name], name in self._wish.masters) for name in self._wish.hosts}
+
+    def _removals(
+        self, former: Mapping[str, Host], kept: Mapping[int, str]
+    ) -> tuple[tuple[Deletion, ...], dict[str, str]]:
+        """Return the deletions on the hosts in remove_hosts, and why each of the other ones keeps its files."""
+        deletions, spared = [], {}
+        for name in sorted(self._wish.remove):
+            if name not in former:
+                spared[name] = "it cannot be inspected. If it returns, list it in the inventory and repeat this command"
+            elif found := disks.removal(name, former[name], self._group.cluster, kept, is_member=name in self._nodes):
+                deletions.append(found)
+            elif former[name].state or former[name].members:
+                spared[name] = "it has no data of this cluster"
+        return tuple(deletions), spared
 
     # -- the steps -----------------------------------------------------------------------------------------------------
 

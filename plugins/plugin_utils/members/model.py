@@ -40,12 +40,14 @@ class Wish:
 
 @dataclass(frozen=True)
 class Host:
-    """The data and the settings on a host that takes part in the deploy."""
+    """The data and the settings on a host that takes part in the deploy, or that remove_hosts names."""
 
     state: Literal["", "invited", "founded"] = ""  # see src/tinysns/master/founding.py; empty: no data
     cluster: str = ""
     node: int = 0
     members: Mapping[str, Member] = field(default_factory=dict)  # empty until the slave's unit is installed
+    stranded: str = ""  # the folder of its data, if that is not tinysns_data
+    alias: str = ""  # another host of the cluster whose service_ip this machine has
 
 
 @dataclass(frozen=True)
@@ -75,6 +77,15 @@ class Step:
 
 
 @dataclass(frozen=True)
+class Deletion:
+    """The data that a host loses. The ids are empty if the data is missing or damaged."""
+
+    host: str
+    cluster: str
+    node: int
+
+
+@dataclass(frozen=True)
 class Plan:
     """The members after the deploy, and the steps that lead there."""
 
@@ -86,17 +97,21 @@ class Plan:
     before: tuple[Step, ...] = ()
     between: tuple[Step, ...] = ()
     after: tuple[Step, ...] = ()
-    emptied: tuple[str, ...] = ()  # replaced hosts, which lose their old data after `before`
+    emptied: tuple[Deletion, ...] = ()  # replaced hosts, which lose their old data after `before`
     intact: tuple[str, ...] = ()  # hosts that were to be replaced, and need not be
     joining: tuple[str, ...] = ()  # hosts that get the data of a new member
-    leaving: tuple[str, ...] = ()  # hosts from which the service is removed after `before`
+    leaving: tuple[Deletion, ...] = ()  # former members, which lose the service and its data after `between`
+    spared: Mapping[str, str] = field(default_factory=dict)  # the other hosts in remove_hosts, each with the reason
 
     def sentences(self) -> list[str]:
         """Describe the plan for the operator."""
         found = [self._describe(step) for step in self.before]
-        found += [f"delete the old data of {host}" for host in self.emptied]
+        found += [f"delete the old data of {self._identify(one)}" for one in self.emptied]
         found += [self._describe(step) for step in self.between]
-        if found or self.after:
+        restarts = bool(found or self.after)
+        found += [f"delete the service and the data of {self._identify(one)}" for one in self.leaving]
+        found += [f"Warning: {host} keeps its files, because {reason}." for host, reason in self.spared.items()]
+        if restarts:
             pause = "" if len(self.voters) >= MIN_VOTERS_FOR_A_FAILURE else "; writes wait while a voter restarts"
             found.append(f"restart the masters one at a time, with the new list of members{pause}")
         found += [self._describe(step) for step in self.after]
@@ -105,10 +120,16 @@ class Plan:
             found.append("Warning: a cluster with one host in `masters` survives no failure of that host or its disk.")
         return found
 
+    def _identify(self, data: Deletion) -> str:
+        if not data.node:
+            return f"{data.host} (no node id on its disk)"
+        other = "" if data.cluster == self.cluster else f" of another cluster, {data.cluster}"
+        return f"{data.host} (node {data.node}{other})"
+
     def _describe(self, step: Step) -> str:
         who = f"{step.host} (node {step.node})"
         if step.option == "dismiss":
-            return f"remove {who} from the cluster" + (", and delete its data" if step.host in self.leaving else "")
+            return f"remove {who} from the cluster"
         role = "voter" if step.option == "admit" else "reader"
         return f"make {who} a {role}" if step in self.before else f"add {who} as a {role}"
 

@@ -5,6 +5,7 @@ Only the leader can tell a new host from one that has lost its disk. So the inve
 
 from collections.abc import Mapping
 
+from .disks import misplaced
 from .model import Host, Member, Plan, Refused, Wish, listed, lost_data
 
 
@@ -21,17 +22,35 @@ def keep(wish: Wish, hosts: Mapping[str, Host], obstacle: str) -> Plan:
         raise Refused(
             "No host of the inventory has data. Add the new hosts to the cluster first, and then remove the old."
         )
+    for cluster in sorted({host.cluster for host in hosts.values()}):
+        if found := misplaced(hosts, wish.hosts, cluster):
+            raise Refused(found[0])
     _check_lists(wish, hosts, obstacle)
     _check_data(wish, hosts)
     members = {name: Member(_node(name, wish, hosts), name in wish.masters) for name in wish.hosts}
-    return Plan(members, wish.masters, founding=bool(states - {"founded"}))
+    _check_ids(members)
+    spared = dict.fromkeys(sorted(wish.remove), "no leader can confirm that it is no member")
+    return Plan(members, wish.masters, founding=bool(states - {"founded"}), spared=spared)
 
 
 def _node(name: str, wish: Wish, hosts: Mapping[str, Host]) -> int:
     """Return the id of a member. At first it is its place in the inventory. A replaced host has a higher one."""
-    known = [host.members[name].node for host in hosts.values() if name in host.members]
     own = hosts[name].node if name in hosts else 0
+    lists = [host.members for host in hosts.values() if name in host.members]
+    known = [members[name].node for members in lists if not (own and _shares_id(name, members))]
     return max([own, *known]) or wish.hosts.index(name) + 1
+
+
+def _shares_id(name: str, members: Mapping[str, Member]) -> bool:
+    return any(member.node == members[name].node for other, member in members.items() if other != name)
+
+
+def _check_ids(members: Mapping[str, Member]) -> None:
+    if shared := [name for name in members if _shares_id(name, members)]:
+        raise Refused(
+            f"{listed(shared)} would share a node id. Deploy without --limit, with all hosts up. If one of their disks"
+            " is a copy of another, delete its data and run playbooks/replace.yml."
+        )
 
 
 def _check_lists(wish: Wish, hosts: Mapping[str, Host], obstacle: str) -> None:

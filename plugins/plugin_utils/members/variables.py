@@ -2,11 +2,12 @@
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from .changes import change
-from .model import Consensus, Host, Member, Refused, Wish, listed
+from .disks import confirm
+from .model import Consensus, Deletion, Host, Member, Refused, Wish, listed
 from .unchanged import keep
 
 HostVars = Mapping[str, Mapping[str, Any]]
@@ -17,6 +18,12 @@ def names(value: object) -> frozenset[str]:
     """Return the hosts in a variable such as remove_hosts: a list, or text with commas."""
     words = value if isinstance(value, list) else str(value or "").split(",")
     return frozenset(str(word).strip() for word in words) - {""}
+
+
+def removed_hosts(hostvars: HostVars, groups: Groups) -> list[str]:
+    """Return the hosts in remove_hosts that the inventory has."""
+    named = _wish(hostvars, groups).remove if groups.get("masters") else ()
+    return [name for name in groups["all"] if name in named]
 
 
 def witness(hostvars: HostVars, groups: Groups, may_change: bool) -> str:
@@ -30,16 +37,36 @@ def witness(hostvars: HostVars, groups: Groups, may_change: bool) -> str:
 def plan_members(hostvars: HostVars, groups: Groups, may_change: bool, answer: Mapping[str, Any]) -> dict[str, Any]:
     """Return the fields of a Plan and its `sentences`, or only `refused`. `answer`: of `sns members --json`."""
     wish, facts = _wish(hostvars, groups), _facts(hostvars, groups)
-    hosts = {name: _host(found) for name, found in facts.items()}
+    hosts = {name: host_from(found) for name, found in facts.items()}
     try:
         if answer.get("rc") == 0:
-            plan = change(wish, hosts, _consensus(json.loads(answer["stdout"])))
+            plan = change(wish, hosts, _consensus(json.loads(answer["stdout"])), _former(hostvars, groups, wish))
         else:
             plan = keep(wish, hosts, _obstacle(wish, facts, may_change) or _no_leader(answer))
     except Refused as e:
         return {"refused": str(e)}
     fields = {name: list(value) if isinstance(value, tuple) else value for name, value in asdict(plan).items()}
     return fields | {"sentences": plan.sentences()}
+
+
+def deletion_problem(facts: Mapping[str, Any], name: str, plan: Mapping[str, Any], answer: Mapping[str, Any]) -> str:
+    """Return why this host must keep its data, or "". `facts` and `answer` are from just before the deletion."""
+    (planned,) = (Deletion(**one) for one in (*plan["emptied"], *plan["leaving"]) if one["host"] == name)
+    dismissed = [step["node"] for step in plan["before"] if step["host"] == name]
+    try:
+        if answer.get("rc") != 0:
+            raise Refused(f"the leader has not confirmed that it is no member ({_reason(answer)})")
+        if "error" in facts:
+            raise Refused(f"it cannot be inspected ({facts['error']})")
+        confirm(planned, host_from(facts), _consensus(json.loads(answer["stdout"])), plan["cluster"], dismissed)
+    except Refused as e:
+        return f"{name} keeps its data, because {e}. Check the cluster with `sns status`, and repeat this command."
+    return ""
+
+
+def host_from(facts: Mapping[str, Any]) -> Host:
+    members = {name: Member(found["node"], found.get("votes", True)) for name, found in facts["members"].items()}
+    return Host(facts["founded"], facts["cluster"], facts["node"] or 0, members)
 
 
 def _wish(hostvars: HostVars, groups: Groups) -> Wish:
@@ -58,9 +85,16 @@ def _facts(hostvars: HostVars, groups: Groups) -> dict[str, Mapping[str, Any]]:
     return {name: hostvars[name]["cluster_seen"] for name in groups["taking_part"]}
 
 
-def _host(facts: Mapping[str, Any]) -> Host:
-    members = {name: Member(found["node"], found.get("votes", True)) for name, found in facts["members"].items()}
-    return Host(facts["founded"], facts["cluster"], facts["node"] or 0, members)
+def _former(hostvars: HostVars, groups: Groups, wish: Wish) -> dict[str, Host]:
+    """Return the hosts in remove_hosts that could be inspected."""
+    found = {}
+    for name in wish.remove:
+        facts = hostvars[name].get("cluster_seen") if name in hostvars else None
+        if facts and "error" not in facts:
+            others = (other for other in (*wish.hosts, *groups["router"]) if other != name)
+            alias = next((other for other in others if hostvars[other]["service_ip"] in facts["addresses"]), "")
+            found[name] = replace(host_from(facts), stranded=facts["stranded"], alias=alias)
+    return found
 
 
 def _consensus(answer: Mapping[str, Any]) -> Consensus:
@@ -98,5 +132,9 @@ def _obstacle(wish: Wish, facts: Mapping[str, Mapping[str, Any]], may_change: bo
 def _no_leader(answer: Mapping[str, Any]) -> str:
     return (
         "A change of members needs a quorum of masters: start the others first. If they are lost for good, see"
-        f" docs/backups.md. ({answer.get('stderr') or answer.get('msg')})"
+        f" docs/backups.md. ({_reason(answer)})"
     )
+
+
+def _reason(answer: Mapping[str, Any]) -> str:
+    return " ".join(str(answer.get("stderr") or answer.get("msg")).split())

@@ -1,8 +1,10 @@
 """Finds folders that the service must not take or delete."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from ..members.disks import misplaced
+from ..members.variables import host_from
 from .settings import Values
 
 Facts = Mapping[str, Any]
@@ -15,9 +17,31 @@ def foreign(settings: Values, facts: Facts, name: str) -> Iterator[str]:
         yield f"{name} is {settings[name]}, which contains other files ({other}); it must be a folder of its own."
 
 
+def misplaced_data(facts: Mapping[str, Facts], names: Collection[str], replaced: Collection[str] = ()) -> list[str]:
+    """Return a sentence for each host with the data of another one. `replaced`: hosts that may have foreign data."""
+    clusters = _hosts_by_cluster({host: facts[host] for host in names if host in facts and host not in replaced})
+    hosts = {host: host_from(found) for host, found in facts.items() if "error" not in found}
+    return misplaced(hosts, names, *clusters) if len(clusters) == 1 else []
+
+
+def _hosts_by_cluster(facts: Mapping[str, Facts]) -> dict[str, list[str]]:
+    clusters: dict[str, list[str]] = {}
+    for host, found in facts.items():
+        if found.get("founded") == "founded" and found["cluster"]:
+            clusters.setdefault(found["cluster"], []).append(host)
+    return clusters
+
+
 def destroy_problems(settings: Mapping[str, Values], facts: Mapping[str, Facts]) -> list[str]:
     """Return a sentence for each reason not to destroy. `facts`: only of the hosts that can be reached."""
-    return [f"{host}: {sentence}" for host, found in facts.items() for sentence in _destroy(settings[host], found)]
+    if len(clusters := _hosts_by_cluster(facts)) > 1:
+        each = "; ".join(f"{', '.join(hosts)} of {cluster}" for cluster, hosts in clusters.items())
+        return [
+            f"The hosts have the data of different clusters: {each}. Nothing was removed: correct the addresses in the"
+            " inventory, or destroy one cluster at a time with --limit."
+        ]
+    found = [f"{host}: {sentence}" for host in facts for sentence in _destroy(settings[host], facts[host])]
+    return found or (misplaced_data(facts, settings) if len(facts) < len(settings) else [])  # some hosts are to stay
 
 
 def _destroy(settings: Values, facts: Facts) -> Iterator[str]:

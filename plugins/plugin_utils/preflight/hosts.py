@@ -4,7 +4,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
-from .folders import Facts, foreign
+from .folders import Facts, foreign, misplaced_data
 from .settings import PORTS, Values
 
 _FOUND_BY = {
@@ -39,7 +39,9 @@ def problems(
     if 2 * len(absent) >= len(groups["masters"]):
         return [f"{', '.join(absent)} cannot be reached, and the service needs more than half of its masters."]
     members = {host: facts[host] for host in (*groups["masters"], *groups.get("readers", ())) if host in facts}
-    found = [
+    # First, because the remedies of later problems would treat the names as right.
+    found = misplaced_data(facts, [*groups["masters"], *groups.get("readers", ())], replaced)
+    found = found or [
         f"{host}: {sentence}" for host in facts for sentence in _host(settings[host], facts[host], host in members)
     ]
     found = found or list(_firewalls(settings, facts))

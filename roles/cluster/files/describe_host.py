@@ -120,6 +120,7 @@ def service(settings: Facts) -> Facts:
         "units": list(units),
         "runs": run("systemctl", "is-active", "tinysns-slave") == "active",
         "members": members(master),
+        "client": toml(read(installed / "client.toml")),
         "tls": "tls" in master if master else None,
         # One line of each certificate, from its signature: no two have it in common.
         "authorities": re.findall(r"(.*)\n.*\n-----END", read(installed / "tls/ca.pem")),
