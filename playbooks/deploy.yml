@@ -1,5 +1,8 @@
 # Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
 # It adds new hosts of the inventory. Confirm other changes with -e remove_hosts=h4,h5 or -e move_hosts=h4.
+#
+# In all playbooks, a play that must not fail has two keywords. With `any_errors_fatal`, an unreachable host counts as
+# failed. With `max_fail_percentage: 0`, one failed host ends the playbook, and not only the play.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
   vars:

@@ -8,6 +8,7 @@
   hosts: localhost:all  # matches a host with any inventory and --limit
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   tasks:
     - name: Check the folders in the settings
       ansible.builtin.import_role:

@@ -6,6 +6,7 @@
   hosts: localhost:all  # matches a host with any inventory and --limit
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   tasks:
     - name: Check the inventory
       ansible.builtin.import_role:
@@ -19,6 +20,7 @@
   hosts: "{{ groups['tinysns_removed'] | default(['!all']) }}"
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Find out whose data they have
@@ -30,6 +32,7 @@
   hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Inspect and check the hosts

@@ -8,6 +8,7 @@
   hosts: localhost:all
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   tasks:
     - name: Require the name of a member
       ansible.builtin.assert:

@@ -14,6 +14,7 @@
   hosts: slaves
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   vars:
     restore_path: "{{ restore_from | default('') | realpath }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
@@ -119,8 +120,20 @@
   hosts: slaves
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
+    - name: Require that all masters have stopped
+      ansible.builtin.assert:
+        that: restore_absent == ''
+        fail_msg: >-
+          No data was moved, because {{ restore_absent }} failed (see above). Fix that, and run the same command again.
+          Until then, playbooks/start.yml starts the masters.
+        quiet: true
+      run_once: true
+      vars:
+        restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
+
     - name: Invite the host to the new cluster
       ansible.builtin.command: /usr/local/bin/sns restore replace --cluster "{{ restore_replaces | default('') }}"
       changed_when: true

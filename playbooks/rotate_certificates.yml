@@ -9,6 +9,7 @@
   hosts: masters
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   tasks:
     - name: Require TLS and all hosts
       ansible.builtin.assert:

@@ -10,6 +10,7 @@
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   tasks:
     - name: Require all hosts
       ansible.builtin.assert:
@@ -38,6 +39,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Save its files for rollback.yml
@@ -153,6 +155,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   vars:
     upgrade_problem: "{{ groups['upgrade_failed'] | default([]) | map('extract', hostvars, 'release_problem') | join }}"

@@ -7,6 +7,7 @@
   hosts: router:masters
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   vars:
     verify_timeout: "{{ verify_seconds | default(60) | int }}"
@@ -33,6 +34,7 @@
     - name: Wait for a healthy cluster, or show the journals
       # With --check, the service may not be installed. The status of one host is enough.
       when: not ansible_check_mode and inventory_hostname == verify_asker
+      any_errors_fatal: false  # it would end the playbook before the rescue
       block:
         - name: Wait until all processes are healthy
           ansible.builtin.command: /usr/local/bin/sns status --json
@@ -75,3 +77,14 @@
           ansible.builtin.fail:
             msg: >-
               {{ 'Nothing is deployed there yet: run ansible-playbook deploy.yml' if verify_missing else verify_error }}
+
+    - name: Require an answer
+      ansible.builtin.assert:
+        that: verify_lost == []
+        fail_msg: "The service was not verified, because {{ verify_lost | join }} cannot be reached: try again."
+        quiet: true
+      run_once: true
+      vars:
+        verify_lost: >-
+          {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('verify_status.unreachable', 'defined')
+             | map(attribute='inventory_hostname') }}

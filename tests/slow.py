@@ -75,6 +75,7 @@ SLOW = (
     "router/test_router.py::test_a_silent_master_is_removed_from_the_route",
 )
 QUICK_FILES = (  # in slow folders
+    "ansible/test_disks.py",
     "ansible/test_members.py",
     "ansible/test_preflight.py",
     "ansible/test_roles.py",
@@ -96,6 +97,8 @@ LONG = (
     "lab/test_logins.py",
     "lab/test_hosts.py",
     "lab/test_chaos_runner.py",
+    # They run whole playbooks many times.
+    "ansible/test_lost_hosts.py",
     # They install or compile programs, or start Java.
     "docs/test_pasted_commands.py",
     "test_package.py",

@@ -4,6 +4,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Build missing or stale releases on this machine

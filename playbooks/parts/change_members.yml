@@ -3,6 +3,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Take the steps before the installation

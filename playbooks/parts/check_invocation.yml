@@ -6,6 +6,7 @@
   hosts: "{{ 'localhost:all' if groups['all'] or ansible_limit is not defined else undef(invocation_no_cluster) }}"
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   strategy: linear
   vars:
     invocation_oldest_ansible: "2.19"

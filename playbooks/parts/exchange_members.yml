@@ -3,6 +3,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Take the steps before the restarts
@@ -17,6 +18,7 @@
   hosts: "{{ members_plan.leaving | default([]) | map(attribute='host') | list or '!all' }}"
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   vars:
     members_plan: "{{ hostvars[groups['taking_part'] | first].members_plan if 'taking_part' in groups else {} }}"

@@ -64,6 +64,8 @@
 - name: Finish the installation
   hosts: taking_part
   gather_facts: false
+  any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   vars:
     install_failed: >-

@@ -5,6 +5,7 @@
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Refresh the router
@@ -19,9 +20,8 @@
   hosts: "{{ slave_turns }}"
   vars_files: ../../roles/slave/vars/main.yml
   gather_facts: false
-  any_errors_fatal: true
   become: true
-  serial: 1
+  serial: 1  # a failed batch ends the playbook; with any_errors_fatal, an unreachable host would not
   tasks:
     - name: Refresh the slave
       ansible.builtin.import_role:
@@ -35,6 +35,7 @@
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Take the ports that the backup router has freed

@@ -3,6 +3,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Restore the saved files
@@ -28,6 +29,7 @@
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Mark the upgrade as finished

@@ -4,6 +4,7 @@
   vars_files: ../../roles/slave/vars/main.yml
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Revive the slave

@@ -3,6 +3,8 @@
 - name: Find outdated slaves and masters
   hosts: slaves:&taking_part
   gather_facts: false
+  any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Start the slave and compare it with its files
@@ -14,6 +16,7 @@
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Start the router and compare it with its files

@@ -6,6 +6,7 @@
   hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
+  max_fail_percentage: 0
   become: true
   tasks:
     - name: Take the lock

@@ -1,0 +1,83 @@
+"""A connection that runs nothing. It records each command, and answers it. ../../stand_ins.py describes the files."""
+
+import ast
+import json
+import os
+import re
+import signal
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleConnectionFailure
+from ansible.plugins.connection import ConnectionBase
+
+DOCUMENTATION = """
+name: stand_in
+short_description: Stand in for a host
+options:
+  machine: {description: The machine behind the name of the host., vars: [{name: stand_in_machine}]}
+"""
+
+
+class Connection(ConnectionBase):
+    transport = "stand_in"
+    has_pipelining = True
+
+    def is_pipelining_enabled(self, wrap_async: bool = False) -> bool:
+        return True
+
+    def _connect(self) -> "Connection":
+        return self
+
+    def put_file(self, in_path: str, out_path: str) -> None:
+        """Drop the file."""
+
+    def fetch_file(self, in_path: str, out_path: str) -> None:
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """There is nothing to close."""
+
+    def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
+        self._folder, self._machine = Path(os.environ["STAND_IN_FOLDER"]), self.get_option("machine")
+        self._world = json.loads((self._folder / "world.json").read_text())
+        if self._machine == os.environ.get("STAND_IN_LOST"):
+            raise AnsibleConnectionFailure(f"{self._machine} is lost")
+        module = re.search(rb"(?m)^params=(.*),$", in_data or b"")
+        command = ast.literal_eval(module[1].decode()) if module else cmd
+        with (self._folder / "commands").open("a") as file:
+            file.write(json.dumps([self._machine, command]) + "\n")
+        status, output = self._answer_module(command) if module else self._answer_script(command)
+        return status, output.encode(), b""
+
+    def _answer_script(self, command: str) -> tuple[int, str]:
+        holder = self._folder / f"{self._machine}.who"
+        if "flock" in command:
+            if holder.exists():
+                return 75, ""
+            holder.write_text(re.findall(r"[\w.-]+@.*?\(pid \d+\)", command)[0])
+            signal.pause()  # until the playbook ends
+        if (mark := "<tinysns-lock>") in command:
+            return 0, f"{mark}{holder.read_text() if holder.exists() else ''}{mark}"
+        if "FOREIGN_DATA" in command:
+            return 0, json.dumps(self._world["facts"][self._machine])
+        temporary = re.search(r"echo (ansible-tmp-[^=]+)=", command)
+        return 0, f"{temporary[1]}=/stand-in" if temporary else "/stand-in" if "echo ~" in command else ""
+
+    def _answer_module(self, arguments: str) -> tuple[int, str]:
+        result: dict[str, Any] = {"rc": 0, "stdout": "", "stderr": ""}
+        result["stat"] = {"exists": True, "isdir": '"/run"' in arguments, "checksum": ""}
+        for words, answer in self._world["answers"].items():
+            if words in arguments:
+                result["stdout"] = answer if isinstance(answer, str) else json.dumps(answer)
+        if "sns members --json" in arguments:
+            result |= self._members()
+        return 0, json.dumps(result)
+
+    def _members(self) -> dict[str, object]:
+        dismissed = [int(node) for node in re.findall(r"--dismiss (\d+)", (self._folder / "commands").read_text())]
+        group = self._world["group"]
+        if dismissed and self._world["loses_leader"]:
+            return {"rc": 3, "stderr": "no master leads"}
+        group["voters"] = [node for node in group["voters"] if node not in dismissed]
+        return {"stdout": json.dumps(group)}

@@ -1,0 +1,120 @@
+"""Runs the real playbooks against hosts that only record their commands. It needs no root, SSH or release.
+
+The machines m1, m2 and so on hold one cluster. Machine mN has node N, and its settings call it hN.
+
+The plugins in stand_in_plugins/ share a folder with this module. It has the answers in world.json, a line for each
+command in `commands`, and the holders of locks in MACHINE.who. A run that loses a machine gets a copy of the folder,
+with its `output` and `status`.
+"""
+
+import json
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from tests.ansible.playbook import REPOSITORY, Outcome, play
+from tests.ansible.test_preflight import FOUNDED
+
+PLUGINS = Path(__file__).with_name("stand_in_plugins")
+RELEASE = {"id": "0123456789ab", "built": False}
+PORTS = {"address": 3011, "peers": 3013}
+DELETION = "remove_folder data /"  # in the command that deletes the data
+
+
+@dataclass(frozen=True)
+class Run:
+    outcome: Outcome
+    commands: list[tuple[str, str]]  # a machine, and a shell command or the arguments of a module
+
+    @classmethod
+    def read(cls, outcome: Outcome, folder: Path) -> "Run":
+        return cls(outcome, [tuple(json.loads(line)) for line in (folder / "commands").read_text().splitlines()])
+
+    def machines(self, words: str) -> set[str]:
+        """Return the machines that got a command with these words."""
+        return {machine for machine, text in self.commands if words in text}
+
+
+@dataclass
+class StandIns:
+    folder: Path
+    voters: int  # the size of the running cluster
+    masters: str  # of the inventory; each digit is a host, and the first one has the router
+    machines: dict[str, int] = field(default_factory=dict)  # hosts that are outside the groups, or on another machine
+    locked: tuple[str, ...] = ()  # the machines that ann's playbook has locked
+    loses_leader: bool = False  # after the first removal of a member
+    is_outdated: bool = False  # all processes need a restart
+    settings: dict[str, object] = field(default_factory=dict)
+
+    def run(self, playbook: str, *arguments: str, loss: dict[str, str] | None = None) -> Run:
+        folder = self.folder / "run"
+        folder.mkdir()
+        (folder / "world.json").write_text(json.dumps(self._world() | {"loss": loss}))
+        (folder / "commands").touch()
+        for machine in self.locked:
+            (folder / f"{machine}.who").write_text("ann")
+        (self.folder / "hosts.yml").write_text(yaml.safe_dump(self._inventory(), sort_keys=False))
+        builder = json.dumps({"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)]})
+        words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)
+        own = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
+        own |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
+        return Run.read(play(str(REPOSITORY / playbook), *words, environment=os.environ | own), folder)
+
+    def lose_before_each_play(self, machine: str, playbook: str, *arguments: str, until: str) -> dict[str, Run]:
+        """Return a run for each play, up to the one that sends the words `until` if no machine is lost."""
+        control = self.run(playbook, *arguments, loss={"machine": machine, "until": until})
+        control.outcome.succeeded()
+        assert control.machines(until), control.outcome.output
+        return {
+            folder.name: Run.read(
+                Outcome(int((folder / "status").read_text()), (folder / "output").read_text()), folder
+            )
+            for folder in sorted(self.folder.glob("lost-*"))
+        }
+
+    def _inventory(self) -> dict[str, Any]:
+        masters = [f"h{digit}" for digit in self.masters]
+        machines = {name: int(name[1:]) for name in masters} | self.machines
+        hosts = {name: {"stand_in_machine": f"m{n}", "service_ip": _address(n)} for name, n in machines.items()}
+        groups = {"router": masters[:1], "masters": masters, "slaves": masters}
+        settings = {"ansible_connection": "stand_in", "ansible_become": False}
+        settings |= {"tinysns_mutual_tls": False, "pki_folder": str(self.folder / "pki")} | self.settings
+        children = {group: {"hosts": dict.fromkeys(names)} for group, names in groups.items()}
+        return {"all": {"hosts": hosts, "children": children, "vars": settings}}
+
+    def _world(self) -> dict[str, Any]:
+        nodes = {f"h{n}": n for n in range(1, self.voters + 1)}
+        group = {"cluster_id": "c1", "leader": 1, "voters": [*nodes.values()], "learners": [], "down": []}
+        status = {"leader": "h1", "masters": [{"name": name, "serving": True} for name in nodes]}
+        held = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 9, "plan": None}
+        answers = {
+            "sns status --json": status | {"backup_routers": [*nodes]},
+            "sns restore look": held | {"data": "/data"},
+            '"compare"': "outdated: it runs another release" if self.is_outdated else "",
+        }
+        return {
+            "facts": {f"m{n}": self._facts(n, nodes) for n in nodes.values()},
+            "group": group | {"hosts": nodes, "next_node": self.voters + 1},
+            "answers": answers,
+            "loses_leader": self.loses_leader,
+        }
+
+    def _facts(self, node: int, nodes: dict[str, int]) -> dict[str, Any]:
+        members = {
+            name: {"node": n} | {key: f"{_address(n)}:{port}" for key, port in PORTS.items()}
+            for name, n in nodes.items()
+        }
+        return FOUNDED | {
+            "machine": "x86_64", "node": node, "addresses": [_address(node)], "members": members, "runs": True,
+            "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
+            "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
+            "client": {}, "tls": self.settings.get("tinysns_mutual_tls", False), "upgrading": False,
+            "can_go_back": True,
+        }  # fmt: skip
+
+
+def _address(machine: int) -> str:
+    return f"192.0.2.{machine}"
