@@ -1,35 +1,39 @@
 # Locks the service until this playbook ends, so that no other playbook changes it.
 # A part of preflight.yml, and of playbooks that do not run preflight.yml, because hosts may be down.
-# It must come before all other plays that connect to hosts. If one of them lost the first host, no host would
-# take the lock.
+# It locks every host that can be reached, also outside --limit: two inventories of a cluster may share only one host.
 - name: Lock the service
   hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0
   become: true
+  vars:
+    lock_path: /run/tinysns-deploy
   tasks:
     - name: Take the lock
       tinysns.cluster.hold_lock:
-        path: /run/tinysns-deploy
+        path: "{{ lock_path }}"
         who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}, since {{ now().strftime('%H:%M') }},"
-      # Locks the first host that can be reached. In the loop, `lock_taken` is the result for the previous host.
-      loop: "{{ (groups['router'] + groups['masters']) | unique }}"
+      # The hosts of the play share the work, so that they connect in parallel.
+      loop: "{{ groups['tinysns_hosts'][ansible_play_hosts.index(inventory_hostname) :: ansible_play_hosts | length] }}"
       delegate_to: "{{ item }}"
       register: lock_taken
       ignore_unreachable: true  # the next play reports it
       any_errors_fatal: false
-      # not run_once, because an unreachable host would then end the play
-      when: >-
-        not ansible_check_mode and inventory_hostname == ansible_play_hosts_all | first
-        and (lock_taken is not defined or lock_taken is unreachable)
+      when: not ansible_check_mode
 
     - name: Require the lock
       ansible.builtin.assert:
-        that: lock_refused | length == 0
-        fail_msg: "{{ lock_refused | join }}"
+        that: lock_held == [] and lock_problems == []
+        fail_msg: "{{ lock_busy if lock_held else lock_problems | map(attribute='problem') | join('\n') }}"
         quiet: true
       run_once: true
       vars:
-        lock_answers: "{{ hostvars[ansible_play_hosts_all | first].lock_taken.results }}"
-        lock_refused: "{{ lock_answers | selectattr('refused', 'defined') | map(attribute='refused') }}"
+        lock_answers: "{{ ansible_play_hosts | map('extract', hostvars, ['lock_taken', 'results']) | flatten }}"
+        lock_held: "{{ lock_answers | selectattr('holder', 'defined') }}"
+        lock_problems: >-  # --limit can leave a broken host out
+          {{ lock_answers | selectattr('problem', 'defined') | selectattr('item', 'in', ansible_play_hosts) }}
+        # A host can take long to notice that the other machine has lost its power.
+        lock_busy: >-
+          {{ lock_held[0].holder }} is changing this service: wait until that playbook ends. If that machine is gone,
+          run `sudo rm {{ lock_path }}` on {{ lock_held | map(attribute='item') | join(', ') }}.

@@ -28,15 +28,14 @@ class ActionModule(ActionBase):
         result: dict[str, Any] = super().run(tmp, task_vars)
         host = str(self._task.delegate_to)
         try:
-            refused = self._take(host, str(self._task.args["path"]))
+            return result | self._take(host, str(self._task.args["path"]))
         except AnsibleConnectionFailure:
             raise
         except AnsibleError as error:
-            refused = f"{host}: cannot become root ({error}): {REMEDY}"
-        return result | ({"refused": refused} if refused else {})
+            return result | {"problem": f"{host}: cannot become root ({error}): {REMEDY}"}
 
-    def _take(self, host: str, path: str) -> str:
-        """Returns why the lock was not taken, or "". Raises AnsibleError without root access."""
+    def _take(self, host: str, path: str) -> dict[str, str]:
+        """Returns `holder` or `problem` if the lock was not taken. Raises AnsibleError without root access."""
         playbook = os.getppid()  # this process is a worker, which ends with its task
         who = f"{self._task.args['who']} (pid {playbook})"
         exit_status = self._start_holder(playbook, path, who)
@@ -47,8 +46,8 @@ class ActionModule(ActionBase):
             if ended:
                 return _refusal(os.read(exit_status, 1), holder, host, path)
             if holder == who:
-                return ""
-        return f"{host}: cannot take the lock {path} within {_TAKE_SECONDS} s: check the load of that host."
+                return {}
+        return {"problem": f"{host}: cannot take the lock {path} within {_TAKE_SECONDS} s: check that host's load."}
 
     def _read_holder(self, path: str) -> str:
         answer = self._low_level_execute_command(f'echo "{_MARK}$(cat {path}.who 2>/dev/null){_MARK}"')
@@ -73,14 +72,14 @@ class ActionModule(ActionBase):
             os._exit(0)
 
 
-def _refusal(exit_status: bytes, holder: str, host: str, path: str) -> str:
+def _refusal(exit_status: bytes, holder: str, host: str, path: str) -> dict[str, str]:
     if not exit_status:
-        return f"{host}: the SSH connection for the lock failed: check that sshd allows two sessions at a time."
-    if exit_status[0] != _BUSY:
-        return f"{host}: cannot write the lock {path}: check that {Path(path).parent} is writable and not full."
-    # A host can take long to notice that the other machine has lost its power.
-    remedy = f"If that machine is gone, run `sudo rm {path}` on {host}."
-    return f"{holder} is changing this service: wait until that playbook ends. {remedy}"
+        problem = "the SSH connection for the lock failed: check that sshd allows two sessions at a time."
+    elif exit_status[0] != _BUSY:
+        problem = f"cannot write the lock {path}: check that {Path(path).parent} is writable and not full."
+    else:
+        return {"holder": holder}
+    return {"problem": f"{host}: {problem}"}
 
 
 def _end_with(playbook: int) -> None:

@@ -4,7 +4,7 @@ short_description: Lock a host until this ansible-playbook ends
 description:
   - A process on the host holds the lock, in its own SSH session. That ends with the playbook, even if it is killed.
   - You may have to remove the lock only if the control machine loses its power or its network.
-  - Without the lock, the task succeeds and returns the reason in C(refused). A failure would end only this host's play.
+  - Without the lock, the task succeeds. It returns the other playbook in C(holder), or another reason in C(problem).
 options:
   path: {description: "The lock file, in a folder of root.", type: path, required: true}
   who: {description: Names this playbook in the message to others., type: str, required: true}

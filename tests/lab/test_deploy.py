@@ -76,7 +76,7 @@ def somebody_deploys(host: str) -> Iterator[None]:
 def test_two_deploys_at_once_are_refused_also_while_the_first_host_is_down(service: Service, tmp_path: Path) -> None:
     down = inventory()
     down["all"]["hosts"]["h1"]["ansible_port"] = 1
-    for host, arguments in {"h1": (), "h2": ("-i", write(tmp_path, down), "-e", "skip_unreachable=true")}.items():
+    for host, arguments in {"h4": (), "h2": ("-i", write(tmp_path, down), "-e", "skip_unreachable=true")}.items():
         with somebody_deploys(host):
             outcome = play("playbooks/preflight.yml", *arguments)
         assert_refused(outcome, "ann is changing this service")
