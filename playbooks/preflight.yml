@@ -3,7 +3,7 @@
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Check the inventory and the settings
-  hosts: localhost:all  # matches a host with any inventory and --limit
+  hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0

@@ -5,7 +5,7 @@
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
 - name: Check replace_host
-  hosts: localhost:all
+  hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0

@@ -1,6 +1,7 @@
 # Refuses a run that would do nothing or fail halfway, and puts all hosts of the cluster into the group `tinysns_hosts`.
 # Other hosts that remove_hosts names get the group `tinysns_removed`.
-# It connects to no host. A part of every playbook that you run.
+# If another playbook imports ours, --tags and --limit may select only its plays. The groups then stay empty, and all
+# our plays are skipped. It connects to no host. A part of every playbook that you run.
 - name: Check how Ansible was started
   # With --limit and no inventory, not even localhost matches, and no task could report the problem.
   hosts: "{{ 'localhost:all' if groups['all'] or ansible_limit is not defined else undef(invocation_no_cluster) }}"
@@ -16,13 +17,17 @@
     invocation_hosts: >-
       {{ (groups.get('router', []) + groups.get('masters', []) + groups.get('readers', [])) | unique }}
     invocation_strategy: "{{ lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
+    invocation_is_imported: "{{ query('tinysns.cluster.importers') | length > 0 }}"
+    invocation_is_left_out: >-
+      {{ ansible_limit is defined and not ansible_play_hosts_all | intersect(invocation_hosts) }}
     invocation_problem: >-
-      {% if ansible_version.full is version(invocation_oldest_ansible, '<') -%}
+      {% if invocation_is_left_out and invocation_is_imported -%}
+      {%- elif ansible_version.full is version(invocation_oldest_ansible, '<') -%}
       This is ansible-core {{ ansible_version.full }}, and the playbooks need {{ invocation_oldest_ansible }} or newer:
       upgrade it. In a checkout, run `make setup`, then `export PATH=$PWD/.venv/bin:$PATH`.
       {%- elif not groups.get('router') and not groups.get('masters') -%}
       {{ invocation_no_cluster }}
-      {%- elif not ansible_play_hosts_all | intersect(invocation_hosts) -%}
+      {%- elif invocation_is_left_out -%}
       --limit {{ ansible_limit }} selects no host of the cluster: name one of its hosts, or leave it out.
       {%- elif invocation_strategy is search('free|host_pinned') -%}
       The strategy is {{ invocation_strategy }}, and hosts must take each step together: set ANSIBLE_STRATEGY=linear.
@@ -39,25 +44,9 @@
     - name: Refuse tags that skip all tasks
       ansible.builtin.fail:
         msg: "These playbooks have no tags, so nothing would run: leave out --tags and --skip-tags."
-      when: invocation_checked is not defined
+      when: invocation_checked is not defined and not invocation_is_imported
       run_once: true
       tags: always
 
-    - name: Complete the inventory
-      ansible.builtin.add_host:
-        name: "{{ item }}"
-        groups: >-
-          {{ (['tinysns_hosts'] if item in invocation_hosts else ['tinysns_removed'])
-             + (['slaves'] if item in groups.get('readers', []) else []) }}
-        service_ip: "{{ given.service_ip | default(given.ansible_host | default(item), true) }}"
-        ansible_python_interpreter: >-
-          {{ given.ansible_python_interpreter | default(given.tinysns_python | default('/usr/bin/python3', true)) }}
-        # The folder for the CA, backups and logs. An installed collection has no galaxy.yml, and an update replaces it.
-        cluster_home: "{{ root if (root ~ '/galaxy.yml') is file else source | dirname }}"
-      loop: "{{ (invocation_hosts + hostvars | tinysns.cluster.removed_hosts(groups)) | unique }}"
-      changed_when: false
-      when: item not in groups.get('tinysns_hosts', []) + groups.get('tinysns_removed', [])
-      vars:
-        given: "{{ hostvars[item] }}"
-        root: "{{ playbook_dir | realpath | dirname | dirname }}"
-        source: "{{ ansible_inventory_sources | select('in', hostvars[invocation_hosts[0]].inventory_file) | first }}"
+    - name: Find the collection, and complete the inventory  # also if a checkout is imported by its path
+      ansible.builtin.import_tasks: "{{ lookup('with_this_collection', 'tasks/complete_inventory.yml') }}"

@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from tests.ansible.playbook import REPOSITORY, Outcome, play
+from tests.ansible.stand_ins import DELETION, StandIns
 from tinysns.storage.schema import write_empty
 
 INVOCATION = str(REPOSITORY / "playbooks/parts/check_invocation.yml")
@@ -68,7 +69,7 @@ def test_a_wrong_setting_is_reported_before_any_host_is_contacted(tmp_path: Path
     assert "router_policy is 'random'; it must be available or balanced." in outcome.prose
     assert "slave_por is not a setting; did you mean slave_port?" in outcome.prose
     assert "UNREACHABLE" not in outcome.output
-    assert outcome.hosts == {"localhost"}
+    assert outcome.hosts == {"localhost", "a"}  # the first host runs the checks, without a connection
 
 
 def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path) -> None:
@@ -97,6 +98,27 @@ def first_file(playbook: Path) -> str:
 def test_every_playbook_first_checks_how_it_was_started() -> None:
     for playbook in (REPOSITORY / "deploy.yml", *REPOSITORY.glob("playbooks/*.yml")):
         assert first_file(playbook) == "check_invocation.yml", playbook
+
+
+def test_a_play_that_must_not_fail_also_ends_the_playbook() -> None:
+    """test_lost_hosts.py shows the effect."""
+    for file in (*REPOSITORY.glob("playbooks/*.yml"), *REPOSITORY.glob("playbooks/parts/*.yml")):
+        for one in yaml.safe_load(file.read_text()):
+            if one.get("any_errors_fatal"):
+                assert (one.get("max_fail_percentage"), one.get("serial")) == (0, None), (file, one["name"])
+
+
+def test_a_removed_name_at_the_address_of_a_voter_is_refused(tmp_path: Path) -> None:
+    run = StandIns(tmp_path, voters=1, masters="1", machines={"h4": 1}).run("deploy.yml", "-e", "remove_hosts=h4")
+    assert run.machines(DELETION) == set()
+    assert "h4, which has the data of the member h1 (node 1)" in run.outcome.errors
+
+
+def test_a_second_admin_is_refused_whichever_host_comes_first(tmp_path: Path) -> None:
+    run = StandIns(tmp_path, voters=3, masters="213", locked=("m1",)).run("playbooks/stop.yml", "--limit", "h2")
+    assert "ann is changing this service" in run.outcome.errors
+    assert run.machines("flock") == {"m1", "m2", "m3"}
+    assert run.machines('"stopped"') == set()
 
 
 @pytest.mark.parametrize("arguments", [["deploy.yml"], ["playbooks/backup.yml"], ["playbooks/stop.yml", "--limit=b"]])
@@ -247,4 +269,4 @@ def test_destroy_checks_its_settings_before_any_host_is_asked(tmp_path: Path) ->
     path = inventory(tmp_path, tinysns_runtime="")
     outcome = play("playbooks/destroy.yml", "-i", str(path), "-e", "destroy_confirm=yes")
     assert "tinysns_runtime is ''" in outcome.errors
-    assert outcome.hosts == {"localhost"}
+    assert "Take the lock" not in outcome.output

@@ -1,8 +1,10 @@
 # Checks the inventory and the settings, without a connection to the hosts.
-- name: Warn about variables that look like settings
+- name: Warn about ignored settings, and variables that look like settings
   ansible.builtin.debug:
     msg: "Warning: {{ item }}"
-  loop: "{{ hostvars | tinysns.cluster.warnings(groups) }}"
+  loop: >-
+    {{ query('tinysns.cluster.importers') | map(attribute='warnings') | flatten
+       + hostvars | tinysns.cluster.warnings(groups) }}
   loop_control:
     label: "{{ item.split() | first }}"
   run_once: true
