@@ -7,11 +7,16 @@ from pathlib import Path
 import pytest
 
 from tests.replication.cluster import Cluster, Member, running, until
+from tests.storage.logs import entry, item_entry, state_at
 from tinysns.domain import levels
-from tinysns.domain.writes import Login, Post
+from tinysns.domain.writes import Command, Login, Post
 from tinysns.local.local_cluster import until as until_true
 from tinysns.replication import survey
+from tinysns.replication.retention_limit import RetentionLimit
+from tinysns.runtime.settings import Consensus
+from tinysns.storage.entries import LevelRise
 from tinysns.storage.reader import Reader
+from tinysns.storage.retention import Expiry
 
 pytestmark = pytest.mark.parametrize("level", [levels.REMOVALS, levels.NEWEST])
 _sessions = itertools.count(1)
@@ -75,6 +80,16 @@ async def test_a_higher_limit_on_one_host_applies_from_its_first_post(tmp_path: 
         generous = await restart(cluster, 1, limit=100)
         await post(generous, 10)
         assert (kept(generous), generous.state.limit_posts) == (10, 100)
+
+
+async def test_posts_in_flight_do_not_make_an_unknown_limit_a_new_one(tmp_path: Path, level: int) -> None:
+    with state_at(levels.OLDEST) as state:
+        settings = Cluster(tmp_path, 3, Consensus(), 1, retention_posts=50).settings(1)
+        carried = RetentionLimit(settings, None, state).keep_posts  # before the first survey
+        late = [Command(1, 1, Login("ann")), Command(1, 2, Post("ann", ("x",) * 80), keep_posts=carried)]
+        rise = [item_entry(2, LevelRise(level, 50))] if level == levels.NEWEST else []
+        state.apply([item_entry(1, state.plan_expiry(50)), *rise, entry(3, *late)], 3)
+        assert state.plan_expiry(50) == Expiry(50, 0, 0)
 
 
 async def test_a_lower_limit_comes_into_force_while_posts_are_in_flight(tmp_path: Path, level: int) -> None:

@@ -53,10 +53,10 @@ class Retention(Struct):
 
     def count(self, posts: int, last_position: int, keep_posts: int, level: int) -> None:
         """Count new posts, of which the last one has `last_position`. Drop old ones if a mark is due."""
-        if self.limit_posts > 0 and not 0 < keep_posts <= self.limit_posts:
+        if self.limit_posts not in (0, UNKNOWN_LIMIT) and not 0 < keep_posts <= self.limit_posts:
             self.limit_posts = min(keep_posts, FOREVER)  # SQLite cannot store every number that the log can hold
         if level >= levels.ONE_LIMIT:
-            keep_posts = max(self.limit_posts, 0)
+            keep_posts = self.limit_posts
         if keep_posts:
             self.marked_posts += posts
             if self.marked_posts >= keep_posts:

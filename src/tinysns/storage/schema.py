@@ -8,8 +8,11 @@ from tinysns.domain import levels
 FOREVER = 1 << 62
 """`until` of a follow in force: greater than every position"""
 
-UNKNOWN_LIMIT = -1
-"""`limit_posts` in the data of release 0.2.0 and earlier, which did not store their limit"""
+UNKNOWN_LIMIT = FOREVER - 1
+"""`limit_posts` in the data of release 0.2.0 and earlier, which did not store their limit
+
+Posts carry it like any other limit. So one that lands after the first expiry makes the limit unknown again, not absent.
+"""
 
 SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
