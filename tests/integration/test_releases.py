@@ -10,7 +10,7 @@ import pytest
 from tests.integration.checks import digests_agree
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
-from tinysns.client import Client, Definite, Limits, UpgradeNeeded, members
+from tinysns.client import Client, Definite, UpgradeNeeded, members, reads
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.storage.layout import database_in_force
 
@@ -88,7 +88,7 @@ async def test_data_of_an_earlier_release_is_served_whole(
 
 
 async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_rises(
-    make_service: Callable[..., LocalCluster],
+    make_service: Callable[..., LocalCluster], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     service = make_service(len(releases.HOSTS), run_master=OLDER_MASTER)
     releases.unpack("0.2.0", service.folder)
@@ -110,9 +110,11 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
         (service.folder / standby / OLDER).unlink()
 
         service.stop_slave(standby)
-        async with service.client(Limits(deadline_seconds=8.0, connect_seconds=60)) as hasty:
+        async with service.client() as hasty:
+            monkeypatch.setattr(reads, "_WAITING_SHARE", 0.0)
             with pytest.raises(Definite, match=f"{standby} does not answer"):
                 await hasty.delete_post(first.author, first.position)
+            monkeypatch.undo()
         assert first in await client.history("u1")
         deleting = asyncio.ensure_future(client.delete_post(first.author, first.position))
         service.revive(standby)

@@ -20,23 +20,26 @@ from tinysns.domain.names import Refused, check_name
 from tinysns.rpc.failures import info
 from tinysns.wire.v1 import sns_pb2
 
+# The part of its deadline for which a deletion waits for a voter. A try that the deadline cuts off is indefinite.
+_WAITING_SHARE = 0.5
+
 
 class _Refusals:
     """The failed tries of one deletion, which decide whether its error is definite."""
 
     def __init__(self, deadline_seconds: float) -> None:
-        # A try that the deadline cuts off has an unknown outcome. So stop early to wait for a voter that is down.
-        self._give_up = asyncio.get_running_loop().time() + deadline_seconds / 2
-        self.may_have_applied = False
+        self._give_up = asyncio.get_running_loop().time() + deadline_seconds * _WAITING_SHARE
+        self._may_have_applied = False
 
     def note(self, error: BaseException) -> None:
         if not isinstance(error, grpc.aio.AioRpcError):
-            self.may_have_applied = True
+            self._may_have_applied = True
             return
         reason, is_definite = info(error)
-        self.may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
+        self._may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
         if reason == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
-            raise Definite(error.details() or reason) from error
+            kind = Unreachable if self._may_have_applied else Definite
+            raise kind(error.details() or reason) from error
 
 
 class Reads(Pages):
@@ -161,10 +164,8 @@ class Reads(Pages):
         try:
             with definite_errors("delete posts"):
                 return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found
-        except Definite as e:
-            if isinstance(e, Unreachable) or refusals.may_have_applied:
-                raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
-            raise
+        except Unreachable as e:
+            raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
 
     async def _read(
         self,
