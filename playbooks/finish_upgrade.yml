@@ -33,10 +33,10 @@
           playbooks/upgrade.yml.
         quiet: true
 
-    - name: Delete the saved files of the previous release  # first: it cannot open the data of a higher level
-      ansible.builtin.file:
-        path: "{{ tinysns_config }}/previous.tar"
-        state: absent
+    - name: Delete the saved files
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: forget.yml
 
     - name: Raise the level
       ansible.builtin.import_role:

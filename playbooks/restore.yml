@@ -134,6 +134,11 @@
       vars:
         restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
 
+    - name: Give up the rollback of an upgrade  # the new cluster has the newest level, which earlier releases refuse
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: forget.yml
+
     - name: Invite the host to the new cluster
       ansible.builtin.command: /usr/local/bin/sns restore replace --cluster "{{ restore_replaces | default('') }}"
       changed_when: true

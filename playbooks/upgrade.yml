@@ -178,7 +178,7 @@
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'the new one' }}"
           - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
-          - "level      that of the previous release, until playbooks/finish_upgrade.yml or the next upgrade"
+          - "level      rises to that of the new release only with playbooks/finish_upgrade.yml or the next upgrade"
           - "next       {{ 'fix it, and try again' if upgrade_problem else upgrade_next }}"
       run_once: true
       vars:

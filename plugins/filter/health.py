@@ -33,6 +33,7 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     serving = sorted((name for name, master in masters.items() if master["serving"]), key=applied.__getitem__)
     leader = status.get("leader") or ""
     down = [name for name in voters if name not in serving]
+    listed = {one["name"] for one in masters.get(leader, {}).get("listed", [])} | masters.keys()
     return {
         "answered": answered,
         "healthy": answered and not down and status.get("voters_healthy", result["rc"] == 0),  # 0.2.0 lacks the key
@@ -44,7 +45,7 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "lag": {name: max(applied.values()) - applied[name] for name in serving},
         "down": down,
         "level": masters.get(leader, {}).get("level", 0),
-        "release_level": min((master.get("release_level", 0) for master in masters.values()), default=0),
+        "release_level": min((masters.get(name, {}).get("release_level", 0) for name in listed), default=0),
         "problems": status.get("problems", []),
     }
 
