@@ -151,3 +151,9 @@ def test_destroy_needs_the_right_names_only_if_some_hosts_stay() -> None:
     exchanged = machines("cba")
     assert preflight(THREE, looks=exchanged, purpose="destroy") == ""
     assert "a has the data of c" in preflight(THREE, looks={"a": exchanged["a"]}, purpose="destroy")
+
+
+def test_destroy_knows_a_member_that_the_inventory_lacks() -> None:
+    look = machines("abc")["a"]
+    newer = look | {"node": 9, "members": look["members"] | {"z": look["members"]["a"] | {"node": 9}}}
+    assert "a has the data of z" in preflight(THREE, looks={"a": newer}, purpose="destroy")

@@ -41,7 +41,8 @@ def destroy_problems(settings: Mapping[str, Values], facts: Mapping[str, Facts])
             " inventory, or destroy one cluster at a time with --limit."
         ]
     found = [f"{host}: {sentence}" for host in facts for sentence in _destroy(settings[host], facts[host])]
-    return found or (misplaced_data(facts, settings) if len(facts) < len(settings) else [])  # some hosts are to stay
+    names = {*settings, *(name for one in facts.values() for name in one.get("members", ()))}  # inventories get stale
+    return found or (misplaced_data(facts, sorted(names)) if len(facts) < len(settings) else [])  # some hosts stay
 
 
 def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
