@@ -130,7 +130,11 @@ def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
 @pytest.mark.parametrize(
     ("bad", "sentence"),
     [
-        (b"\xff\n", "line 5 is not UTF-8 text; name the encoding of standard input, as in --encoding cp1252"),
+        (
+            b"\xff\n",
+            "line 5 is not UTF-8 text; name the encoding of standard input,"
+            " as in --encoding cp1252 or --encoding utf-16-le",
+        ),
         (b"x" * 65537, "line 5 is longer than a post can be (65536 bytes)"),
         (b"x" * 1_000_000 + b"\nnext\n", "line 5 is longer than a post can be (65536 bytes)"),
     ],

@@ -113,7 +113,8 @@ def test_an_invalid_post_is_refused_and_the_others_are_posted(service: Service) 
         _, said = shell.communicate(timeout=60)
     assert service.cluster.posted == ["one", "two"]
     assert errors(said) == (
-        "sns: not posted: line 3 is not UTF-8 text; name the encoding of standard input, as in --encoding cp1252\n"
+        "sns: not posted: line 3 is not UTF-8 text; name the encoding of standard input,"
+        " as in --encoding cp1252 or --encoding utf-16-le\n"
         "sns: not posted: line 4 is longer than a post can be (65536 bytes)\n"
     )
     assert shell.returncode == 1

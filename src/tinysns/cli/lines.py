@@ -24,7 +24,9 @@ _KEPT_CHARACTERS = MAX_TEXT_BYTES + 2  # enough to detect a line that is too lon
 _MAY_BE_UTF_16 = re.compile(
     rb"\A[^\r\n]*\0"  # a zero in the first line: half of a Latin letter, a digit or a space
     rb"|[\r\n]\0|\0[\r\n]"  # a zero beside a line end
-    rb"|\A.?[\x01-\x06].[\x01-\x06]",  # two letters of an alphabet such as Greek, Cyrillic or Arabic
+    rb"|\A.?[\x01-\x08\x0b\x0c\x0e-\x1a].[\x01-\x08\x0b\x0c\x0e-\x1a]"  # two letters of Greek, Arabic, Tamil, Thai...
+    rb"|\A(?=[^\r\n]*\Z).*[\x01-\x08\x0e-\x1a]"  # a control character and no line end: some Chinese words
+    rb"|\A(?:(?:.\t){2,}|(?:\t.){2,})\Z",  # one word of Hindi or Bengali, where half of each letter is a tab
     re.DOTALL,
 )
 
@@ -47,7 +49,7 @@ class Line:
         try:
             size_bytes = len(text.encode())
         except UnicodeEncodeError:
-            remedy = "name the encoding of standard input, as in --encoding cp1252"
+            remedy = "name the encoding of standard input, as in --encoding cp1252 or --encoding utf-16-le"
             raise Definite(f"line {self.number} is not {self.encoding} text; {remedy}") from None
         if size_bytes > MAX_TEXT_BYTES:
             raise Definite(f"line {self.number} is longer than a post can be ({MAX_TEXT_BYTES} bytes)")
