@@ -10,7 +10,7 @@ import pytest
 from tests.integration.checks import digests_agree
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
-from tinysns.client import Client, Definite, UpgradeNeeded, members, reads
+from tinysns.client import Client, Definite, UpgradeNeeded, members, retrying
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.storage.layout import database_in_force
 
@@ -111,9 +111,11 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
 
         service.stop_slave(standby)
         async with service.client() as hasty:
-            monkeypatch.setattr(reads, "_WAITING_SHARE", 0.0)
+            monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
             with pytest.raises(Definite, match=f"{standby} does not answer"):
                 await hasty.delete_post(first.author, first.position)
+            with pytest.raises(Definite, match=f"{standby} does not answer"):
+                await raise_level()
             monkeypatch.undo()
         assert first in await client.history("u1")
         deleting = asyncio.ensure_future(client.delete_post(first.author, first.position))

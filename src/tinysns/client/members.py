@@ -14,6 +14,7 @@ import grpc
 from tinysns.client import calls
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.reasons import reason
+from tinysns.client.retrying import Refusals
 from tinysns.client.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
 from tinysns.domain.membership import Part
 from tinysns.rpc.channels import Opener, open_channel
@@ -73,9 +74,13 @@ async def raise_level(
 ) -> ClusterStatus:
     """Raise the level of the cluster to that of its release. Earlier releases then cannot open its data.
 
-    Raise Definite if a member runs an earlier release. For parameters and other errors, see `dismiss`.
+    Raise Definite if a member runs an earlier release, or stays down. For parameters and other errors, see `dismiss`.
     """
-    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, _MemberCalls.raise_level)
+    refusals = Refusals(deadline_seconds)
+    try:
+        return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.raise_level(refusals))
+    except Unreachable as e:
+        raise Indefinite(f"{e}; an earlier try may have raised the level") from None
 
 
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
@@ -127,12 +132,12 @@ class _MemberCalls:
                 return found
             self._obstacle = "no majority of the voters has applied the change yet"
 
-    async def raise_level(self) -> ClusterStatus:
+    async def raise_level(self, refusals: Refusals) -> ClusterStatus:
         while True:
             found, leader = await self._read_status()
             if leader.level and leader.level == leader.release_level:
                 return found
-            await self._ask(leader.address, calls.raise_level, master_pb2.RaiseLevelRequest())
+            await self._ask(leader.address, calls.raise_level, master_pb2.RaiseLevelRequest(), refusals.note)
 
     async def _read_status(self) -> tuple[ClusterStatus, MasterState]:
         """Query the status until there is a leader. An election or a busy master can delay this."""
@@ -147,13 +152,20 @@ class _MemberCalls:
                 return found, found.leader
             self._obstacle = "no master leads"
 
-    async def _ask(self, leader: str, call: "Call[Request, Reply]", request: Request) -> None:
+    async def _ask(
+        self,
+        leader: str,
+        call: "Call[Request, Reply]",
+        request: Request,
+        on_error: Callable[[BaseException], None] = lambda _: None,
+    ) -> None:
         """Ask the leader for a change. Raise Definite if it is unsafe or not permitted."""
         try:
             async with self._to_master(leader) as channel:
                 await call(channel)(request, timeout=ANSWER_SECONDS)
         except grpc.aio.AioRpcError as e:
             self._obstacle = reason(e)
+            on_error(e)
             if info(e)[0] in ("UNSAFE", "STRANGER", "UPGRADE_NEEDED", "UNIMPLEMENTED"):
                 raise Definite(self._obstacle) from None
 

@@ -5,41 +5,17 @@ import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 
-import grpc
-
 from tinysns.client import calls, results
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.masters import Masters
 from tinysns.client.pages import A, Method, Pages, Q, definite_errors
 from tinysns.client.results import Listing, TimelinePost
-from tinysns.client.retrying import read
+from tinysns.client.retrying import Refusals, read
 from tinysns.client.timeline import HEARTBEAT_MS, batches_of
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import Refused, check_name
-from tinysns.rpc.failures import info
 from tinysns.wire.v1 import sns_pb2
-
-# The part of its deadline for which a deletion waits for a voter. A try that the deadline cuts off is indefinite.
-_WAITING_SHARE = 0.5
-
-
-class _Refusals:
-    """The failed tries of one deletion, which decide whether its error is definite."""
-
-    def __init__(self, deadline_seconds: float) -> None:
-        self._give_up = asyncio.get_running_loop().time() + deadline_seconds * _WAITING_SHARE
-        self._may_have_applied = False
-
-    def note(self, error: BaseException) -> None:
-        if not isinstance(error, grpc.aio.AioRpcError):
-            self._may_have_applied = True
-            return
-        reason, is_definite = info(error)
-        self._may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
-        if reason == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
-            kind = Unreachable if self._may_have_applied else Definite
-            raise kind(error.details() or reason) from error
 
 
 class Reads(Pages):
@@ -160,7 +136,7 @@ class Reads(Pages):
         if not 0 <= position < 1 << 64:
             raise Definite(f"{position} is not a position; use that of a post")
         request = sns_pb2.DeletePostRequest(author=author, position=position)
-        refusals = _Refusals(self._limits.deadline_seconds)
+        refusals = Refusals(self._limits.deadline_seconds)
         try:
             with definite_errors("delete posts"):
                 return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found

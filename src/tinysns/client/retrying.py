@@ -15,7 +15,7 @@ import grpc
 
 from tinysns.client import timing
 from tinysns.client.backoff import Backoff
-from tinysns.client.errors import CursorAhead, Definite
+from tinysns.client.errors import CursorAhead, Definite, Unreachable
 from tinysns.client.links import Link
 from tinysns.client.masters import Masters
 from tinysns.client.waits import Waiting
@@ -39,6 +39,9 @@ _FINAL = (
     grpc.StatusCode.PERMISSION_DENIED,
     grpc.StatusCode.UNAUTHENTICATED,
 )
+
+# The part of its deadline for which a change waits for a member. A try that the deadline cuts off is indefinite.
+_WAITING_SHARE = 0.5
 
 
 class Tries:
@@ -79,6 +82,25 @@ class Tries:
         elif is_round_over:
             self._masters.dial_another(self._only)
             await self._masters.changed(self.backoff.failed(self._masters.route.crowd_seconds))
+
+
+class Refusals:
+    """The failed tries of a change that needs all members, which decide whether its error is definite."""
+
+    def __init__(self, deadline_seconds: float) -> None:
+        self._give_up = asyncio.get_running_loop().time() + deadline_seconds * _WAITING_SHARE
+        self._may_have_applied = False
+
+    def note(self, error: BaseException) -> None:
+        """Raise Definite if a member stays down, or Unreachable if an earlier try may have taken effect."""
+        if not isinstance(error, grpc.aio.AioRpcError):
+            self._may_have_applied = True
+            return
+        reason, is_definite = info(error)
+        self._may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
+        if reason == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
+            kind = Unreachable if self._may_have_applied else Definite
+            raise kind(error.details() or reason) from error
 
 
 def raise_if_final(error: BaseException) -> None:
