@@ -1,6 +1,6 @@
 # Installs the release and its settings, creates the cluster once, and starts processes that do not run.
 # A part of deploy.yml, upgrade.yml and replace.yml. Running processes stay as they are until a later play.
-# A host that fails drops out. Unless it is a reader, the last play then ends the playbook.
+# A host that fails drops out. Unless it is a reader, require_voters.yml then ends the playbook.
 # The roles do not check their settings again, because preflight.yml has done it.
 - name: Install the release
   hosts: taking_part
@@ -61,23 +61,16 @@
         name: tinysns.cluster.router
         rolespec_validate: false
 
+- name: Go on without readers that have failed
+  ansible.builtin.import_playbook: require_voters.yml
+
 - name: Finish the installation
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0
   become: true
-  vars:
-    install_failed: >-
-      {{ (groups['router'] + groups['masters']) | intersect(ansible_play_hosts_all) | difference(ansible_play_hosts) }}
   tasks:
-    - name: Require the router and all voters
-      ansible.builtin.assert:
-        that: install_failed == []
-        fail_msg: "Nothing was restarted, because {{ install_failed | join(', ') }} failed (see above)."
-        quiet: true
-      run_once: true
-
     - name: Remove a router that has moved to another host
       ansible.builtin.import_role:
         name: tinysns.cluster.router

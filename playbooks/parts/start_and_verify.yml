@@ -11,20 +11,7 @@
         tasks_from: service.yml
 
 - name: Go on without readers that have failed
-  hosts: taking_part
-  gather_facts: false
-  any_errors_fatal: true
-  max_fail_percentage: 0
-  vars:
-    start_failed: >-
-      {{ (groups['router'] + groups['masters']) | intersect(ansible_play_hosts_all) | difference(ansible_play_hosts) }}
-  tasks:
-    - name: Require the router and all voters
-      ansible.builtin.assert:
-        that: start_failed == []
-        fail_msg: "Nothing was restarted, because {{ start_failed | join(', ') }} failed (see above)."
-        quiet: true
-      run_once: true
+  ansible.builtin.import_playbook: require_voters.yml
 
 - name: Check whether the router is outdated
   hosts: router:&taking_part
