@@ -2,7 +2,7 @@
 # It upgrades one voter at a time, the leader last, and then the readers.
 # A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
 # back, all hosts return to the previous release.
-# It first gives up the rollback of the upgrade before, as finish_upgrade.yml does.
+# It first gives up the rollback of the upgrade before, as finish_upgrade.yml does, unless the hosts have this release.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
@@ -42,10 +42,17 @@
   max_fail_percentage: 0
   become: true
   tasks:
+    - name: Compare it with the new release
+      ansible.builtin.set_fact:
+        upgrade_is_installed: "{{ cluster_seen.release == release_built.id }}"
+
     - name: Save its files for rollback.yml
       ansible.builtin.import_role:
         name: tinysns.cluster.release
         tasks_from: keep.yml
+      vars:
+        release_is_repeated: >-
+          {{ (groups['masters'] + [inventory_hostname]) | map('extract', hostvars, 'upgrade_is_installed') is all }}
 
     - name: Read the levels
       ansible.builtin.import_role:
@@ -56,7 +63,9 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.release
         tasks_from: raise_level.yml
-      when: ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'upgrading']) | select | length == 0
+      when:
+        - ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'upgrading']) is not any
+        - ansible_play_hosts | map('extract', hostvars, 'upgrade_is_installed') is not any
 
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
@@ -173,15 +182,31 @@
       register: upgrade_seen
       failed_when: false  # the client itself may have failed
 
+    - name: Read the levels
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: level.yml
+
     - name: Show the result
       ansible.builtin.debug:
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'the new one' }}"
           - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
-          - "level      rises to that of the new release only with playbooks/finish_upgrade.yml or the next upgrade"
+          - "level      {{ upgrade_level }}"
           - "next       {{ 'fix it, and try again' if upgrade_problem else upgrade_next }}"
       run_once: true
       vars:
+        upgrade_level: >-
+          {% if not release_levels.now -%}
+          unchanged; the running release does not report it
+          {%- elif not release_levels.possible -%}
+          {{ release_levels.now }}; it cannot rise while a master is down or runs an earlier release: see `sns status`
+          {%- elif release_levels.now < release_levels.possible -%}
+          {{ release_levels.now }}; playbooks/finish_upgrade.yml or the next release raises it to
+          {{ release_levels.possible }}
+          {%- else -%}
+          {{ release_levels.now }}, the newest of this release
+          {%- endif %}
         upgrade_next: playbooks/rollback.yml undoes it; playbooks/finish_upgrade.yml gives up that rollback
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"
 

@@ -44,6 +44,11 @@ class StandIns:
     voters: int  # the size of the running cluster
     masters: str  # of the inventory; each digit is a host, and the first one has the router
     machines: dict[str, int] = field(default_factory=dict)  # hosts that are outside the groups, or on another machine
+    readers: str = ""  # of the inventory; each digit is a host
+    broken: dict[str, str] = field(default_factory=dict)  # a machine fails the commands with these words; "": all
+    lost_at: dict[str, str] = field(default_factory=dict)  # a machine is unreachable for commands with these words
+    facts: dict[str, object] = field(default_factory=dict)  # of all machines, instead of the usual ones
+    levels: dict[str, int] = field(default_factory=dict)  # in the status of all masters
     locked: tuple[str, ...] = ()  # the machines that ann's playbook has locked
     loses_leader: bool = False  # after the first removal of a member
     is_outdated: bool = False  # all processes need a restart
@@ -77,9 +82,10 @@ class StandIns:
 
     def _inventory(self) -> dict[str, Any]:
         masters = [f"h{digit}" for digit in self.masters]
-        machines = {name: int(name[1:]) for name in masters} | self.machines
+        readers = [f"h{digit}" for digit in self.readers]
+        machines = {name: int(name[1:]) for name in masters + readers} | self.machines
         hosts = {name: {"stand_in_machine": f"m{n}", "service_ip": _address(n)} for name, n in machines.items()}
-        groups = {"router": masters[:1], "masters": masters, "slaves": masters}
+        groups = {"router": masters[:1], "masters": masters, "readers": readers, "slaves": masters + readers}
         settings = {"ansible_connection": "stand_in", "ansible_become": False}
         settings |= {"tinysns_mutual_tls": False, "pki_folder": str(self.folder / "pki")} | self.settings
         children = {group: {"hosts": dict.fromkeys(names)} for group, names in groups.items()}
@@ -88,17 +94,20 @@ class StandIns:
     def _world(self) -> dict[str, Any]:
         nodes = {f"h{n}": n for n in range(1, self.voters + 1)}
         group = {"cluster_id": "c1", "leader": 1, "voters": [*nodes.values()], "learners": [], "down": []}
-        status = {"leader": "h1", "masters": [{"name": name, "serving": True} for name in nodes]}
+        status = {"leader": "h1", "masters": [{"name": name, "serving": True} | self.levels for name in nodes]}
         held = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 9, "plan": None}
         answers = {
             "sns status --json": status | {"backup_routers": [*nodes]},
             "sns restore look": held | {"data": "/data"},
+            "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},
             '"compare"': "outdated: it runs another release" if self.is_outdated else "",
         }
         return {
-            "facts": {f"m{n}": self._facts(n, nodes) for n in nodes.values()},
+            "facts": {f"m{n}": self._facts(n, nodes) | self.facts for n in nodes.values()},
             "group": group | {"hosts": nodes, "next_node": self.voters + 1},
             "answers": answers,
+            "broken": self.broken,
+            "lost_at": self.lost_at,
             "loses_leader": self.loses_leader,
         }
 
@@ -112,7 +121,7 @@ class StandIns:
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
             "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
             "client": {}, "tls": self.settings.get("tinysns_mutual_tls", False), "upgrading": False,
-            "can_go_back": True,
+            "can_go_back": True, "release": "earlier",
         }  # fmt: skip
 
 

@@ -46,6 +46,7 @@ def test_the_facts_describe_an_installed_service(host: Host) -> None:
     certificates.make(host.folder / "tls", "c.master")
     (host.folder / "client.toml").write_text('routers = ["127.0.0.3:3010"]')
     facts = host.facts()
+    assert facts["release"] == host.folder.name
     assert facts["client"] == {"routers": ["127.0.0.3:3010"]}
     expected = {"founded": "founded", "cluster": "c1", "node": 3, "schema": 7, "tls": False, "stranded": ""}
     assert {key: facts[key] for key in expected} == expected

@@ -126,6 +126,7 @@ def service(settings: Facts) -> Facts:
         "authorities": re.findall(r"(.*)\n.*\n-----END", read(installed / "tls/ca.pem")),
         "stranded": holders[0] if holders and holders[0] != settings["data"] else "",
         "schema": schema("".join(units.values())),
+        "release": next(iter(re.findall(r"(?m)^Environment=PYTHONPATH=\S+/(\S+)/site", "".join(units.values()))), ""),
         "releases": sorted(path.parent.name for path in releases.glob("*/zz-complete")),
         "upgrading": os.path.exists(config / "upgrading"),
         "can_go_back": can_go_back(config, units),

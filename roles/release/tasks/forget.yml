@@ -3,4 +3,4 @@
   ansible.builtin.file:
     path: "{{ tinysns_config }}/{{ item }}"
     state: absent
-  loop: [previous.tar, upgrading]
+  loop: [earlier.tar, previous.tar, upgrading]

@@ -1,10 +1,15 @@
 # Saves the current files for a rollback. After an interrupted upgrade, the files that it saved stay.
+# A run that repeats an upgrade needs the current files only if it fails. It sets those of the earlier release aside,
+# and kept.yml puts them back.
 - name: Save the files of the running release
   ansible.builtin.shell:
     cmd: |
       set -e
       tar --create --absolute-names --file previous.tar.new \
         "$PWD"/*.toml /usr/local/bin/sns /etc/systemd/system/tinysns-*.service
+      {% if release_is_repeated %}
+      if [ -e previous.tar ] && ! grep -q {{ release_built.id }}/site previous.tar; then mv previous.tar earlier.tar; fi
+      {% endif %}
       mv previous.tar.new previous.tar
       touch upgrading
     chdir: "{{ tinysns_config }}"

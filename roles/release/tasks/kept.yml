@@ -7,6 +7,11 @@
   changed_when: false
   failed_when: false  # it may not exist
 
+- name: Put back the files that a repeated upgrade has set aside
+  ansible.builtin.command:
+    cmd: mv {{ tinysns_config }}/earlier.tar {{ tinysns_config }}/previous.tar
+    removes: "{{ tinysns_config }}/earlier.tar"
+
 - name: Remove the upgrade marker
   ansible.builtin.file:
     path: "{{ tinysns_config }}/upgrading"

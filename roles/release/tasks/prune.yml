@@ -8,7 +8,7 @@
         if [ "$release" != {{ release_path }} ] && is_marked release "$release"; then echo "$release"; fi
       done | tail -n +{{ release_keep }} |
       while read -r release; do
-        grep -qsF "$release/" {{ tinysns_config }}/previous.tar || remove_folder release "$release" || exit
+        grep -qsF "$release/" {{ tinysns_config }}/{previous,earlier}.tar || remove_folder release "$release" || exit
       done
     executable: /bin/bash
   register: release_prune

@@ -41,14 +41,19 @@ class Connection(ConnectionBase):
     def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
         self._folder, self._machine = Path(os.environ["STAND_IN_FOLDER"]), self.get_option("machine")
         self._world = json.loads((self._folder / "world.json").read_text())
-        if self._machine == os.environ.get("STAND_IN_LOST"):
-            raise AnsibleConnectionFailure(f"{self._machine} is lost")
         module = re.search(rb"(?m)^params=(.*),$", in_data or b"")
         command = ast.literal_eval(module[1].decode()) if module else cmd
+        if self._machine == os.environ.get("STAND_IN_LOST") or self._has_fault("lost_at", command):
+            raise AnsibleConnectionFailure(f"{self._machine} is lost")
+        if self._has_fault("broken", command):
+            return 1, b"", b"it is broken"
         with (self._folder / "commands").open("a") as file:
             file.write(json.dumps([self._machine, command]) + "\n")
         status, output = self._answer_module(command) if module else self._answer_script(command)
         return status, output.encode(), b""
+
+    def _has_fault(self, kind: str, command: str) -> bool:
+        return self._machine in self._world[kind] and self._world[kind][self._machine] in command
 
     def _answer_script(self, command: str) -> tuple[int, str]:
         holder = self._folder / f"{self._machine}.who"
