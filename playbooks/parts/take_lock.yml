@@ -31,8 +31,9 @@
       vars:
         lock_answers: "{{ ansible_play_hosts | map('extract', hostvars, ['lock_taken', 'results']) | flatten }}"
         lock_held: "{{ lock_answers | selectattr('holder', 'defined') }}"
-        lock_problems: >-  # --limit can leave a broken host out
-          {{ lock_answers | selectattr('problem', 'defined') | selectattr('item', 'in', ansible_play_hosts) }}
+        # A broken reader must not block the others, and --limit can leave a broken voter out.
+        lock_needed: "{{ (groups['router'] + groups['masters']) | intersect(ansible_play_hosts) }}"
+        lock_problems: "{{ lock_answers | selectattr('problem', 'defined') | selectattr('item', 'in', lock_needed) }}"
         # A host can take long to notice that the other machine has lost its power.
         lock_busy: >-
           {{ lock_held[0].holder }} is changing this service: wait until that playbook ends. If that machine is gone,
