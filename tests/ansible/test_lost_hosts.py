@@ -54,3 +54,36 @@ def test_data_stays_unless_the_leader_confirms_the_removal(tmp_path: Path) -> No
     assert run.machines(DELETION) == set()
     assert "delete the service and the data of h2 (node 2)" in run.outcome.prose
     assert "h2 keeps its data" in run.outcome.errors
+
+
+@pytest.mark.parametrize(
+    ("playbook", "words", "status"), [("deploy.yml", "--dismiss", 2), ("playbooks/stop.yml", '"stopped"', 4)]
+)
+def test_the_exit_status_shows_whether_a_lost_host_has_ended_the_playbook(
+    tmp_path: Path, playbook: str, words: str, status: int
+) -> None:
+    hosts = StandIns(tmp_path, voters=4, masters="123", lost_at={"m1": words})
+    assert hosts.run(playbook, "-e", "remove_hosts=h4").outcome.status == status
+
+
+@pytest.mark.parametrize(("machine", "stopped"), [("m2", set()), ("m3", {"m1", "m2", "m3"})])
+def test_only_a_reader_may_fail_to_take_the_lock(tmp_path: Path, machine: str, stopped: set[str]) -> None:
+    hosts = StandIns(tmp_path, voters=3, masters="12", readers="3", broken={machine: "flock"})
+    run = hosts.run("playbooks/stop.yml")
+    assert (run.machines('"stopped"'), run.outcome.status == 0) == (stopped, bool(stopped))
+
+
+def test_destroy_goes_on_without_a_reader_whose_sudo_is_broken(tmp_path: Path) -> None:
+    hosts = StandIns(tmp_path, voters=2, masters="1", readers="2", broken={"m2": ""})
+    run = hosts.run("playbooks/destroy.yml", "-e", "destroy_confirm=yes")
+    assert (run.machines(DELETION), run.outcome.status) == ({"m1"}, 2)
+    assert "CA kept" in run.outcome.prose
+
+
+def test_a_host_whose_sudo_is_broken_is_removed_and_keeps_its_data(tmp_path: Path) -> None:
+    hosts = StandIns(tmp_path, voters=4, masters="123", machines={"h4": 4}, broken={"m4": ""})
+    run = hosts.run("deploy.yml", "-e", "remove_hosts=h4")
+    run.outcome.succeeded()
+    assert run.machines("--dismiss 4")
+    assert "h4: cannot become root" in run.outcome.prose
+    assert "h4 keeps its files" in run.outcome.prose
