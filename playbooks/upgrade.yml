@@ -197,16 +197,12 @@
       run_once: true
       vars:
         upgrade_level: >-
-          {% if not release_levels.now -%}
-          unchanged; the running release does not report it
-          {%- elif not release_levels.possible -%}
-          {{ release_levels.now }}; it cannot rise while a master is down or runs an earlier release: see `sns status`
-          {%- elif release_levels.now < release_levels.possible -%}
-          {{ release_levels.now }}; playbooks/finish_upgrade.yml or the next release raises it to
-          {{ release_levels.possible }}
-          {%- else -%}
-          {{ release_levels.now }}, the newest of this release
-          {%- endif %}
+          {{ 'unchanged; the running release does not report it' if not release_levels.now
+             else release_levels.now ~ upgrade_rise }}
+        upgrade_rise: >-
+          {{ '; it cannot rise while a master is down or runs an earlier release' if not release_levels.possible
+             else ', the newest of this release' if release_levels.now >= release_levels.possible
+             else '; playbooks/finish_upgrade.yml or the next release raises it to ' ~ release_levels.possible }}
         upgrade_next: playbooks/rollback.yml undoes it; playbooks/finish_upgrade.yml gives up that rollback
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"
 
