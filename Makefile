@@ -118,25 +118,25 @@ fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 ti
 ##@ Measure
 
 bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
-	lab/hosts exec $(VENV)/python -m chaos.bench $(BENCH)
+	lab/hosts exec $(VENV)/python -m bench cluster $(BENCH)
 
 bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
-	$(VENV)/python -m chaos.bench --loopback $(BENCH)
+	$(VENV)/python -m bench cluster --loopback $(BENCH)
 
 bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
-	$(VENV)/python -m chaos.bench.crowd $(BENCH)
+	$(VENV)/python -m bench crowd $(BENCH)
 
 bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
-	$(VENV)/python -m chaos.bench.scale $(BENCH)
+	$(VENV)/python -m bench scale $(BENCH)
 
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
-	$(VENV)/python -m chaos.bench.peers $(BENCH)
+	$(VENV)/python -m bench peers $(BENCH)
 
 evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
-	lab/hosts exec $(VENV)/python -m chaos.evaluation $(EVALUATION)
+	lab/hosts exec $(VENV)/python -m bench evaluation $(EVALUATION)
 
 figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
-	$(VENV)/python -m chaos.figures $(FIGURES)
+	$(VENV)/python -m bench figures $(FIGURES)
 
 animation: setup-test  ## record docs/failover.gif from the page of a playground
 	scripts/record_failover

@@ -16,6 +16,7 @@ build_ignore:
   - Makefile
   - setup.py
   - backups
+  - bench
   - build
   - chaos
   - collections

@@ -14,8 +14,8 @@ SLOW = (
     "native",
     "play",
     "replication",
-    "chaos/test_bench_crowd.py::test_a_tiny_run_goes_on_after_a_failed_row",
-    "chaos/test_bench_peers.py::test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results",
+    "bench/test_crowd.py::test_a_tiny_run_goes_on_after_a_failed_row",
+    "bench/test_peers.py::test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results",
     "chaos/test_kill.py",
     "chaos/test_local.py",
     "chaos/test_not_excused.py",
@@ -29,12 +29,13 @@ SLOW = (
     # They run Ansible, a browser, or many processes.
     "ansible",
     "slave",
+    "bench/test_command.py",
+    "bench/test_evaluation.py",
+    "bench/test_figures.py",
+    "bench/test_scale.py",
+    "bench/test_settings.py",
     "chaos/test_bare.py",
-    "chaos/test_bench_scale.py",
-    "chaos/test_bench_settings.py",
     "chaos/test_crowd.py",
-    "chaos/test_evaluation.py",
-    "chaos/test_figures.py",
     "chaos/test_inventory.py",
     "chaos/test_lasting.py",
     "chaos/test_page.py",
@@ -108,10 +109,10 @@ LONG = (
     # It runs the masters of an earlier release.
     "integration/test_upgrade.py",
     # They test the tools that measure.
-    "chaos/test_bench_crowd.py",
-    "chaos/test_bench_peers.py",
-    "chaos/test_bench_scale.py",
-    "chaos/test_evaluation.py",
+    "bench/test_crowd.py",
+    "bench/test_peers.py",
+    "bench/test_scale.py",
+    "bench/test_evaluation.py",
 )
 NOT_LONG = ("lab/test_hosts.py::test_a_power_cut_keeps_only_synced_data",)  # lab/test_life.py relies on it
 

@@ -5,9 +5,12 @@ import os
 
 import pytest
 
-from chaos.bench.bench_context import Lost
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
+
+
+class Lost(CannotRun):
+    pass
 
 
 class Unreliable:

@@ -7,9 +7,9 @@ import signal
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from chaos.bench.signpost import Signpost
 from tests.integration.crashes import crashable_cluster
 from tests.integration.faulty_master import GATE
+from tests.signpost import Signpost
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import LocalCluster, until
 

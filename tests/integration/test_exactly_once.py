@@ -10,10 +10,10 @@ from collections.abc import AsyncIterator, Sequence
 
 import pytest
 
-from chaos.bench.signpost import Signpost
 from tests.client.model import Model
 from tests.integration.checks import check_masters
 from tests.integration.crashes import PlannedCrash, crashable_cluster
+from tests.signpost import Signpost
 from tests.waiting import until
 from tinysns.client import Client
 from tinysns.client.session import Limits, Session

@@ -10,8 +10,8 @@ from pathlib import Path
 import grpc
 import pytest
 
-from chaos.bench.signpost import Signpost
 from tests.service.support import Member, NativeTimeline, members
+from tests.signpost import Signpost
 from tests.waiting import until
 from tinysns.client import Client, Limits
 from tinysns.domain import pace

@@ -1,0 +1,66 @@
+"""Measures the baselines: how long this machine takes for the least work that a figure of the service contains."""
+
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from bench.cluster.context import Effort
+from bench.results import Sink
+from chaos.bare import BareClient, Baseline, start_server
+from chaos.bare_server import BareServer
+from chaos.helpers import Helper
+
+_WRITE = b"x" * 256
+_BLOCK_BYTES = 1 << 20
+
+
+def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
+    """Measure how long a client waits when the baseline server is killed and a warm spare is ready.
+
+    The client calls every 5 ms. Its waits are computed like those of the service's clients.
+    """
+    with Baseline() as bare:
+        bare.begin()
+        values = [bare.kill() for _ in range(effort.bare_kills)]
+    sink.add("floor_kill", "ms", values)
+
+
+def floor_echo(effort: Effort, sink: Sink, folder: Path) -> None:
+    """Measure round trips on a bidirectional stream to the baseline server, 100 a second."""
+    with start_server() as server, Helper("the baseline client", BareClient) as client:
+        client.call(BareClient.connect, 0, server.call(BareServer.listen))
+        sink.add("floor_echo", "ms", client.call(BareClient.echo, effort.bare_echoes))
+
+
+def floor_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
+    """Measure fdatasync on the disk of `folder`, after a small append and after a small write to allocated blocks."""
+    folder.mkdir(parents=True, exist_ok=True)
+    path = folder / "floor-fsync"
+    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
+    try:
+        os.pwrite(descriptor, b"0" * _BLOCK_BYTES, 0)
+        os.fsync(descriptor)
+        appends, overwrites = [], []
+        for n in range(effort.bare_writes):
+            appends.append(_synced_ms(descriptor, _BLOCK_BYTES + n * len(_WRITE)))
+            overwrites.append(_synced_ms(descriptor, n * len(_WRITE) % _BLOCK_BYTES))
+    finally:
+        os.close(descriptor)
+        path.unlink()
+    sink.add("floor_fsync", "ms", appends)
+    sink.add("floor_fsync_overwrite", "ms", overwrites)
+
+
+def _synced_ms(descriptor: int, offset: int) -> float:
+    begin = time.monotonic_ns()
+    os.pwrite(descriptor, _WRITE, offset)
+    os.fdatasync(descriptor)
+    return (time.monotonic_ns() - begin) / 1e6
+
+
+BASELINES: dict[str, Callable[[Effort, Sink, Path], None]] = {
+    "floor_kill": floor_kill,
+    "floor_echo": floor_echo,
+    "floor_fsync": floor_fsync,
+}

@@ -1,0 +1,78 @@
+"""The input of every benchmark: the running cluster, how much to measure, and where to put the values."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeAlias
+
+from bench.measured import BenchCluster
+from bench.results import Sink
+from chaos.cannot_run import CannotRun
+from chaos.waiting import complete
+from tinysns.client import Client
+
+
+class Lost(CannotRun):
+    """The service lost, duplicated or reordered a post, so all figures of the run are worthless."""
+
+
+@dataclass(frozen=True, slots=True)
+class Effort:
+    """How much to measure in each round."""
+
+    rounds: int = 4
+    kills: int = 10
+    bare_kills: int = 6
+    bare_echoes: int = 300
+    bare_writes: int = 200
+    idle_seconds: float = 10.0
+    posting_seconds: float = 10.0
+    batches: int = 800  # of 64 posts
+    restarts: int = 3
+    state_posts: int = 100_000
+    busy_minutes: float = 10.0
+
+
+DEPLOYED = Effort(rounds=1, kills=20, posting_seconds=20.0, batches=1600)
+QUICK = Effort(
+    rounds=2,
+    kills=2,
+    bare_kills=3,
+    bare_echoes=100,
+    bare_writes=50,
+    idle_seconds=3.0,
+    posting_seconds=3.0,
+    batches=160,
+    restarts=1,
+    state_posts=20_000,
+    busy_minutes=0.5,
+)
+
+
+@dataclass(slots=True)
+class BenchContext:
+    """A cluster and its measures."""
+
+    cluster: BenchCluster
+    effort: Effort
+    histories: Path
+    sink: Sink
+    posts: int = 0  # least number of posts in its state
+
+    def log_in(self, user: str) -> None:
+        """Create the user if the name is not registered. Raises SnsError."""
+
+        async def work() -> None:
+            async with Client(self.cluster.inventory.router_addresses) as client:
+                await client.session().login(user)
+
+        complete(work())
+
+
+Bench: TypeAlias = Callable[[BenchContext], None]
+
+
+def unique_name(kind: str) -> str:
+    """Return a name for a run or a user."""
+    return f"{kind}-{time.time_ns()}"

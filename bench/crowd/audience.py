@@ -1,0 +1,90 @@
+"""Measures how long a crowd waits for a post: when it opens its timelines, without a fault, and after one."""
+
+import os
+import signal
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from bench import accounting
+from bench.cluster.context import unique_name
+from bench.crowd.baseline import CrowdBaseline
+from bench.crowd.cluster import CrowdCluster
+from bench.crowd.readers import Author, CheapCrowd, Crowd
+from bench.crowd.table import Figure
+from chaos.cannot_run import CannotRun
+from chaos.helpers import Helper
+from chaos.waiting import complete
+
+_OPENING_FACTOR = 2  # readers get more time to connect than to receive a post
+
+
+class Audience:
+    """A crowd whose timelines are open. `post` writes a text, and returns its position. Raises CannotRun."""
+
+    def __init__(self, crowd: Helper[Crowd], count: int, post: Callable[[str], int], wait_seconds: float) -> None:
+        self.count, self._crowd, self._post, self._wait_seconds = count, crowd, post, wait_seconds
+        self._tag, self._number = unique_name("crowd"), 0
+        cursor = post(f"{self._tag} 0") - 1
+        crowd.call(Crowd.take_counts)  # its process has started
+        began = time.monotonic()
+        crowd.call(Crowd.start, count, self._tag, cursor)
+        self.opening_seconds = self._wait(began, _OPENING_FACTOR * wait_seconds, "their first post")
+
+    def next_post_seconds(self) -> float:
+        """Post, and return the time until the last reader has the post. Raises CannotRun."""
+        return self._post_and_wait(time.monotonic())
+
+    def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals) -> Figure:
+        """Send a signal to the leader, and post. Return the time from the signal until the last reader has the post."""
+        self.next_post_seconds()
+        victim = cluster.local.master_pid(complete(cluster.local.leader()))
+        self._crowd.call(Crowd.take_counts)
+        before, began = accounting.usage(self._crowd.process.pid), time.monotonic()
+        os.kill(victim, fault)
+        seconds: float | None
+        try:
+            seconds, unit = self._post_and_wait(began), "s"
+        except CannotRun as e:
+            seconds, unit = None, str(e)
+        used = accounting.usage(self._crowd.process.pid).since(before)
+        if seconds is not None:
+            complete(cluster.local.leader())  # the return of the victim may cause incidents as well
+        details = (
+            cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"readers' CPU s": used.cpu_ns / 1e9}
+        )
+        return Figure(row, seconds, unit, details)
+
+    def _post_and_wait(self, began: float) -> float:
+        self._number += 1
+        self._post(f"{self._tag} {self._number}")
+        return self._wait(began, self._wait_seconds, "the next post")
+
+    def _wait(self, began: float, seconds: float, what: str) -> float:
+        arrival = self._crowd.call(Crowd.wait_for, self._number, began + seconds - time.monotonic())
+        if arrival.readers < self.count:
+            raise CannotRun(f"{arrival.readers:,} of {self.count:,} readers had {what} within {seconds:g} s")
+        return arrival.last_seconds - began
+
+
+@contextmanager
+def of_cluster(
+    cluster: CrowdCluster, create: Callable[[], Crowd], count: int, wait_seconds: float
+) -> Iterator[Audience]:
+    """Open the timelines of a crowd. Incidents count from here on."""
+    cluster.clear_logs()
+    star = partial(Author, cluster.local.client_routers, cluster.local.ca)
+    with Helper("the author", star) as author, Helper("the crowd", create) as crowd:
+        author.call(Author.connect)
+        yield Audience(crowd, count, lambda text: author.call(Author.post, text), wait_seconds)
+
+
+@contextmanager
+def of_baseline(count: int, wait_seconds: float) -> Iterator[tuple[Audience, int]]:
+    """Open the timelines of a cheap crowd at a new baseline server. Also yield the pid of that server."""
+    with Helper("the baseline server", CrowdBaseline) as server:
+        create = partial(CheapCrowd, server.call(CrowdBaseline.listen))
+        with Helper("the crowd of the baseline", create) as crowd:
+            audience = Audience(crowd, count, lambda text: server.call(CrowdBaseline.post, text), wait_seconds)
+            yield audience, server.process.pid

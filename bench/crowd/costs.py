@@ -1,0 +1,111 @@
+"""Measures the CPU time that servers spend on one call, in ms."""
+
+import asyncio
+import itertools
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import TypeAlias
+
+from bench import accounting
+from bench.crowd import graph
+from bench.crowd.baseline import CrowdBaseline
+from bench.crowd.cluster import CrowdCluster
+from chaos.cannot_run import CannotRun
+from chaos.helpers import Helper
+from chaos.waiting import complete
+from tinysns.client import Client, Session, UpgradeNeeded, calls
+from tinysns.local.local_cluster import HOWEVER_SLOW
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.v1.sns_pb2 import PostsRequest
+
+_CALLERS = 16
+_PAGE_POSTS = 20
+_PRIME = 1_000_003  # spreads the numbers of calls over the users
+_NO_SECOND_TRY = replace(HOWEVER_SLOW, try_seconds=60.0)  # a call that also goes to another master would cost twice
+
+_Call: TypeAlias = Callable[[int], Awaitable[object]]
+"""Makes the call with this number."""
+
+
+class _Calls:
+    """The calls to measure. Writes change users of the graph, so that they reach all parts of the tables."""
+
+    def __init__(self, client: Client, session: Session, users: int) -> None:
+        self._client, self._session, self._users, self._has_pages = client, session, users, True
+
+    def by_name(self) -> dict[str, _Call]:
+        return {
+            "newest_20": partial(self._newest, graph.followers(20)),
+            "newest_2000": partial(self._newest, graph.followers(2000)),
+            "author_page": lambda n: self._client.author_page(self._user(n)),
+            "users_page": lambda n: self._client.users_page(self._user(n)),
+            "followers_page": lambda n: self._client.followers_page(self._user(n)),
+            "login": lambda n: self._session.login(f"{self._user(n)}.{n}"),
+            "follow": self._follow,
+            "post": lambda n: self._session.post(self._user(n), ["x" * 140]),
+        }
+
+    def _user(self, number: int) -> str:
+        return graph.user(number * _PRIME % self._users)
+
+    async def _follow(self, number: int) -> None:
+        """Let a user follow a fan. Each pair is new, because fans have no followers in the graph."""
+        await self._session.follow(self._user(number), graph.fan(number // self._users))
+
+    async def _newest(self, users: list[str], number: int) -> None:
+        user = users[number % len(users)]
+        try:
+            if self._has_pages:
+                count = len((await self._client.timeline_page(user, limit=_PAGE_POSTS)).posts)
+            else:
+                count = len(await self._client.history(user, newest=_PAGE_POSTS))
+        except UpgradeNeeded:  # the servers of --against
+            self._has_pages = False
+            return await self._newest(users, number)
+        if count != _PAGE_POSTS:
+            raise CannotRun(f"{user} received {count} posts instead of the newest {_PAGE_POSTS}")
+
+
+def of_cluster(cluster: CrowdCluster, users: int, seconds: float, only: Iterable[str] = ()) -> dict[str, float]:
+    """Return what all masters together spend on each kind of call, or `only` on these. `users`: those of the graph."""
+
+    async def measure() -> dict[str, float]:
+        async with Client(cluster.local.routers, limits=_NO_SECOND_TRY) as client:
+            found = _Calls(client, client.session(), users).by_name()
+            return {name: await _cpu_ms(cluster.master_pids(), found[name], seconds) for name in only or found}
+
+    return complete(measure())
+
+
+def of_baseline(seconds: float) -> float:
+    """Return what the baseline server spends on a page of 20 posts."""
+
+    async def measure(address: str, pid: int) -> float:
+        async with open_channel(address) as channel:
+            call, request = calls.post_page(channel), PostsRequest(timeline_of=graph.user(0))
+            return await _cpu_ms({"the baseline server": pid}, lambda _: call(request), seconds)
+
+    with Helper("the baseline server", CrowdBaseline) as server:
+        return complete(measure(server.call(CrowdBaseline.listen), server.process.pid))
+
+
+async def _cpu_ms(pids: Mapping[str, int], call: _Call, seconds: float) -> float:
+    numbers = itertools.count()
+
+    async def keep_calling(end: float) -> int:
+        count = 0
+        while not count or time.monotonic() < end:
+            await call(next(numbers))
+            count += 1
+        return count
+
+    async def run(span_seconds: float) -> int:
+        end = time.monotonic() + span_seconds
+        return sum(await asyncio.gather(*(keep_calling(end) for _ in range(_CALLERS))))
+
+    await run(seconds / 5)  # to warm up
+    before = accounting.usages(pids)
+    count = await run(seconds)
+    return sum(used.cpu_ns for used in accounting.between(before, accounting.usages(pids)).values()) / 1e6 / count

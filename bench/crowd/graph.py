@@ -1,0 +1,117 @@
+"""Generates a backup with a power-law graph. Writes through the service would take hours, so SQL fills the tables.
+
+Follows per user have a Pareto distribution with a mean of about 20, and their targets a Zipf distribution. Each user
+has 10 posts. The readers of the benchmarks come in addition: fans follow only the star, and each of the `followers`
+follows a fixed number of users.
+"""
+
+import hashlib
+import random
+import sqlite3
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import TypeAlias
+
+from bench.checkout import Checkout
+from bench.crowd.table import Sizes
+from chaos.cannot_run import CannotRun
+
+STAR = "star"
+_FOLLOWERS = {20: 100, 2000: 5}  # by their number of follows
+_POSTS_PER_USER = 10
+_POSTS_PER_ENTRY = 64
+_FIRST_ENTRY = 3  # of posts; logins are in entry 1, and follows in entry 2
+_PARETO, _MIN_FOLLOWS, _MAX_FOLLOWS = 1.8, 9.4, 5000
+_ZIPF = 0.9
+_PRIME = 2_147_483_647  # multiplying by it permutes the users
+_TEXT = ("lorem ipsum dolor sit amet " * 6)[:140]
+_WRITE_EMPTY = (
+    "import pathlib, sys; from tinysns.storage import schema; schema.write_empty(pathlib.Path(sys.argv[1]), 'graph')"
+)
+# Follow k of a user takes its target from the k-th of as many equally likely ranges of ranks.
+_FOLLOWS = f"""
+INSERT OR IGNORE INTO follows(user, target, since, until)
+SELECT name, target, 2 << 16, 1 << 62 FROM (
+  SELECT name, printf('user%07d', (CAST(
+    pow((pow(:users + 1, 1 - {_ZIPF}) - 1) * (k + chance) / degree + 1, 1 / (1 - {_ZIPF})) AS INTEGER
+  ) - 1) * {_PRIME} % :users) AS target
+  FROM people CROSS JOIN numbers WHERE k < degree
+) WHERE name != target
+"""
+_POSTS = f"""
+INSERT INTO posts(author, position, time_unix_ns, text)
+SELECT name, ({_FIRST_ENTRY} + serial / {_POSTS_PER_ENTRY}) << 16 | serial % {_POSTS_PER_ENTRY},
+  1700000000000000000 + serial * 1000000, :text
+FROM (
+  SELECT name, k * :users + id * {_PRIME} % :users AS serial
+  FROM people CROSS JOIN numbers WHERE k < {_POSTS_PER_USER}
+)
+"""
+_Follow: TypeAlias = tuple[str, str]
+
+
+def user(number: int) -> str:
+    return f"user{number:07d}"
+
+
+def fan(number: int) -> str:
+    return f"fan{number}"
+
+
+def followers(follows: int) -> list[str]:
+    """Return the users that follow 20 or 2,000 others. In a smaller graph, they follow all."""
+    return [f"follows{follows}.{n}" for n in range(_FOLLOWERS[follows])]
+
+
+def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes) -> Path:
+    """Return a backup with this many users, in the schema of the checkout. Generate it if `folder` lacks it."""
+    folder.mkdir(parents=True, exist_ok=True)
+    new = folder / "unfinished.db"
+    new.unlink(missing_ok=True)
+    done = subprocess.run((checkout.python, "-P", "-c", _WRITE_EMPTY, new), capture_output=True, text=True)
+    if done.returncode:
+        raise CannotRun(f"cannot create {new}: {done.stderr.strip()[-300:]}")
+    fans = max(sizes.readers, sizes.many_readers, sizes.course_readers)
+    recipe = hashlib.sha256(new.read_bytes() + Path(__file__).read_bytes()).hexdigest()[:8]
+    path = folder / f"{users}-users-{fans}-fans-seed-{sizes.seed}-{recipe}.db"
+    if path.exists():
+        new.unlink()
+    else:
+        with closing(sqlite3.connect(new, isolation_level=None)) as database:
+            _fill(database, users, fans, random.Random(sizes.seed))
+        new.rename(path)
+    return path
+
+
+def _fill(database: sqlite3.Connection, users: int, fans: int, rng: random.Random) -> None:
+    database.executescript("""
+        PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; PRAGMA threads = 2;
+        CREATE TEMP TABLE people(id INTEGER PRIMARY KEY, name TEXT, degree INTEGER, chance REAL);
+        CREATE TEMP TABLE numbers(k INTEGER PRIMARY KEY);
+        BEGIN""")
+    indexes = database.execute("SELECT name, sql FROM sqlite_master WHERE type = 'index' AND sql NOT NULL").fetchall()
+    for name, _ in indexes:  # it is faster to sort once
+        database.execute(f"DROP INDEX {name}")
+    database.executemany("INSERT INTO numbers VALUES (?)", ((k,) for k in range(_MAX_FOLLOWS)))
+    people = ((n, user(n), round(_MIN_FOLLOWS * rng.paretovariate(_PARETO)), rng.random()) for n in range(users))
+    database.executemany(f"INSERT INTO people VALUES (?, ?, min(?, {_MAX_FOLLOWS}), ?)", people)
+    fixed = list(_fixed_follows(users, fans, rng))
+    database.executemany("INSERT INTO follows(user, target, since, until) VALUES (?, ?, 2 << 16, 1 << 62)", fixed)
+    readers = sorted({STAR, *(name for name, _ in fixed)})
+    database.executemany("INSERT INTO users(name, since) VALUES (?, 1 << 16)", ((name,) for name in readers))
+    database.execute("INSERT INTO users(name, since) SELECT name, 1 << 16 FROM people")
+    database.execute(_FOLLOWS, {"users": users})
+    database.execute(_POSTS, {"users": users, "text": _TEXT})
+    for _, sql in indexes:
+        database.execute(sql)
+    database.execute("UPDATE meta SET applied_index = ?", (_FIRST_ENTRY + users * _POSTS_PER_USER // _POSTS_PER_ENTRY,))
+    database.execute("COMMIT")
+
+
+def _fixed_follows(users: int, fans: int, rng: random.Random) -> Iterator[_Follow]:
+    yield from ((fan(n), STAR) for n in range(fans))
+    for follows in _FOLLOWERS:
+        for name in followers(follows):
+            yield from ((name, user(n)) for n in rng.sample(range(users), min(follows, users)))

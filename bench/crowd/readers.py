@@ -1,0 +1,195 @@
+"""The author and three kinds of crowds, each in a helper process. Every reader has connections of its own.
+
+The author's posts are numbered: "TAG 0", "TAG 1" and so on. Every reader must receive each of them once, in order.
+"""
+
+import asyncio
+import contextlib
+import gc
+import os
+import random
+import time
+from abc import ABC, abstractmethod
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import grpc
+
+from bench.cluster.context import Lost
+from bench.crowd.graph import STAR, fan
+from bench.crowd.http2 import Connection
+from chaos.traffic.course_clients import CourseUser
+from tinysns.client import Client, Limits, calls
+from tinysns.local.local_cluster import HOWEVER_SLOW
+from tinysns.rpc.channels import open_channel
+from tinysns.runtime.tasks import EXIT_CRASH, Tasks
+from tinysns.wire.v1.router_pb2 import RouteRequest
+from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
+
+TIMELINE = "/tinysns.v1.Sns/Timeline"
+_FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0  # the limits of a random pause after repeated failures
+
+
+class Author:
+    """The star. It uses the TLS ports, because readers may fill the others."""
+
+    def __init__(self, routers: Sequence[str], ca: Path) -> None:
+        self._client = Client(routers, ca=ca, limits=HOWEVER_SLOW)
+        self._session = self._client.session()
+
+    async def connect(self) -> None:
+        await self._client.__aenter__()  # it ends with the process
+
+    async def post(self, text: str) -> int:
+        return await self._session.post(STAR, [text])
+
+
+@dataclass(frozen=True, slots=True)
+class Arrival:
+    """How many readers have a post, and when the last of them received it (CLOCK_MONOTONIC)."""
+
+    readers: int = 0
+    last_seconds: float = 0.0
+
+
+class Crowd(ABC):
+    _AT_ONCE = 200  # readers that wait for their first post
+
+    def __init__(self) -> None:
+        self._tasks = Tasks(lambda _: os._exit(EXIT_CRASH))
+        self._arrivals = defaultdict[int, Arrival](Arrival)
+        self._complete = defaultdict[int, asyncio.Event](asyncio.Event)
+        self._slots = asyncio.Semaphore(self._AT_ONCE)
+        self._problem = ""
+
+    async def start(self, count: int, tag: str, cursor: int) -> None:
+        """Begin to open the timelines. Post 0 must exist, and come after `cursor`."""
+        self._tag, self._expected = tag, [0] * count
+        self._tasks.start("open timelines", self._open_all(cursor))
+
+    async def wait_for(self, number: int, seconds: float) -> Arrival:
+        """Wait until all readers have this post, for `seconds` at most. Raises Lost."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._complete[number].wait()
+        if self._problem:
+            raise Lost(self._problem)
+        gc.freeze()  # a collection in a process with thousands of readers would count as a wait
+        return self._arrivals[number]
+
+    async def take_counts(self) -> dict[str, float]:
+        """Return what the readers have counted since the last call."""
+        return {}
+
+    @abstractmethod
+    async def _read(self, reader: int, cursor: int) -> None:
+        """Pass the text of each post after `cursor` to `_receive`, for ever."""
+
+    async def _open_all(self, cursor: int) -> None:
+        for reader in range(len(self._expected)):
+            await self._slots.acquire()
+            self._tasks.start(fan(reader), self._read(reader, cursor))
+
+    def _receive(self, reader: int, text: str) -> None:
+        tag, _, digits = text.strip().rpartition(" ")
+        if tag != self._tag:  # course clients also get earlier posts
+            return
+        number = int(digits)
+        if number != self._expected[reader]:
+            self._problem = f"received post {number} instead of {self._expected[reader]} for {fan(reader)}"
+        self._expected[reader] = number + 1
+        arrival = self._arrivals[number] = Arrival(self._arrivals[number].readers + 1, time.monotonic())
+        if number == 0:
+            self._slots.release()
+        if arrival.readers == len(self._expected):
+            self._complete[number].set()
+
+
+class LibraryCrowd(Crowd):
+    """Each reader is a `Client` with TLS and the default timeouts."""
+
+    _AT_ONCE = 4  # connecting blocks the event loop, which other readers would take for silence of their master
+    _LIMITS = Limits(connect_seconds=60.0)
+
+    def __init__(self, routers: Sequence[str], ca: Path) -> None:
+        super().__init__()
+        self._routers, self._ca = routers, ca
+        self._clients: list[Client] = []
+
+    async def _read(self, reader: int, cursor: int) -> None:
+        async with Client(self._routers, ca=self._ca, limits=self._LIMITS) as client:
+            self._clients.append(client)
+            async for post in client.timeline(fan(reader), cursor):
+                self._receive(reader, post.text)
+
+
+class CourseCrowd(Crowd):
+    """Each reader is a course client of the router."""
+
+    def __init__(self, router: str) -> None:
+        super().__init__()
+        self._router = router
+
+    async def _read(self, reader: int, cursor: int) -> None:
+        async with open_channel(self._router) as channel:
+            async for message in await CourseUser(channel, fan(reader)).open_timeline():
+                self._receive(reader, message.msg)
+
+
+class CheapCrowd(Crowd):
+    """Each reader has one connection without TLS, and asks for no heartbeats.
+
+    All begin at the server `first`. If a call ends with a RetryInfo, its reader waits for so long and calls again.
+    Otherwise, it continues from its cursor on another live master, chosen at random. All readers share one watch of
+    the `router`; without one, there is no other server.
+    """
+
+    def __init__(self, first: str, router: str = "") -> None:
+        super().__init__()
+        self._first, self._live = first, [first]
+        self._openings = self._refusals = 0
+        if router:
+            self._tasks.start("watch the route", self._watch(router))
+
+    async def take_counts(self) -> dict[str, float]:
+        counts: dict[str, float] = {"openings": self._openings, "of them told to wait": self._refusals}
+        self._openings = self._refusals = 0
+        return counts
+
+    async def _watch(self, router: str) -> None:
+        async with open_channel(router) as channel:
+            while True:
+                with contextlib.suppress(grpc.aio.AioRpcError):  # the last route stays in use
+                    async for route in calls.watch_route(channel)(RouteRequest()):
+                        self._live = [a for a in (route.primary, *route.backups) if a and a not in route.dead]
+                await asyncio.sleep(_MAX_PAUSE_SECONDS)
+
+    async def _read(self, reader: int, cursor: int) -> None:
+        request = TimelineRequest(user=fan(reader), after_position=cursor, heartbeat_ms=0)
+        address, failures = self._first, 0
+        while True:
+            before = request.after_position
+            with contextlib.suppress(OSError):  # no master listens there
+                await self._read_from(address, reader, request)
+            failures = 0 if request.after_position > before else failures + 1
+            if failures:
+                await asyncio.sleep(random.random() * min(_MAX_PAUSE_SECONDS, _FIRST_PAUSE_SECONDS * 2**failures))
+            address = random.choice([other for other in self._live if other != address] or [address])
+
+    async def _read_from(self, address: str, reader: int, request: TimelineRequest) -> None:
+        def on_message(message: bytes) -> None:
+            for post in Posts.FromString(message).posts:
+                request.after_position = post.position
+                self._receive(reader, post.text)
+
+        host, _, port = address.rpartition(":")
+        _, connection = await asyncio.get_running_loop().create_connection(Connection, host, int(port))
+        with contextlib.closing(connection):
+            while True:
+                self._openings += 1
+                if not (retry_seconds := await connection.call(TIMELINE, request.SerializeToString(), on_message)):
+                    return
+                self._refusals += 1
+                await asyncio.sleep(retry_seconds)

@@ -1,0 +1,43 @@
+"""Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
+
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import click
+
+from bench.cluster.baselines import floor_echo, floor_fsync
+from bench.cluster.context import BenchContext, Effort
+from bench.cluster.course_streams import course_streams
+from bench.cluster.kills import run_kills
+from bench.cluster.posts import single_posts
+from bench.cluster.throughput import posts_per_second
+from bench.evaluation.page import LOAD, TARGETS, write_page
+from bench.measured import take_cluster
+from bench.results import Sink
+from chaos.command import inventory_option, local_option, output_option
+from chaos.inventory import read_inventory
+from chaos.local_inventory import read_playground
+
+_RECORDS = Path("build/evaluation")
+_WINDOW_SECONDS = 4.0
+
+
+@click.command()
+@inventory_option
+@local_option
+@click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
+@output_option("docs", "Write the page to this folder.", exists=True)
+def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
+    """Evaluate a running cluster as the assignment asks, and write evaluation.md."""
+    machine_load, effort, sink = os.getloadavg()[0], Effort(kills=kills, posting_seconds=5.0), Sink(click.echo)
+    with take_cluster(read_playground() if local else read_inventory(inventory)) as cluster:
+        session = BenchContext(cluster, effort, _RECORDS, sink)
+        for baseline in (floor_echo, floor_fsync):
+            baseline(effort, sink, _RECORDS)
+        for bench in (single_posts, course_streams, posts_per_second):
+            bench(session)
+        found = run_kills(session, TARGETS, LOAD, _WINDOW_SECONDS)
+    command = f'make evaluation EVALUATION="{shlex.join(sys.argv[1:])}"' if sys.argv[1:] else "make evaluation"
+    click.echo(f"written: {write_page(output, sink.measures(), found, command, machine_load)}")

@@ -1,0 +1,79 @@
+"""Writes docs/evaluation.md and its picture."""
+
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from bench.cluster.kills import Kills
+from bench.results import Measure
+from chaos.checks.percentiles import summarise
+from chaos.faults import Target
+from chaos.history import Histories
+from chaos.plan import target_name
+from chaos.report.plots import COLOURS, new_figure
+from chaos.report.rendering import render_page
+from chaos.traffic.course_clients import MEASURED_EVERY_MS
+from chaos.traffic.processes import Load
+
+PAGE, PICTURE = "evaluation.md", "evaluation-timeline.svg"
+TARGETS = (Target.AVAILABLE, Target.SLAVE, Target.ROUTER)
+# Like a real course client, these know one router.
+LOAD = Load(writers=1, followers=1, course_families=("csce438", "hw2"), course_changes_router=False)
+
+
+def write_page(folder: Path, measures: Sequence[Measure], kills: Kills, command: str, machine_load: float) -> Path:
+    """Write the page and its picture, and return its path. If this fails, the old files stay."""
+    faults = kills.verdict.faults
+    page = render_page(
+        "bench.evaluation",
+        "evaluation.md.j2",
+        command=command,
+        machine_load=machine_load,
+        measures={measure.name: summarise(measure.values) for measure in measures},
+        record=kills.record,
+        verdict=kills.verdict,
+        by_target={target_name(target): [f for f in faults if f.fault.target == target] for target in TARGETS},
+        summarise=summarise,
+        every_ms=LOAD.pace.every_ms,
+        course_every_ms=MEASURED_EVERY_MS,
+        picture=PICTURE,
+    )
+    with tempfile.TemporaryDirectory(dir=folder) as unfinished:
+        _draw(Path(unfinished, PICTURE), kills)
+        Path(unfinished, PAGE).write_text(page, encoding="utf-8")
+        for file in sorted(Path(unfinished).iterdir()):
+            file.replace(folder / file.name)
+    return folder / PAGE
+
+
+def _journeys_ns(seen: Histories) -> dict[str, list[tuple[int, int]]]:
+    """Return when each post was sent and when its follower received it, by the kind of client."""
+    author, follower = seen.courses
+    arrivals_ns = {delivery.text: delivery.at_ns for delivery in seen.followers[0].deliveries}
+    return {
+        "course clients": [(author.typed_ns[number], at_ns) for number, at_ns in follower.received_ns.items()],
+        "Python clients": [(write.invoked_ns, arrivals_ns[write.text]) for write in seen.acknowledged],
+    }
+
+
+def _draw(path: Path, kills: Kills) -> None:
+    """Draw how long each post took, with a line for each kill."""
+    figure, journeys, began_ns = new_figure(10, 4.5), _journeys_ns(kills.seen), kills.record.began_ns
+    rows = figure.subplots(len(journeys), 1, sharex=True, sharey=True)
+    for axes, (name, posts) in zip(rows, journeys.items(), strict=True):
+        seconds = [(sent_ns - began_ns) / 1e9 for sent_ns, _ in posts]
+        took_ms = [(received_ns - sent_ns) / 1e6 for sent_ns, received_ns in posts]
+        axes.scatter(seconds, took_ms, s=2, linewidths=0, color="#34495e", rasterized=True)
+        lines = {
+            f"{target_name(fault.target)} killed": axes.axvline(
+                (fault.asked_ns - began_ns) / 1e9, color=COLOURS[fault.target], linewidth=1
+            )
+            for fault in kills.record.faults
+        }
+        axes.set_yscale("log")
+        axes.yaxis.set_major_formatter("{x:g}")
+        axes.set_title(name, loc="left", fontsize=9)
+        axes.set_ylabel("to the follower, ms")
+    rows[0].legend(lines.values(), lines, frameon=False, ncols=len(lines), loc="lower right", bbox_to_anchor=(1, 0.97))
+    rows[-1].set_xlabel("seconds")
+    figure.savefig(path, dpi=72, metadata={"Date": None})  # keeps the bitmap of the dots small

@@ -1,0 +1,94 @@
+"""Turns the results of chaos runs into blocks. A row with a bold name also goes into the README."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from bench.figures.pages import CHAOS, FIGURES, Block, number, paragraphs, table
+from bench.figures.results import Result
+from chaos.cannot_run import CannotRun
+from chaos.plan import target_name
+from chaos.report import build
+
+_EXAMPLE = Path("docs/chaos-report.html")
+_PICTURE_PIXELS = "1120,1290"
+_PICTURE_SECONDS = 120.0
+
+
+def faults(result: Result) -> Iterator[Block]:
+    run = result.content
+    posts = (
+        f"Of {run['acknowledged']:,} acknowledged posts, {run['lost']} were lost, {run['duplicated']} duplicated and"
+        f" {run['out_of_order']} out of order."
+    )
+    yield Block(FIGURES, "faults", paragraphs(str(result.stamp), posts, _downtimes(run)))
+
+
+def hour(result: Result) -> Iterator[Block]:
+    run = result.content
+    kills = f"{len(run['faults'])} kills in {run['seconds'] / 60:.0f} minutes"
+    longest_ms = max(waits["max"] for waits in run["downtime_ms"].values())
+    rows = (
+        (
+            f"**Posts lost or duplicated, with {kills}**",
+            f"{run['lost'] + run['duplicated']} of {run['acknowledged']:,}",
+        ),
+        ("**Longest downtime of a writer in that run, beside all its other clients**", f"{number(longest_ms)} ms"),
+    )
+    yield Block(FIGURES, "hour", paragraphs(str(result.stamp), table(("measure", "result"), rows), _downtimes(run)))
+
+
+def _downtimes(run: Mapping[str, Any]) -> str:
+    """Return the table of downtimes, between the load and the faults that were left out."""
+    rows, course = [], run.get("course_downtime_ms", {})
+    disconnected = {f"{one['kind']} {one['target']}" for one in run["faults"] if one.get("course_disconnected")}
+    for name, writes in sorted(run["downtime_ms"].items()):
+        kind, target = name.split()
+        of_course = _cell(course.get(name)) or ("disconnected" if name in disconnected else "")
+        cells = _cell(writes), _cell(run["timeline_downtime_ms"].get(name)), of_course
+        rows.append((f"`{kind}` of {target_name(target)}", str(writes["runs"]), *cells))
+    others = ("no fault", run["calm_ms"]), ("baseline: its server is killed", run["floor_ms"])
+    rows += [(name, str(waits["runs"]), _cell(waits), "", "") for name, waits in others if waits]
+    return paragraphs(
+        f"The result is `{run['verdict']}`. With `{run['load']}`, {run['idle_cores']:.1f} of {run['cores']} cores"
+        " stayed idle.",
+        table(
+            ("downtime in ms: median (maximum)", "times", "writers", "followers", "course clients"), rows, numeric=True
+        ),
+        *(f"Not measured: {sentence}." for sentence in run["left_out"]),
+    )
+
+
+def _cell(waits: Mapping[str, float] | None) -> str:
+    if not waits:
+        return ""
+    return f"{waits['p50']:,.0f} ({waits['max']:,.0f})" if waits["runs"] > 1 else f"{waits['p50']:,.0f}"
+
+
+def example(result: Result) -> Iterator[Block]:
+    """Create the report of the run again, and copy it to the docs with a picture of its first screen."""
+    build(result.file.parent)
+    page = result.file.with_name("report.html")
+    _take_picture(page, _EXAMPLE.with_suffix(".png"))
+    shutil.copyfile(page, _EXAMPLE)
+    picture = "![A report: the verdict and the longest wait, a time line, and a table of waits](chaos-report.png)"
+    yield Block(CHAOS, "example", paragraphs(picture, "This run made the example:", str(result.stamp)))
+
+
+def _take_picture(page: Path, picture: Path) -> None:
+    if not (chromium := shutil.which("chromium")):
+        raise CannotRun(f"cannot make {picture} without chromium; install it with `make setup-test`")
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
+        taken = Path(profile, picture.name)
+        options = ["--headless=new", "--hide-scrollbars", f"--window-size={_PICTURE_PIXELS}", f"--screenshot={taken}"]
+        options += [f"--user-data-dir={profile}", *(["--no-sandbox"] if os.getuid() == 0 else [])]  # root has none
+        try:
+            command = (chromium, *options, page.resolve().as_uri())
+            subprocess.run(command, capture_output=True, check=True, timeout=_PICTURE_SECONDS)
+        except subprocess.SubprocessError as e:
+            raise CannotRun(f"cannot make {picture}: {e}") from e
+        shutil.copyfile(taken, picture)

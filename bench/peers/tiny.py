@@ -1,0 +1,138 @@
+"""Tiny SNS as users get it: the servers of a deploy, and the client library with its own retries and timeouts."""
+
+import asyncio
+import contextlib
+from collections import defaultdict
+from collections.abc import AsyncIterator, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from grpc.aio import StreamStreamCall
+
+import tinysns
+from bench.peers import system
+from bench.peers.system import NODES, Cluster, Subscriber, Writer
+from chaos.cannot_run import CannotRun
+from chaos.waiting import complete
+from tinysns.client import Client, Session
+from tinysns.domain import pace
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.csce438.sns_pb2 import Message
+from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
+
+_TUNED_SUSPECT_MS = 40
+
+
+class TinySns(Cluster):
+    def conditions(self) -> str:
+        if self.tuned:
+            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`, and otherwise like Tiny SNS."
+        return (
+            f"Version {tinysns.__version__} with default settings, and TLS on all links. "
+            "CPU time and memory include the router and the three slaves. A slave restarts a killed master at once. "
+            "The client is the Python library: each subscriber connects to a router and two masters. "
+            "Course clients use the router without TLS. They get no acknowledgements, so their downtime is between "
+            "two deliveries. They run beside the writer."
+        )
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        settings = {"master": {"consensus": {"suspect_ms": _TUNED_SUSPECT_MS}}} if self.tuned else None
+        with LocalCluster(self.folder, hosts=len(NODES), settings=settings) as self._local:
+            self._local.start()
+            complete(self._local.ready())
+            yield
+
+    async def prepare(self, authors: Sequence[str], subscribers: int) -> None:
+        follows = [(_follower(author, index), author) for author in authors for index in range(subscribers)]
+        async with self._local.client() as client:
+            session = client.session()
+            await asyncio.gather(*map(session.login, [*authors, *(user for user, _ in follows)]))
+            await asyncio.gather(*(session.follow(user, author) for user, author in follows))
+
+    async def leader(self) -> int:
+        return self._local.names.index(await self._local.leader())
+
+    def pid(self, node: int) -> int:
+        return self._local.master_pid(self._local.names[node])
+
+    def pids(self) -> dict[str, int]:
+        """A master's memory holder is not among them: it only sleeps, and its memory is that of the master."""
+        slaves = {f"slave {name}": self._local.pid(name) for name in self._local.names}
+        return super().pids() | slaves | {"router": self._local.pid("router")}
+
+    def restart(self, node: int) -> None:
+        """The slave has done that."""
+
+    def writer(self, *, faults: bool) -> Writer:
+        return LibraryWriter(self._local.client_routers, self._local.ca)
+
+    def course_writer(self) -> Writer:
+        return CourseWriter(self._local.router)
+
+    def subscriber(self, author: str, index: int, node: int) -> Subscriber:
+        return Follower(self._local.client_routers, self._local.ca, _follower(author, index))
+
+    def connecting_seconds(self, subscribers: int) -> float:
+        return pace.crowd_seconds(subscribers)
+
+
+@dataclass
+class LibraryWriter(Writer):
+    """One client, with a session for each author. It finds the leader by itself."""
+
+    routers: Sequence[str]
+    ca: Path
+    _client: Client | None = None
+
+    async def connect(self, leader: int) -> None:
+        if self._client is None:
+            self._client = await Client(self.routers, ca=self.ca, limits=HOWEVER_SLOW).connect()
+            self._sessions = defaultdict[str, Session](self._client.session)
+
+    async def post(self, author: str, number: int) -> None:
+        await self._sessions[author].post(author, system.text_of(number))
+
+
+@dataclass
+class Follower(Subscriber):
+    routers: Sequence[str]
+    ca: Path
+    user: str
+
+    async def connect(self) -> None:
+        self._client = await Client(self.routers, ca=self.ca, limits=HOWEVER_SLOW).connect()
+
+    async def numbers(self) -> AsyncIterator[int]:
+        async for post in self._client.timeline(self.user):
+            yield system.number_of(post.text)
+
+
+class CourseWriter(Writer):
+    """Two course clients of the router: an author and its follower. A post is done when the follower has read it."""
+
+    def __init__(self, router: str) -> None:
+        self._router = router
+        self._timelines: dict[str, StreamStreamCall[Message, Message]] = {}
+
+    async def connect(self, leader: int) -> None:
+        """Course clients connect once, at the first post, and never retry."""
+
+    async def post(self, author: str, number: int) -> None:
+        reading, posting = await self._timeline(_follower(author, 0)), await self._timeline(author)
+        await posting.write(Message(username=author, msg=system.text_of(number)))
+        while isinstance(message := await reading.read(), Message):
+            if system.number_of(message.msg) == number:
+                return
+        raise CannotRun("lost its timeline: the router has ended it")
+
+    async def _timeline(self, user: str) -> "StreamStreamCall[Message, Message]":
+        if user not in self._timelines:
+            self._timelines[user] = SNSServiceStub(open_channel(self._router)).Timeline()
+            await self._timelines[user].write(Message(username=user, msg="Set Stream"))
+        return self._timelines[user]
+
+
+def _follower(author: str, index: int) -> str:
+    return f"{author}-follower{index}"

@@ -1,0 +1,234 @@
+"""The workloads. Each gets a new cluster that runs, and returns its samples by the names in table.py.
+
+Clients run in processes of their own. CPU time is that of all server processes, unless a name says "client".
+"""
+
+import contextlib
+import os
+import random
+import re
+import signal
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+
+from bench.accounting import Span, between, usages, watch
+from bench.peers.clients import Subscribers, Writers
+from bench.peers.system import NODES, Cluster, Writer
+from bench.peers.table import Plan, Samples
+from chaos.checks.downtime import longest_ns
+from chaos.helpers import Helper
+from chaos.waiting import complete
+
+_AUTHOR, _COURSE_AUTHOR = "author", "student"
+_WARM_POSTS = 40  # of each author, before anything is measured
+_DELIVERY_SECONDS = 0.1  # between two posts to all subscribers
+_FAULT_SECONDS = 0.5  # a fault lasts at least so long
+_JITTER_SECONDS = 0.2  # so that faults do not synchronise with timers of the servers
+
+
+def single(cluster: Cluster, plan: Plan) -> Samples:
+    """Measure a cluster without clients. Then one writer posts at a slow pace, and one subscriber reads."""
+    leader = _prepare(cluster, [_AUTHOR], 1)
+    time.sleep(plan.sample_seconds)  # the nodes finish their start
+    idle = watch(cluster.pids(), plan.single_seconds)
+    with (
+        _subscribed(cluster, _AUTHOR, 1, leader) as reading,
+        _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
+    ):
+        writing.call(Writers.start, plan.every_seconds)
+        writing.call(Writers.wait_for_posts, _WARM_POSTS)
+        span = _while_posting(writing, cluster.pids(), plan.single_seconds)
+        (posted,) = writing.call(Writers.stop)
+        reading.call(Subscribers.wait_for_post, len(posted.sent_ns) - 1)
+        delivered_ns = reading.call(Subscribers.delivered_ns)
+        memory_bytes = sum(map(_proportional_bytes, cluster.pids().values()))
+    numbers = [number for number, at_ns in enumerate(posted.acknowledged_ns) if at_ns in span]
+    return {
+        "idle_percent": [_percent(idle)],
+        "acknowledged_ms": [(posted.acknowledged_ns[n] - posted.sent_ns[n]) / 1e6 for n in numbers],
+        "delivered_ms": [(delivered_ns[n] - posted.sent_ns[n]) / 1e6 for n in numbers],
+        "single_cpu_ms": [1000 * _cpu_seconds(span) / len(numbers)],
+        "memory_mib": [memory_bytes / 2**20],
+    }
+
+
+def writers(cluster: Cluster, plan: Plan) -> Samples:
+    """Many authors post as fast as they can, each one post at a time. They have no subscribers."""
+    authors = [f"{_AUTHOR}{n}" for n in range(plan.writers)]
+    leader = _prepare(cluster, authors, 0)
+    with _connected(cluster.writer(faults=False), authors, leader) as writing:
+        writing.call(Writers.start, 0.0)
+        writing.call(Writers.wait_for_posts, _WARM_POSTS)
+        pids = cluster.pids() | {"client": writing.process.pid}
+        spans = [_while_posting(writing, pids, plan.sample_seconds) for _ in range(plan.samples)]
+        acknowledged_ns = [at_ns for posted in writing.call(Writers.stop) for at_ns in posted.acknowledged_ns]
+    counts = [(span, sum(at_ns in span for at_ns in acknowledged_ns)) for span in spans]
+    return {
+        "posts_per_second": [posts / span.seconds for span, posts in counts],
+        "writers_cpu_ms": [1000 * _cpu_seconds(span) / posts for span, posts in counts],
+        "writers_client_percent": [span.used["client"].cpu_ns / 1e7 / span.seconds for span in spans],
+    }
+
+
+def subscribers(cluster: Cluster, plan: Plan) -> Samples:
+    """Many subscribers read one author, and then wait in silence.
+
+    The next post is sent only when all have the last one. So no system gains by sending several in one message.
+    """
+    leader = _prepare(cluster, [_AUTHOR], plan.subscribers)
+    with (
+        _subscribed(cluster, _AUTHOR, plan.subscribers, leader) as reading,
+        _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
+    ):
+
+        def deliver(first: int, count: int) -> None:
+            for number in range(first, first + count):
+                due = time.monotonic() + _DELIVERY_SECONDS
+                writing.call(Writers.post, _AUTHOR, number)
+                reading.call(Subscribers.wait_for_post, number)
+                time.sleep(max(0, due - time.monotonic()))  # keeps the pace
+
+        posts, pids = max(1, round(plan.sample_seconds / _DELIVERY_SECONDS)), cluster.pids()
+        deliver(0, 1)
+        time.sleep(cluster.connecting_seconds(plan.subscribers))
+        deliver(1, posts - 1)  # warms up
+        spans = [_during(partial(deliver, (1 + n) * posts, posts), pids) for n in range(plan.samples)]
+        silent = watch(pids, plan.silent_seconds)
+        deliver((1 + plan.samples) * posts, 1)  # proves that all were still subscribed
+    return {
+        "deliveries_per_cpu_second": [posts * plan.subscribers / _cpu_seconds(span) for span in spans],
+        "silent_percent": [_percent(silent)],
+    }
+
+
+def kill(cluster: Cluster, plan: Plan) -> Samples:
+    """Kill the leader again and again, while one writer posts."""
+    authors = {_AUTHOR: cluster.writer(faults=True)}
+    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGKILL)
+    return {"kill_ms": downtimes_ms[_AUTHOR]} | counts
+
+
+def stop(cluster: Cluster, plan: Plan) -> Samples:
+    """Stop the leader again and again, while one writer posts. Its connections stay open, as if its host hung."""
+    authors = {_AUTHOR: cluster.writer(faults=True)}
+    if course := cluster.course_writer():
+        authors[_COURSE_AUTHOR] = course
+    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
+    return {"stop_ms": downtimes_ms[_AUTHOR], "course_stop_ms": downtimes_ms.get(_COURSE_AUTHOR, [])} | counts
+
+
+WORKLOADS: Mapping[str, Callable[[Cluster, Plan], Samples]] = {
+    workload.__name__: workload for workload in (kill, stop, single, writers, subscribers)
+}
+
+
+def damage(acknowledged: int, stored: Counter[int]) -> tuple[int, int]:
+    """Return how many of the posts 0 to `acknowledged` - 1 are lost, and how many surplus copies are stored."""
+    return sum(number not in stored for number in range(acknowledged)), stored.total() - len(stored)
+
+
+def _faults(
+    cluster: Cluster, plan: Plan, authors: Mapping[str, Writer], fault: signal.Signals
+) -> tuple[dict[str, list[float]], Samples]:
+    """Return the downtime of each author for each fault, and the numbers of acknowledged, lost and duplicated posts."""
+    leader = _prepare(cluster, [*authors], 1)
+    faults_ns: list[tuple[int, int]] = []  # from the signal until the cluster is healthy again
+    with contextlib.ExitStack() as stack:
+        helpers = [stack.enter_context(_connected(writer, [author], leader)) for author, writer in authors.items()]
+
+        def wait_for_posts() -> None:
+            for wait in [helper.submit(Writers.wait_for_posts, _WARM_POSTS) for helper in helpers]:
+                wait()
+
+        for helper in helpers:
+            helper.call(Writers.start, plan.every_seconds)
+        wait_for_posts()
+        last_begin = time.monotonic() + plan.faults_seconds
+        while not faults_ns or (len(faults_ns) < plan.faults and time.monotonic() < last_begin):
+            for helper in helpers:
+                helper.call(Writers.connect, leader)
+            wait_for_posts()
+            leader = complete(cluster.leader())  # short timers may have caused an election
+            time.sleep(random.uniform(0.5, 1.5) * _JITTER_SECONDS)
+            pid, begin_ns = cluster.pid(leader), time.monotonic_ns()
+            os.kill(pid, fault)
+            try:
+                time.sleep(_FAULT_SECONDS)  # any polling would take CPU time from the failover
+                wait_for_posts()
+            finally:
+                if fault == signal.SIGSTOP:
+                    os.kill(pid, signal.SIGCONT)
+            if fault == signal.SIGKILL:
+                cluster.restart(leader)
+            leader = complete(cluster.leader())
+            faults_ns.append((begin_ns, time.monotonic_ns()))
+        wait_for_posts()
+        times = {
+            author: helper.call(Writers.stop)[0].acknowledged_ns
+            for author, helper in zip(authors, helpers, strict=True)
+        }
+    counts: Samples = {"posts": [], "lost": [], "duplicated": []}
+    for author, acknowledged_ns in times.items():
+        with _subscribed(cluster, author, 1, leader) as reading:
+            reading.call(Subscribers.wait_for_post, len(acknowledged_ns) - 1)
+            lost, duplicated = damage(len(acknowledged_ns), reading.call(Subscribers.deliveries))
+        counts["posts"].append(len(acknowledged_ns))
+        counts["lost"].append(lost)
+        counts["duplicated"].append(duplicated)
+    return {author: [longest_ns(at_ns, *span) / 1e6 for span in faults_ns] for author, at_ns in times.items()}, counts
+
+
+def _prepare(cluster: Cluster, authors: Sequence[str], subscribers_each: int) -> int:
+    """Create the authors, and return the leader."""
+    complete(cluster.prepare(authors, subscribers_each))
+    return complete(cluster.leader())
+
+
+@contextlib.contextmanager
+def _connected(writer: Writer, authors: Sequence[str], leader: int) -> Iterator[Helper[Writers]]:
+    with Helper("the writer", partial(Writers, writer, authors)) as helper:
+        helper.call(Writers.connect, leader)
+        yield helper
+
+
+@contextlib.contextmanager
+def _subscribed(cluster: Cluster, author: str, count: int, leader: int) -> Iterator[Helper[Subscribers]]:
+    """Spread subscribers evenly over the nodes. The first one reads from a node that does not lead."""
+    crowd = [cluster.subscriber(author, index, (leader + 1 + index) % len(NODES)) for index in range(count)]
+    with Helper("the subscribers' process", partial(Subscribers, crowd)) as helper:
+        helper.call(Subscribers.start)
+        yield helper
+
+
+def _while_posting(writing: Helper[Writers], pids: Mapping[str, int], seconds: float) -> Span:
+    """Watch the processes for so long, and until the span has an acknowledgement."""
+
+    def wait() -> None:
+        time.sleep(seconds)  # the measured time
+        writing.call(Writers.wait_for_posts, 1)
+
+    return _during(wait, pids)
+
+
+def _during(work: Callable[[], None], pids: Mapping[str, int]) -> Span:
+    begin_ns, before = time.monotonic_ns(), usages(pids)
+    work()
+    return Span(begin_ns, time.monotonic_ns(), between(before, usages(pids)))
+
+
+def _cpu_seconds(span: Span) -> float:
+    return sum(usage.cpu_ns for name, usage in span.used.items() if name != "client") / 1e9
+
+
+def _percent(span: Span) -> float:
+    """Return the servers' CPU time in percent of one core."""
+    return 100 * _cpu_seconds(span) / span.seconds
+
+
+def _proportional_bytes(pid: int) -> int:
+    """Return the resident memory of a process, with only its share of the pages that others also use (PSS)."""
+    (kib,) = re.findall(r"(?m)^Pss:\s+(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text())
+    return 1024 * int(kib)

@@ -1,0 +1,107 @@
+"""The benchmark beside etcd and NATS counts fairly, and leaves nothing behind. These tests need neither server."""
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from bench.peers.etcd import Etcd
+from bench.peers.system import NODES, PeerWriter
+from bench.peers.table import Column, Plan, Results, table
+from bench.peers.workloads import damage
+
+
+def bench(output: Path, *options: str, path: str | Path) -> subprocess.CompletedProcess[str]:
+    command = (sys.executable, "-m", "bench", "peers", "--quick", f"--output={output}", *options)
+    return subprocess.run(command, capture_output=True, text=True, env=os.environ | {"PATH": str(path)})
+
+
+def test_the_table_shows_one_sample_as_one_number_and_omits_empty_rows() -> None:
+    ours = {
+        "kill_ms": [20, 14.2, 15],
+        "idle_percent": [4.24],
+        "posts": [700, 500],
+        "lost": [0, 0],
+        "duplicated": [0, 2],
+    }
+    columns = {"a": Column("A", "", ours), "b": Column("B", "", {"kill_ms": [1218]}), "c": Column("C", "")}
+    assert table(Results(Plan(), 2, columns)).splitlines() == [
+        "| median (maximum; samples) | A | B |",
+        "|---|--:|--:|",
+        "| writer's downtime, leader killed, ms | 15 (20; 3) | 1,218 |",
+        "| no clients, CPU, % of a core | 4.2 | – |",
+        "| all faults, posts lost / duplicated / acknowledged | 0 / 2 / 1,200 | – |",
+    ]
+
+
+def test_a_duplicated_post_does_not_hide_a_lost_one() -> None:
+    assert damage(4, Counter([0, 1, 2, 3])) == (0, 0)
+    assert damage(4, Counter([0, 2, 2, 3])) == (1, 1)
+
+
+async def test_a_peers_writer_moves_to_the_node_that_acknowledges() -> None:
+    acknowledged = []
+
+    class Writer(PeerWriter):
+        async def open(self, node: int) -> None:
+            pass
+
+        async def send(self, node: int, author: str, number: int) -> None:
+            if node == 0:
+                await asyncio.Event().wait()
+            if node == 1:
+                raise ConnectionError
+            acknowledged.append(number)
+
+    writer = Writer((), faults=True)
+    await writer.connect(leader=0)
+    await writer.post("ann", 0)
+    async with asyncio.timeout(0):  # passes only if the first try needs no waiting
+        await writer.post("ann", 1)
+    assert acknowledged == [0, 1]
+
+
+def test_an_interrupt_ends_all_nodes_of_a_peer_even_a_stopped_one(tmp_path: Path) -> None:
+    class Sleepers(Etcd):
+        def command(self, node: int) -> tuple[str, ...]:
+            return "/bin/sleep", "infinity"
+
+    cluster = Sleepers(tmp_path, tuned=False)
+
+    def interrupted() -> None:
+        with cluster.running():
+            os.kill(cluster.pid(0), signal.SIGSTOP)
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        interrupted()
+    assert not any(Path(f"/proc/{cluster.pid(node)}").exists() for node in NODES)
+
+
+def test_a_nats_server_without_fsync_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "nats-server").write_text("#!/bin/sh\necho nats-server: v2.9.10\n")
+    (tmp_path / "nats-server").chmod(0o755)
+    done = bench(tmp_path, "--system=nats", path=tmp_path)
+    assert done.returncode == 4
+    assert "2.9.10" in done.stderr
+    assert "2.10 or newer" in done.stderr
+
+
+def test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results(
+    tmp_path_factory: pytest.TempPathFactory,
+) -> None:
+    output = tmp_path_factory.mktemp("p")  # short enough for the sockets in it
+    done = bench(output, "--system=tiny", "--only=stop", path=os.environ["PATH"])
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert sorted(path.name for path in output.iterdir()) == ["peers.json", "peers.md"]
+    samples = msgspec.json.decode((output / "peers.json").read_bytes(), type=Results).columns["tiny"].samples
+    assert len(samples["stop_ms"]) == len(samples["course_stop_ms"]) == 1
+    assert samples["lost"] == samples["duplicated"] == [0, 0]
+    assert min(samples["posts"]) > 0
+    assert (output / "peers.md").read_text() in done.stdout
