@@ -4,8 +4,8 @@ import contextlib
 import re
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaos.cannot_run import CannotRun
@@ -33,17 +33,26 @@ class Usage:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Span:
     """A span of time (CLOCK_MONOTONIC), and what processes used in it."""
 
     begin_ns: int
-    end_ns: int
-    used: Mapping[str, Usage]
+    end_ns: int = 0
+    used: Mapping[str, Usage] = field(default_factory=dict)
 
     @property
     def seconds(self) -> float:
         return (self.end_ns - self.begin_ns) / 1e9
+
+    @property
+    def cpu_seconds(self) -> float:
+        return sum(found.cpu_ns for found in self.used.values()) / 1e9
+
+    @property
+    def cpu_percent(self) -> float:
+        """The CPU time of all processes, in per cent of one core."""
+        return 100 * self.cpu_seconds / self.seconds
 
     def __contains__(self, at_ns: int) -> bool:
         return self.begin_ns <= at_ns < self.end_ns
@@ -71,27 +80,20 @@ def usage(pid: int) -> Usage:
     return Usage(cpu_ns, wakeups, switches)
 
 
-def usages(pids: Mapping[str, int]) -> dict[str, Usage]:
-    """Return what each process has used, by the same names. Raises CannotRun if one has ended."""
-    found = {}
-    for name, pid in pids.items():
-        try:
-            found[name] = usage(pid)
-        except OSError:
-            raise CannotRun(f"{name} (process {pid}) ended by itself while it was measured") from None
-    return found
-
-
-def between(earlier: Mapping[str, Usage], later: Mapping[str, Usage]) -> dict[str, Usage]:
-    """Return what each process used between two calls of `usages`."""
-    return {name: found.since(earlier[name]) for name, found in later.items()}
+@contextlib.contextmanager
+def watching(pids: Mapping[str, int]) -> Iterator[Span]:
+    """Yield a span that is complete after the `with` block. Raises CannotRun if a process has ended."""
+    span, before = Span(time.monotonic_ns()), _usages(pids)
+    yield span
+    span.end_ns = time.monotonic_ns()
+    span.used = {name: found.since(before[name]) for name, found in _usages(pids).items()}
 
 
 def watch(pids: Mapping[str, int], seconds: float) -> Span:
     """Wait, and return what the processes used in this time. Raises CannotRun if one has ended."""
-    begin_ns, before = time.monotonic_ns(), usages(pids)
-    time.sleep(seconds)  # the measured time
-    return Span(begin_ns, time.monotonic_ns(), between(before, usages(pids)))
+    with watching(pids) as span:
+        time.sleep(seconds)  # the measured time
+    return span
 
 
 def count_fsyncs(pids: Sequence[int], seconds: float) -> int | None:
@@ -106,6 +108,16 @@ def count_fsyncs(pids: Sequence[int], seconds: float) -> int | None:
     if done.returncode or len(counts) != len(_FSYNCS) or not all(count.isdigit() for count in counts):
         return None
     return sum(map(int, counts))
+
+
+def _usages(pids: Mapping[str, int]) -> dict[str, Usage]:
+    found = {}
+    for name, pid in pids.items():
+        try:
+            found[name] = usage(pid)
+        except OSError:
+            raise CannotRun(f"{name} (process {pid}) ended by itself while it was measured") from None
+    return found
 
 
 def _fields(status: Path) -> dict[str, int]:

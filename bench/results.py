@@ -1,23 +1,29 @@
-"""Collects measured values, and writes summary.json: the figures, compared with baselines and with another commit."""
+"""Collects measured values, and defines the JSON file that every benchmark writes.
 
-import json
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+The file has an `Entry` under the name of each measure. The other keys are optional:
+
+    options    the options of the command
+    settings   the sizes of the run
+    notes      sentences about its conditions, and about missing measures
+    against    the `commit` of --against, its entries (`theirs`), and the `ratios` of the medians
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from statistics import median
+from typing import Any, Self
 
-from chaos.checks.percentiles import summarise
+import msgspec
 
-FILE = "summary.json"
-# Earlier releases have these names. Files have a measure under all its names, and --only accepts each.
-OLD_NAMES = {
-    "available_kill_write_gap": "leader_kill_write_gap",
-    "available_kill_write_gap_until_back": "leader_kill_write_gap",
-    "available_kill_timeline_gap": "leader_kill_timeline_gap",
-    "post_to_follower": "post_to_follower_ms",
-}
+from chaos.cannot_run import CannotRun
+from chaos.checks.percentiles import Summary, summarise
+
 _MAX_SHOWN = 20  # values in a line of progress
-Entry = dict[str, str | int | float | dict[str, float]]
+
+
+class Lost(CannotRun):
+    """The service lost, duplicated or reordered a post, so all figures of the run are worthless."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +34,77 @@ class Measure:
     unit: str
     values: list[float]
     of: str = ""  # a baseline of the same run; figures are also given in multiples of its p50
-    parts: dict[str, list[float]] = field(default_factory=dict)  # the shares in each value, e.g. of each process
+    parts: dict[str, list[float]] = field(default_factory=dict)  # details of each value, e.g. each process's share
+    failed: str = ""  # why it has no values
+
+
+def single(name: str, value: float, unit: str, parts: Mapping[str, float] | None = None) -> Measure:
+    return Measure(name, unit, [value], parts={part: [share] for part, share in (parts or {}).items()})
+
+
+class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The figures of a measure. `parts` are medians. If it has `failed`, it has no runs."""
+
+    unit: str
+    runs: int
+    min: float
+    p50: float
+    p99: float
+    max: float
+    of: str = ""
+    multiple_p50: float | None = None
+    multiple_p99: float | None = None
+    parts: dict[str, float] = {}
+    failed: str = ""
+
+
+def entries(measures: Iterable[Measure]) -> dict[str, Entry]:
+    """Return an entry for each measure. Multiples are relative to the p50 of its baseline, if that was measured."""
+    found = {measure.name: measure for measure in measures}
+    return {name: _entry(measure, found.get(measure.of)) for name, measure in found.items()}
+
+
+def _entry(measure: Measure, baseline: Measure | None) -> Entry:
+    figures = summarise(measure.values) if measure.values else Summary(0, 0, 0, 0, 0)
+    parts = {name: round(median(values), 3) for name, values in measure.parts.items()}
+    entry = Entry(measure.unit, **asdict(figures), parts=parts, failed=measure.failed)
+    if baseline is None or not (one := summarise(baseline.values).p50):
+        return entry
+    p50, p99 = round(figures.p50 / one, 3), round(figures.p99 / one, 3)
+    return msgspec.structs.replace(entry, of=baseline.name, multiple_p50=p50, multiple_p99=p99)
+
+
+@dataclass(frozen=True, slots=True)
+class Results:
+    measures: Mapping[str, Entry]
+    settings: Mapping[str, float] = field(default_factory=dict)
+    notes: Sequence[str] = ()
+    commit: str = ""
+    theirs: Mapping[str, Entry] = field(default_factory=dict)
+    options: str = ""
+
+    def group(self, name: str) -> dict[str, Entry]:
+        """Return the measures that are called "NAME/...", by the rest of their names."""
+        return {key.partition("/")[2]: entry for key, entry in self.measures.items() if key.startswith(f"{name}/")}
+
+    def ratios(self) -> dict[str, float]:
+        """Return ours / theirs of the medians, for each measure that both have. Skip those where theirs is 0."""
+        both = ((name, ours, self.theirs.get(name)) for name, ours in self.measures.items() if ours.runs)
+        return {name: round(ours.p50 / theirs.p50, 3) for name, ours, theirs in both if theirs and theirs.p50}
+
+    def write(self, file: Path) -> None:
+        against = self.commit and {"commit": self.commit, "ratios": self.ratios(), "theirs": self.theirs}
+        others = {"options": self.options, "settings": self.settings, "notes": self.notes, "against": against}
+        content = {**self.measures, **{key: value for key, value in others.items() if value}}
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(msgspec.json.format(msgspec.json.encode(content), indent=1) + b"\n")
+
+    @classmethod
+    def of_json(cls, content: Mapping[str, Any]) -> Self:
+        """Return our side of a decoded file. Raises msgspec.ValidationError."""
+        others = {key: content[key] for key in ("options", "settings", "notes") if key in content}
+        measures = {name: entry for name, entry in content.items() if name not in (*others, "against")}
+        return cls(msgspec.convert(measures, dict[str, Entry]), **others)
 
 
 class Sink:
@@ -47,9 +123,7 @@ class Sink:
         measure.values.extend(values)
         for part, value in (parts or {}).items():
             measure.parts.setdefault(part, []).append(value)
-        shown = (
-            ", ".join(map(_number, values)) if len(values) <= _MAX_SHOWN else f"p50 {_number(summarise(values).p50)}"
-        )
+        shown = ", ".join(map(number, values)) if len(values) <= _MAX_SHOWN else f"p50 {number(median(values))}"
         self.on_progress(f"{name}: {shown} {unit}")
 
     def measures(self) -> list[Measure]:
@@ -57,93 +131,6 @@ class Sink:
         return [measure for measure in self._measures.values() if measure.values]
 
 
-def entries(measures: Sequence[Measure]) -> dict[str, Entry]:
-    """Return an entry for each measure. Multiples are relative to the p50 of its baseline, if that was measured."""
-    found = {measure.name: measure for measure in measures}
-    return {measure.name: _entry(measure, found.get(measure.of)) for measure in measures}
-
-
-def _entry(measure: Measure, baseline: Measure | None) -> Entry:
-    figures = summarise(measure.values)
-    entry: Entry = {
-        "unit": measure.unit,
-        "runs": figures.runs,
-        "p50": figures.p50,
-        "p99": figures.p99,
-        "max": figures.max,
-    }
-    if baseline is not None and (one := summarise(baseline.values).p50) > 0:
-        entry |= {"multiple_p50": round(figures.p50 / one, 3), "multiple_p99": round(figures.p99 / one, 3)}
-        entry["of"] = baseline.name
-    if measure.parts:
-        entry["parts"] = {name: round(median(values), 3) for name, values in measure.parts.items()}
-    return entry
-
-
-def ratios(ours: Sequence[Measure], theirs: Sequence[Measure]) -> dict[str, float]:
-    """Return the ratio of the medians, ours / theirs, for each measure that both have. Skip those where theirs is 0."""
-    others = {measure.name: summarise(measure.values).p50 for measure in theirs}
-    return {
-        measure.name: round(summarise(measure.values).p50 / others[measure.name], 3)
-        for measure in ours
-        if others.get(measure.name)
-    }
-
-
-def write_summary(
-    folder: Path,
-    baselines: Sequence[Measure],
-    ours: Sequence[Measure],
-    *,
-    commit: str = "",
-    theirs: Sequence[Measure] = (),
-    notes: Sequence[str] = (),
-) -> Path:
-    """Write <name>.json for each of our measures, and summary.json. Return the path of the summary.
-
-    `commit`, `theirs`: the other commit, and its measures. `notes`: sentences about what could not be measured.
-    """
-    ours, theirs = _with_old_names(ours), _with_old_names(theirs)
-    summary: dict[str, object] = {**entries((*baselines, *ours))}
-    if commit:
-        found = entries((*baselines, *theirs))
-        theirs_entries = {measure.name: found[measure.name] for measure in theirs}
-        summary["against"] = {"commit": commit, "ratios": ratios(ours, theirs), "theirs": theirs_entries}
-    if notes:
-        summary["notes"] = list(notes)
-    folder.mkdir(parents=True, exist_ok=True)
-    for measure in ours:
-        figures = {measure.name: {"unit": measure.unit, **asdict(summarise(measure.values))}}
-        (folder / f"{measure.name}.json").write_text(json.dumps(figures, indent=1) + "\n")
-    path = folder / FILE
-    path.write_text(json.dumps(summary, indent=1) + "\n")
-    return path
-
-
-def _with_old_names(measures: Sequence[Measure]) -> list[Measure]:
-    copies = (replace(one, name=old) for old, name in OLD_NAMES.items() for one in measures if one.name == name)
-    return [*measures, *copies]
-
-
-def lines(measures: Mapping[str, Entry]) -> list[str]:
-    """Return the lines of a table for the terminal: one for each measure, and one for its parts."""
-    found = []
-    for name, entry in measures.items():
-        single = entry["runs"] == 1
-        figures = (_number(entry["p50"]), *("" if single else _number(entry[key]) for key in ("p99", "max")))
-        line = f"{name:34} {' '.join(f'{figure:>9}' for figure in figures)}"
-        line += f" {entry['unit']!s:10} {entry['runs']!s:>5} {'run ' if single else 'runs'}"
-        if "of" in entry:
-            multiples = entry["multiple_p50"] if single else f"{entry['multiple_p50']} / {entry['multiple_p99']}"
-            line += f"   {multiples} x {entry['of']}"
-        found.append(line)
-        parts = entry.get("parts")
-        if isinstance(parts, dict):
-            found.append("    " + ", ".join(f"{part} {_number(value)}" for part, value in parts.items()))
-    return found
-
-
-def _number(value: object) -> str:
-    if not isinstance(value, int | float):
-        raise TypeError(f"{value!r} is no figure")
-    return f"{value:,.0f}" if abs(value) >= 1000 else f"{value:.3g}"
+def number(value: float) -> str:
+    """Return a measured value without decimals from 10 on, and with two digits below."""
+    return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.2g}"

@@ -1,5 +1,6 @@
-"""The folder in which a benchmark keeps the data of its clusters."""
+"""What a benchmark needs from this machine: a folder for the data of its clusters, and file descriptors."""
 
+import resource
 import shutil
 from pathlib import Path
 
@@ -16,3 +17,10 @@ def start_empty(folder: Path) -> None:
     if any(folder.iterdir()):
         raise CannotRun(f"{folder} has files that no benchmark has marked; remove them, or choose another --output")
     (folder / _MARKER).touch()
+
+
+def allow_descriptors() -> int:
+    """Raise the limit of open files for all processes of the run, and return it."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    return most

@@ -4,7 +4,8 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bench.cluster.context import BenchContext, Lost, unique_name
+from bench.cluster.context import BenchContext, unique_name
+from bench.results import Lost
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import Delivered, check_delivery
 from chaos.history import (

@@ -10,10 +10,11 @@ from pathlib import Path
 import click
 
 from bench import checkout, scratch
-from bench.cluster.context import DEPLOYED, QUICK, BenchContext, Effort, Lost
-from bench.cluster.rounds import NAMES, chosen, run_rounds
+from bench.cluster.context import DEPLOYED, QUICK, BenchContext, Effort
+from bench.cluster.rounds import NAMES, OLD_NAMES, chosen, run_rounds
 from bench.measured import Local, take_cluster
-from bench.results import Sink, entries, lines, ratios, write_summary
+from bench.results import Entry, Lost, Measure, Results, Sink, entries
+from bench.tables import overview, publish
 from chaos.cannot_run import CannotRun
 from chaos.command import COULD_NOT_RUN, inventory_option, output_option
 from chaos.inventory import read_inventory
@@ -59,12 +60,12 @@ def command(
     if not loopback:
         with take_cluster(read_inventory(inventory), deployed=names != ["deploy_fresh"]) as cluster:
             session = BenchContext(cluster, effort, output / "runs", Sink(click.echo))
-            _measure({str(inventory): session}, names, output, lost_status=COULD_NOT_RUN)
+            _measure([session], names, output, lost_status=COULD_NOT_RUN)
         return
     folder = output.resolve() / "loopback"
     scratch.start_empty(folder)
     checkouts = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
-    sessions = {f"{found.label}, {found.commit}": _local_session(found, folder, effort) for found in checkouts}
+    sessions = [_local_session(found, folder, effort) for found in checkouts]
     _measure(sessions, names, output, commit=checkouts[1].commit if against else "")
     for found in checkouts:
         shutil.rmtree(folder / found.label)  # the data of the clusters; it stays if a post was lost
@@ -76,12 +77,12 @@ def _local_session(found: checkout.Checkout, folder: Path, effort: Effort) -> Be
 
 
 def _measure(
-    sessions: Mapping[str, BenchContext], names: Sequence[str], output: Path, commit: str = "", lost_status: int = LOST
+    sessions: Sequence[BenchContext], names: Sequence[str], output: Path, commit: str = "", lost_status: int = LOST
 ) -> None:
-    """Run the benchmarks, and report them. `sessions`: by heading. `commit`: that of the second one."""
+    """Run the benchmarks, and report them. `commit`: that of the second session."""
     machine = Sink(click.echo)
     try:
-        run_rounds(list(sessions.values()), names, output, machine)
+        run_rounds(sessions, names, output, machine)
     except Lost as e:
         click.echo(f"bench: {e}. The figures of this run are invalid.", err=True)
         sys.exit(lost_status)
@@ -92,19 +93,33 @@ def _measure(
     _report(sessions, machine, output, commit)
 
 
-def _report(sessions: Mapping[str, BenchContext], machine: Sink, output: Path, commit: str) -> None:
+def _report(sessions: Sequence[BenchContext], machine: Sink, output: Path, commit: str) -> None:
     """Write and print the figures. Each one comes from a part of the run that lost no post."""
-    sinks = [session.sink for session in sessions.values()]
-    baselines, ours, theirs = machine.measures(), sinks[0].measures(), sinks[1].measures() if commit else []
+    sinks = [session.sink for session in sessions]
     notes = list(dict.fromkeys(note for sink in (machine, *sinks) for note in sink.notes))
-    path = write_summary(output, baselines, ours, commit=commit, theirs=theirs, notes=notes)
-    for heading, measures in zip(sessions, (ours, theirs), strict=False):
-        click.echo(f"\n{heading[:33]:34} {'p50':>9} {'p99':>9} {'max':>9}{'':25}p50 / p99 in multiples of")
-        click.echo("\n".join(lines(entries((*baselines, *measures)))))
-    if commit:
-        click.echo(f"\nours / theirs ({commit[:12]}), of the p50")
-        click.echo("\n".join(f"{name:34} {value:>9}" for name, value in ratios(ours, theirs).items()))
-    click.echo("".join(f"\n{note}" for note in notes) + f"\nwritten: {path}")
+    report(output, machine.measures(), sinks[0].measures(), commit, sinks[1].measures() if commit else [], notes)
+
+
+def report(
+    output: Path,
+    baselines: Sequence[Measure],
+    ours: Sequence[Measure],
+    commit: str = "",
+    theirs: Sequence[Measure] = (),
+    notes: Sequence[str] = (),
+) -> None:
+    """Print the measures, and write them under all their names: to summary.json, and each of ours to NAME.json."""
+
+    def with_old_names(found: Mapping[str, Entry]) -> dict[str, Entry]:
+        return {**found, **{old: found[name] for old, name in OLD_NAMES.items() if name in found}}
+
+    shared = entries(baselines)
+    others = {name: entry for name, entry in entries((*baselines, *theirs)).items() if name not in shared}
+    shown = Results(entries((*baselines, *ours)), notes=notes, commit=commit, theirs=others)
+    results = replace(shown, measures=with_old_names(shown.measures), theirs=with_old_names(others))
+    for name in results.measures.keys() - shared.keys():
+        Results({name: results.measures[name]}).write(output / f"{name}.json")
+    publish(results, output / "summary.json", overview(shown))
 
 
 def _effort(effort: Effort, kills: int | None, rounds: int | None, minutes: float | None) -> Effort:

@@ -8,13 +8,8 @@ from typing import TypeAlias
 
 from bench.measured import BenchCluster
 from bench.results import Sink
-from chaos.cannot_run import CannotRun
 from chaos.waiting import complete
 from tinysns.client import Client
-
-
-class Lost(CannotRun):
-    """The service lost, duplicated or reordered a post, so all figures of the run are worthless."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,8 @@ import time
 
 import grpc
 
-from bench.cluster.context import BenchContext, Lost, unique_name
+from bench.cluster.context import BenchContext, unique_name
+from bench.results import Lost
 from chaos.cannot_run import CannotRun
 from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete

@@ -10,10 +10,11 @@ from functools import partial
 from typing import NamedTuple
 
 from bench.cluster.checked_traffic import one_author, posting
-from bench.cluster.context import BenchContext, Lost
+from bench.cluster.context import BenchContext
 from bench.cluster.throughput import BATCH, post
 from bench.freezable_master import FREEZE_SECONDS
 from bench.measured import Local
+from bench.results import Lost
 from chaos.cannot_run import CannotRun
 from chaos.checks.downtime import writes_downtime_ms
 from chaos.checks.verdict import Verdict, Word, check_run

@@ -17,7 +17,7 @@ from bench.cluster.idle import idle, idle_streams
 from bench.cluster.kills import frozen_python, kill_leader, restart_to_serving
 from bench.cluster.posts import busy_posts, single_posts
 from bench.cluster.throughput import overload, posts_per_second
-from bench.results import OLD_NAMES, Sink
+from bench.results import Sink
 from chaos.cannot_run import CannotRun
 
 # In the order of each round: first measures that need an idle machine, last those that add many posts.
@@ -44,6 +44,13 @@ _ONCE: dict[str, Bench] = {
     "balanced_spread": balanced_spread,
     "deploy_second": deploy_second,
     "deploy_fresh": deploy_fresh,
+}
+# Files have a measure under all its names, and --only accepts each.
+OLD_NAMES = {
+    "available_kill_write_gap": "leader_kill_write_gap",
+    "available_kill_write_gap_until_back": "leader_kill_write_gap",
+    "available_kill_timeline_gap": "leader_kill_timeline_gap",
+    "post_to_follower": "post_to_follower_ms",
 }
 NAMES = (*BASELINES, *_IN_ROUNDS, *_ONCE, *OLD_NAMES)
 

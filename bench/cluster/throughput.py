@@ -11,8 +11,9 @@ from statistics import median
 from typing import NamedTuple
 
 from bench import accounting
-from bench.cluster.context import BenchContext, Lost, unique_name
+from bench.cluster.context import BenchContext, unique_name
 from bench.measured import of_masters
+from bench.results import Lost
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.inventory import Inventory
@@ -42,14 +43,12 @@ def posts_per_second(session: BenchContext) -> None:
     posts. It depends little on the load of the machine.
     """
     pids = session.cluster.pids()
-    before = accounting.usages(pids)
-    ((rate, _),) = post(session, session.effort.batches)
+    with accounting.watching(pids) as span:
+        ((rate, _),) = post(session, session.effort.batches)
     session.sink.add("posts_per_second", "posts/s", [rate])
     if pids:
-        used = accounting.between(before, accounting.usages(pids))
-        cpu = {name: found.cpu_ns / 1e3 / (session.effort.batches * BATCH) for name, found in used.items()}
-        masters = of_masters(cpu)
-        session.sink.add("cpu_us_per_post_in_batches", "µs", [masters], parts=cpu)
+        cpu = {name: 1000 * ms for name, ms in span.cpu_ms_per(session.effort.batches * BATCH).items()}
+        session.sink.add("cpu_us_per_post_in_batches", "µs", [of_masters(cpu)], parts=cpu)
 
 
 def overload(session: BenchContext) -> None:

@@ -11,8 +11,8 @@ from bench import accounting
 from bench.cluster.context import unique_name
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
-from bench.crowd.readers import Author, CheapCrowd, Crowd
-from bench.crowd.table import Figure
+from bench.readers import Author, CheapCrowd, Crowd
+from bench.results import Measure
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.waiting import complete
@@ -36,25 +36,22 @@ class Audience:
         """Post, and return the time until the last reader has the post. Raises CannotRun."""
         return self._post_and_wait(time.monotonic())
 
-    def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals) -> Figure:
+    def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals) -> Measure:
         """Send a signal to the leader, and post. Return the time from the signal until the last reader has the post."""
         self.next_post_seconds()
         victim = cluster.local.master_pid(complete(cluster.local.leader()))
         self._crowd.call(Crowd.take_counts)
-        before, began = accounting.usage(self._crowd.process.pid), time.monotonic()
-        os.kill(victim, fault)
-        seconds: float | None
-        try:
-            seconds, unit = self._post_and_wait(began), "s"
-        except CannotRun as e:
-            seconds, unit = None, str(e)
-        used = accounting.usage(self._crowd.process.pid).since(before)
-        if seconds is not None:
+        with accounting.watching({"the crowd": self._crowd.process.pid}) as span:
+            began = time.monotonic()
+            os.kill(victim, fault)
+            try:
+                seconds, failed = [self._post_and_wait(began)], ""
+            except CannotRun as e:
+                seconds, failed = [], str(e)
+        if seconds:
             complete(cluster.local.leader())  # the return of the victim may cause incidents as well
-        details = (
-            cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"readers' CPU s": used.cpu_ns / 1e9}
-        )
-        return Figure(row, seconds, unit, details)
+        parts = cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"readers' CPU s": span.cpu_seconds}
+        return Measure(row, "s", seconds, parts={name: [value] for name, value in parts.items()}, failed=failed)
 
     def _post_and_wait(self, began: float) -> float:
         self._number += 1

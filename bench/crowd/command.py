@@ -1,8 +1,5 @@
 """Runs the scenarios of the crowd, prints their table, and writes build/bench/crowd.json."""
 
-import json
-import resource
-import shlex
 import shutil
 import sys
 import time
@@ -16,9 +13,13 @@ import click
 
 from bench import checkout, scratch
 from bench.crowd import graph
+from bench.crowd.rows import label_of
 from bench.crowd.scenarios import SCENARIOS, Setup, Steps
-from bench.crowd.table import QUICK, Figure, Sizes, markdown
+from bench.crowd.sizes import QUICK, Sizes
+from bench.results import Measure, Results, entries
+from bench.tables import detailed_cell, overview, paragraphs, publish
 from chaos.cannot_run import CannotRun
+from chaos.command import output_option
 from chaos.helpers import Helper
 
 FAILED = 1
@@ -51,13 +52,7 @@ def _size_option(name: str, help: str, least: int = 1) -> Callable[[Callable[...
     show_default=True,
     help="Give up a scenario if one row takes longer. Rows of `large` get six times as long.",
 )
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path, file_okay=False),
-    default=checkout.ROOT / "build/bench",
-    help="Keep crowd.json, the graphs and the clusters' data in this folder.  [default: build/bench]",
-)
+@output_option("build/bench", "Keep crowd.json, the graphs and the clusters' data in this folder.", file_okay=False)
 def command(
     only: tuple[str, ...],
     large: bool,
@@ -72,11 +67,12 @@ def command(
 
     Library clients use TLS. The other clients and the baseline server do not. CPU times are those of all masters.
 
-    Exit status: 1 a row has failed (a missed target is no failure), 4 the run could not start or finish.
+    Exit status: 1 a row has failed, 4 the run could not start or finish.
     """
     sizes = replace(QUICK if quick else Sizes(), **{name: size for name, size in given.items() if size is not None})
     names = [name for name in SCENARIOS if name in only or (large if name == "large" else not only)]
-    _allow_descriptors(sizes.many_readers if "many" in names else 0)
+    if (most := scratch.allow_descriptors()) < sizes.many_readers + _SPARE_DESCRIPTORS and "many" in names:
+        raise CannotRun(f"`ulimit -Hn` is {most}, too low for so many readers; raise it, or lower --many-readers")
     output, folder = output.resolve(), output.resolve() / "crowd"
     setups = []
     for found in (checkout.ours(), *([checkout.against(against, click.echo)] if against else [])):
@@ -88,49 +84,36 @@ def command(
     if prepare:
         return
     scratch.start_empty(folder)
-    columns: dict[str, list[Figure]] = {_heading(setup): [] for setup in setups}
+    columns: dict[str, list[Measure]] = {"ours": [], "theirs": []}
     began = time.monotonic()
     try:
         for name in names:
             for setup in setups:
-                for figure in _figures(name, setup, row_seconds):
-                    click.echo(f"{time.monotonic() - began:4.0f} s  {setup.checkout.label} {figure.row}: {figure}")
-                    columns[_heading(setup)].append(figure)
+                for measure in _measures(name, setup, row_seconds):
+                    label, shown = setup.checkout.label, detailed_cell(entries([measure])[measure.name])
+                    click.echo(f"{time.monotonic() - began:4.0f} s  {label} {measure.name}: {shown}")
+                    columns[label].append(measure)
     finally:  # also after Ctrl-C
-        results = {heading: [asdict(figure) for figure in figures] for heading, figures in columns.items()}
-        table = markdown(columns, sizes)
-        summary = {"options": shlex.join(sys.argv[1:]), "sizes": asdict(sizes), "results": results, "table": table}
-        (output / "crowd.json").write_text(json.dumps(summary, indent=1))
-        click.echo(f"\n{table}\n\nwritten: {output / 'crowd.json'}")
-    if any(figure.value is None for figures in columns.values() for figure in figures):
-        click.echo(f"bench-crowd: a row has failed; see the logs in {folder}", err=True)
+        ours, theirs = map(entries, columns.values())
+        results = Results(ours, asdict(sizes), commit=setups[1].checkout.commit if against else "", theirs=theirs)
+        rows = (f"- {row}: {label_of(row, results.settings)}" for row in ours)
+        publish(results, output / "crowd.json", paragraphs(overview(results), "\n".join(rows)))
+    if any(measure.failed for measures in columns.values() for measure in measures):
+        click.echo(f"bench: a row has failed; see the logs in {folder}", err=True)
         sys.exit(FAILED)
     shutil.rmtree(folder)
 
 
-def _figures(name: str, setup: Setup, row_seconds: int) -> Iterator[Figure]:
-    """Yield a figure for each row of a scenario, whatever happens to it."""
+def _measures(name: str, setup: Setup, row_seconds: int) -> Iterator[Measure]:
+    """Yield a measure for each row of a scenario, whatever happens to it."""
     scenario = SCENARIOS[name]
     missing = list(scenario.rows)
     with Helper(f"`{name}`:", partial(Steps, name, setup), seconds=row_seconds * scenario.timeout_factor) as steps:
         try:
-            while figure := steps.call(Steps.measure):
-                missing.remove(figure.row)
-                yield figure
+            while measure := steps.call(Steps.measure):
+                missing.remove(measure.name)
+                yield measure
         except CannotRun as e:
-            yield from (Figure(row, None, " ".join(str(e).split())) for row in missing)
+            yield from (Measure(row, "", [], failed=" ".join(str(e).split())) for row in missing)
     for log in setup.folder.glob("*/*.log"):  # the next scenario uses the same cluster
         log.rename(log.with_suffix(f".{name}.txt"))
-
-
-def _heading(setup: Setup) -> str:
-    commit = setup.checkout.commit
-    return f"{setup.checkout.label}, {commit[:7]}{'+' if commit.endswith('+') else ''}"
-
-
-def _allow_descriptors(connections: int) -> None:
-    """Raise the limit of open files for all processes of the run. Raises CannotRun if it is too low."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if most < connections + _SPARE_DESCRIPTORS:
-        raise CannotRun(f"`ulimit -Hn` is {most}, too low for {connections} readers; raise it, or lower --many-readers")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

@@ -106,6 +106,6 @@ async def _cpu_ms(pids: Mapping[str, int], call: _Call, seconds: float) -> float
         return sum(await asyncio.gather(*(keep_calling(end) for _ in range(_CALLERS))))
 
     await run(seconds / 5)  # to warm up
-    before = accounting.usages(pids)
-    count = await run(seconds)
-    return sum(used.cpu_ns for used in accounting.between(before, accounting.usages(pids)).values()) / 1e6 / count
+    with accounting.watching(pids) as span:
+        count = await run(seconds)
+    return 1000 * span.cpu_seconds / count

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from bench.checkout import Checkout
-from bench.crowd.table import Sizes
+from bench.crowd.sizes import Sizes
 from chaos.cannot_run import CannotRun
 
 STAR = "star"

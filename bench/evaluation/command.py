@@ -1,8 +1,6 @@
 """Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
 
 import os
-import shlex
-import sys
 from pathlib import Path
 
 import click
@@ -16,6 +14,7 @@ from bench.cluster.throughput import posts_per_second
 from bench.evaluation.page import LOAD, TARGETS, write_page
 from bench.measured import take_cluster
 from bench.results import Sink
+from bench.tables import options
 from chaos.command import inventory_option, local_option, output_option
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
@@ -39,5 +38,5 @@ def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
         for bench in (single_posts, course_streams, posts_per_second):
             bench(session)
         found = run_kills(session, TARGETS, LOAD, _WINDOW_SECONDS)
-    command = f'make evaluation EVALUATION="{shlex.join(sys.argv[1:])}"' if sys.argv[1:] else "make evaluation"
-    click.echo(f"written: {write_page(output, sink.measures(), found, command, machine_load)}")
+    make = f'make evaluation EVALUATION="{options()}"' if options() else "make evaluation"
+    click.echo(f"written: {write_page(output, sink.measures(), found, make, machine_load)}")

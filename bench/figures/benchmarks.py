@@ -2,17 +2,16 @@
 
 import math
 import shutil
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
-import msgspec
-
-from bench.figures.pages import FIGURES, README, SCALING, Block, number, paragraphs, table
+from bench.crowd.rows import ROWS, label_of, result_of
+from bench.figures.pages import FIGURES, README, SCALING, Block
 from bench.figures.results import Result
 from bench.peers import table as peers_table
-from bench.scale import results as scale_results
+from bench.results import Results
+from bench.scale import table as scale_table
+from bench.tables import cell, paragraphs, table
 
-_MIN_SAMPLES_FOR_P99 = 100
 _MEASURES = {
     "leader_kill_write_gap": "Downtime of a writer that posts every 5 ms, when the leader is killed",
     "leader_kill_timeline_gap": "Downtime of its follower",
@@ -34,34 +33,12 @@ _MEASURES = {
     "deploy_second": "A deploy that changes nothing",
 }
 _HEADLINES = ("post_to_follower_ms", "posts_per_second")
-_NEXT_POST = "have the next post, when the leader"
-# The name of a row, with fields of Sizes, and its result, with the `value` and the details of its Figure.
-_CROWD_ROWS = {
-    "idle": ("CPU time that {readers} idle Python clients add to all servers", "{value} % of a core"),
-    "kill": (f"**Time until {{readers}} Python clients {_NEXT_POST} is killed**", "{value} s"),
-    "stop": (f"Time until {{readers}} Python clients {_NEXT_POST} is stopped", "{value} s"),
-    "course": (f"Time until {{course_readers}} course clients {_NEXT_POST} is killed", "{value} s"),
-    "many": (
-        f"Time until {{many_readers}} plain clients {_NEXT_POST} is killed",
-        "{s} s; the baseline connects them in {baseline s} s",
-    ),
-    "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
-    "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
-    "delivery": ("CPU time for a delivery to one of {readers} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
-    "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
-    "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
-    "large_memory": ("**Memory of a master with {large_users} users**", "{value} MiB"),
-    "large_calls": ("CPU time of a call, against {users} users", "at most {value} times as much"),
-    "large_kill": (f"Time until {{readers}} plain clients {_NEXT_POST} is killed", "{value} s"),
-    "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
-    "large_rebuild": ("Rebuild of a master on an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
-}
+_CROWD_HEADLINES = ("kill", "large_memory")
 
 
 def peers(result: Result) -> Iterator[Block]:
-    found = msgspec.convert(result.content, peers_table.Results)
-    yield Block(FIGURES, "peers", paragraphs(str(result.stamp), peers_table.markdown(found)))
-    yield Block(README, "peers", peers_table.table(found, headline=True))
+    yield Block(FIGURES, "peers", paragraphs(str(result.stamp), peers_table.markdown(result.results)))
+    yield Block(README, "peers", peers_table.comparison(result.results, headline=True))
 
 
 def loopback(result: Result) -> Iterator[Block]:
@@ -74,21 +51,13 @@ def lab(result: Result) -> Iterator[Block]:
 
 def _summary(result: Result, headlines: tuple[str, ...]) -> str:
     rows = [
-        (f"**{meaning}**" if name in headlines else meaning, _samples(entry), f"{entry['runs']:,}")
+        (f"**{meaning}**" if name in headlines else meaning, cell(entry), f"{entry.runs:,}")
         for name, meaning in _MEASURES.items()
-        if (entry := result.content.get(name))
+        if (entry := result.results.measures.get(name))
     ]
     if not rows:
         raise KeyError("no known measure")
     return paragraphs(str(result.stamp), table(("measure", "result", "samples"), rows))
-
-
-def _samples(entry: Mapping[str, Any]) -> str:
-    unit = entry["unit"].replace("% of core", "% of a core")
-    if entry["runs"] == 1:
-        return f"{number(entry['p50'])} {unit}"
-    name, high = ("p99", entry["p99"]) if entry["runs"] >= _MIN_SAMPLES_FOR_P99 else ("maximum", entry["max"])
-    return f"{number(entry['p50'])} {unit} (median), {number(high)} ({name})"
 
 
 def crowd(*results: Result) -> Iterator[Block]:
@@ -100,37 +69,34 @@ def million(result: Result) -> Iterator[Block]:
 
 
 def _crowd_table(result: Result) -> str:
-    sizes = {name: f"{size:,}" for name, size in result.content["sizes"].items()}
-    ours, *_ = result.content["results"].values()
-    figures, rows = {figure["row"]: figure for figure in ours}, []
-    for row, (name, text) in _CROWD_ROWS.items():
-        if not (figure := figures.get(row)):
-            continue
-        if figure["value"] is None:
-            rows.append((name.format_map(sizes), f"failed: {figure['unit']}"))
-        else:
-            values = {key: number(value) for key, value in (figure["details"] | {"value": figure["value"]}).items()}
-            rows.append((name.format_map(sizes), text.format_map(values)))
+    found, rows = result.results, []
+    for row in ROWS:
+        if row in found.measures:
+            label = label_of(row, found.settings)
+            rows.append((f"**{label}**" if row in _CROWD_HEADLINES else label, result_of(row, found.measures[row])))
+    if not rows:
+        raise KeyError("no known measure")
     return paragraphs(str(result.stamp), table(("measure", "result"), rows))
 
 
 def scale(result: Result) -> Iterator[Block]:
-    found = msgspec.convert(result.content, scale_results.Results, str_keys=True)
+    found = result.results
+    most, cores = max(scale_table.by_readers(found, "pages")), found.settings["cores"]
     shutil.copyfile(result.file.with_suffix(".svg"), SCALING.with_suffix(".svg"))
     chart = "![Deliveries and pages per second, by the number of readers](scaling.svg)"
-    yield Block(SCALING, "scale", paragraphs(str(result.stamp), chart, scale_results.markdown(found)))
+    yield Block(SCALING, "scale", paragraphs(str(result.stamp), chart, scale_table.markdown(found)))
     yield Block(SCALING, "sizing", _sizing(found))
-    most = max(found.served["pages"])
-    factors = (f"{served[most].per_second / served[1].per_second:.1f}" for served in found.served.values())
-    name = f"**Deliveries and pages per second with {most} readers, against one (each with {found.cores:g} cores)**"
-    rows = [(name, f"{' and '.join(factors)} times as many")]
+    factors = (found.measures[f"{load}/{most}"].p50 / found.measures[f"{load}/1"].p50 for load in scale_table.LOADS)
+    name = f"**Deliveries and pages per second with {most} readers, against one (each with {cores:g} cores)**"
+    rows = [(name, f"{' and '.join(f'{factor:.1f}' for factor in factors)} times as many")]
     yield Block(FIGURES, "scale", paragraphs(str(result.stamp), table(("measure", "result"), rows)))
 
 
-def _sizing(found: scale_results.Results) -> str:
+def _sizing(found: Results) -> str:
     """Return the costs, and an example that computes with them as they are shown."""
-    delivery, page = (float(f"{found.served[load][1].cpu_ms:.2g}") for load in ("deliveries", "pages"))
-    post = {role: float(f"{ms:.2g}") for role, ms in found.post_cpu_ms[max(found.post_cpu_ms)].items()}
+    delivery, page = (float(f"{found.measures[f'{load}/1'].parts['readers ms']:.2g}") for load in scale_table.LOADS)
+    *_, with_most_readers = scale_table.by_readers(found, "post").values()
+    post = {role: float(f"{ms:.2g}") for role, ms in with_most_readers.parts.items()}
     costs = (
         ("a delivery", f"{delivery:g} ms", "one reader"),
         ("a page", f"{page:g} ms", "one reader"),

@@ -1,10 +1,10 @@
 """Rewrites the marked blocks of pages, and leaves all other text alone. Paths are relative to the checkout."""
 
 import re
-from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from bench.tables import table
 from chaos.cannot_run import CannotRun
 
 README, FIGURES = Path("README.md"), Path("docs/figures.md")
@@ -34,19 +34,3 @@ def headlines() -> Block:
     """Return the README's table: the rows of the page of figures whose names are bold."""
     rows = _BOLD_ROW.findall(FIGURES.read_text(encoding="utf-8"))
     return Block(README, "headlines", table(("measure", "result"), rows))
-
-
-def table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, numeric: bool = False) -> str:
-    """Return a Markdown table. `numeric`: align all columns but the first to the right."""
-    rule = "|---|" + ("--:|" if numeric else "---|") * (len(headings) - 1)
-    head, *body = (f"| {' | '.join(cells)} |" for cells in (headings, *rows))
-    return "\n".join((head, rule, *body))
-
-
-def paragraphs(*texts: str) -> str:
-    return "\n\n".join(text for text in texts if text)
-
-
-def number(value: float) -> str:
-    """Return a measured value without decimals from 10 on, and with two digits below."""
-    return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.2g}"

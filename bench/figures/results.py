@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from bench.results import Results
 from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.report.rendering import machine
@@ -43,6 +44,11 @@ class Result:
     file: Path
     content: dict[str, Any]  # of the JSON file
     stamp: Stamp
+
+    @property
+    def results(self) -> Results:
+        """The measures of a benchmark. Raises msgspec.ValidationError."""
+        return Results.of_json(self.content)
 
 
 def keep(part: str, files: list[Path], stamp: Stamp) -> Path:

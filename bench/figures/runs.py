@@ -8,8 +8,10 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from bench.figures.pages import CHAOS, FIGURES, Block, number, paragraphs, table
+from bench.figures.pages import CHAOS, FIGURES, Block
 from bench.figures.results import Result
+from bench.results import number
+from bench.tables import paragraphs, table
 from chaos.cannot_run import CannotRun
 from chaos.plan import target_name
 from chaos.report import build

@@ -3,8 +3,8 @@
 Each workload runs on each system in turn, on a new cluster of three nodes. Only one cluster runs at a time.
 
     workloads.py   what is measured; the same code for all systems
-    clients.py     the client processes; the same code for all systems
+    writers.py     the process of the writers; the same code for all systems
     system.py      what a system must provide, and the retry loop of the peers' writers
     tiny.py, etcd.py, jetstream.py    one system each: its settings, its client, and its conditions in words
-    table.py       the results, and their table
+    table.py       the sizes of a run, and its table
 """

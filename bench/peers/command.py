@@ -1,40 +1,41 @@
 """Runs each workload on each system, prints the table, and writes build/bench/peers.json and peers.md."""
 
+import itertools
 import os
-import resource
 import shutil
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import NamedTuple
 
 import click
-import msgspec
 
 from bench import scratch
 from bench.peers.etcd import Etcd
 from bench.peers.jetstream import JetStream
 from bench.peers.system import Cluster
-from bench.peers.table import QUICK, Column, Plan, Results, markdown
+from bench.peers.table import COUNTS, QUICK, TITLES, Plan, Samples, conditions, markdown
 from bench.peers.tiny import TinySns
 from bench.peers.workloads import WORKLOADS
+from bench.results import Measure, Results, entries
+from bench.tables import publish
 from chaos.cannot_run import CannotRun
 from chaos.command import COULD_NOT_RUN, output_option
 
 
 class System(NamedTuple):
-    title: str
     cluster: type[Cluster]
     tuned: bool = False
     workloads: Collection[str] = WORKLOADS
 
 
 SYSTEMS = {
-    "tiny": System("Tiny SNS", TinySns),
-    "tiny-tuned": System("Tiny SNS, tuned", TinySns, tuned=True, workloads=("stop", "single")),
-    "etcd": System("etcd", Etcd),
-    "etcd-tuned": System("etcd, tuned", Etcd, tuned=True, workloads=("kill", "stop", "single")),
-    "nats": System("NATS JetStream", JetStream),
+    "tiny": System(TinySns),
+    "tiny-tuned": System(TinySns, tuned=True, workloads=("stop", "single")),
+    "etcd": System(Etcd),
+    "etcd-tuned": System(Etcd, tuned=True, workloads=("kill", "stop", "single")),
+    "nats": System(JetStream),
 }
 
 
@@ -50,58 +51,64 @@ def command(only: Sequence[str], system: Sequence[str], quick: bool, output: Pat
 
     Exit status: 1 a system lost or duplicated a post, 4 a workload could not start or finish.
     """
-    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
-    folder, results = output.resolve() / "peers", Results(QUICK if quick else Plan(), len(os.sched_getaffinity(0)))
-    for name, (title, cluster, tuned, _) in SYSTEMS.items():
+    scratch.allow_descriptors()
+    folder, plan = output.resolve() / "peers", QUICK if quick else Plan()
+    notes, samples = conditions(plan, len(os.sched_getaffinity(0))), dict[str, Samples]()
+    for name, (cluster, tuned, _) in SYSTEMS.items():
         try:
             if name in (system or SYSTEMS):
-                results.columns[name] = Column(title, cluster(folder, tuned).conditions())
+                notes.append(f"**{TITLES[name]}:** {cluster(folder, tuned).conditions()}")
+                samples[name] = {}
         except CannotRun as e:
             if system:
                 raise
-            _omit(results, f"**{title}** is left out: {e}.")
+            notes.append(_announce(f"**{TITLES[name]}** is left out: {e}."))
     scratch.start_empty(folder)
     try:
-        finished = _take_turns([workload for workload in WORKLOADS if workload in (only or WORKLOADS)], folder, results)
+        failures = _take_turns([name for name in WORKLOADS if name in (only or WORKLOADS)], folder, plan, samples)
     except KeyboardInterrupt:
         shutil.rmtree(folder)
         raise
-    if finished:
+    if not failures:
         shutil.rmtree(folder)
-    (output / "peers.json").write_bytes(msgspec.json.encode(results))
+    results = Results(entries(measures_of(samples)), asdict(plan), notes + failures)
     (output / "peers.md").write_text(f"{markdown(results)}\n")
-    click.echo(f"\n{markdown(results)}\n\nwritten: {output / 'peers.json'}, {output / 'peers.md'}")
-    if any(any(column.samples.get(name, ())) for column in results.columns.values() for name in ("lost", "duplicated")):
+    publish(results, output / "peers.json", markdown(results))
+    if any(any(found.get(name, ())) for found in samples.values() for name in ("lost", "duplicated")):
         raise click.exceptions.Exit(1)
-    if not finished:
+    if failures:
         raise click.exceptions.Exit(COULD_NOT_RUN)
 
 
-def _take_turns(workloads: Sequence[str], folder: Path, results: Results) -> bool:
-    """Add the samples of each workload to each column. Return False if one has failed; its logs stay in `folder`."""
-    began, finished = time.monotonic(), True
-    for workload in workloads:
-        for name, column in results.columns.items():
-            if workload not in SYSTEMS[name].workloads:
-                continue
-            click.echo(f"{time.monotonic() - began:4.0f} s  {workload}: {column.title}")
-            cluster = SYSTEMS[name].cluster(folder / f"{workload}-{name}", SYSTEMS[name].tuned)
-            cluster.folder.mkdir()
-            try:
-                with cluster.running():
-                    samples = WORKLOADS[workload](cluster, results.plan)
-            except (CannotRun, TimeoutError) as e:
-                _omit(results, f"**{column.title}** did not finish the workload `{workload}`: {e}.")
-                click.echo(f"its logs are in {cluster.folder}")
-                finished = False
-                continue
-            shutil.rmtree(cluster.folder)
-            for row, values in samples.items():
-                column.samples.setdefault(row, []).extend(values)
-    return finished
+def measures_of(samples: Mapping[str, Samples]) -> Iterator[Measure]:
+    for system, found in samples.items():
+        for name, values in found.items():
+            if values:
+                yield Measure(f"{system}/{name}", "", [sum(values)] if name in COUNTS else values)
 
 
-def _omit(results: Results, sentence: str) -> None:
-    results.omissions.append(sentence)
+def _take_turns(workloads: Sequence[str], folder: Path, plan: Plan, samples: Mapping[str, Samples]) -> list[str]:
+    """Add the samples of each workload to each system. Return a sentence for each failure; its logs stay."""
+    began, failures = time.monotonic(), []
+    for workload, name in itertools.product(workloads, samples):
+        if workload not in SYSTEMS[name].workloads:
+            continue
+        click.echo(f"{time.monotonic() - began:4.0f} s  {workload}: {TITLES[name]}")
+        cluster = SYSTEMS[name].cluster(folder / f"{workload}-{name}", SYSTEMS[name].tuned)
+        cluster.folder.mkdir()
+        try:
+            with cluster.running():
+                found = WORKLOADS[workload](cluster, plan)
+        except (CannotRun, TimeoutError) as e:
+            failures.append(_announce(f"**{TITLES[name]}** did not finish the workload `{workload}`: {e}."))
+            click.echo(f"its logs are in {cluster.folder}")
+            continue
+        shutil.rmtree(cluster.folder)
+        for row, values in found.items():
+            samples[name].setdefault(row, []).extend(values)
+    return failures
+
+
+def _announce(sentence: str) -> str:
     click.echo(sentence.replace("**", ""))
+    return sentence

@@ -3,9 +3,8 @@
 The clients call etcd's gRPC stubs directly, which takes less CPU time than the wrappers of aetcd.
 """
 
-from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Callable, Sequence
+from functools import cached_property, partial
 from importlib.metadata import version
 from typing import Any
 
@@ -13,7 +12,7 @@ import grpc
 from aetcd import rpc
 
 from bench.peers import system
-from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerWriter, Subscriber
+from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerCrowd, PeerWriter
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
 
@@ -84,8 +83,8 @@ class Etcd(PeerCluster):
     def writer(self, *, faults: bool) -> "EtcdWriter":
         return EtcdWriter(self._ports, faults)
 
-    def subscriber(self, author: str, index: int, node: int) -> "Watch":
-        return Watch(self._ports[node], author)
+    def crowd(self, author: str, first: int) -> Callable[[], PeerCrowd]:
+        return partial(Watches, self._ports, first)
 
 
 class EtcdWriter(PeerWriter):
@@ -99,7 +98,7 @@ class EtcdWriter(PeerWriter):
         self._stubs[node] = rpc.KVStub(channel)
 
     async def send(self, node: int, author: str, number: int) -> None:
-        put = rpc.PutRequest(key=f"{author}/{number:08d}".encode(), value=system.text_of(number).encode())
+        put = rpc.PutRequest(key=f"{author}/{number:08d}".encode(), value=system.text_of(author, number).encode())
         if not self.faults:
             await self._stubs[node].Put(put)
             return
@@ -108,23 +107,16 @@ class EtcdWriter(PeerWriter):
         await self._stubs[node].Txn(rpc.TxnRequest(compare=[is_new], success=[rpc.RequestOp(request_put=put)]))
 
 
-@dataclass
-class Watch(Subscriber):
-    port: int
-    author: str
-
-    async def connect(self) -> None:
-        self._channel = _channel(self.port)
-        await self._channel.channel_ready()
-
-    async def numbers(self) -> AsyncIterator[int]:
-        first, end = f"{self.author}/".encode(), f"{self.author}0".encode()  # "0" is the character after "/"
+class Watches(PeerCrowd):
+    async def _read(self, reader: int, cursor: int) -> None:
+        first, end = f"{self._tag}/".encode(), f"{self._tag}0".encode()  # "0" is the character after "/"
         create = rpc.WatchCreateRequest(key=first, range_end=end, start_revision=1)
-        call = rpc.WatchStub(self._channel).Watch()
-        await call.write(rpc.WatchRequest(create_request=create))
-        async for response in call:
-            for event in response.events:
-                yield system.number_of(event.kv.value)
+        async with _channel(self._port(reader)) as channel:
+            call = rpc.WatchStub(channel).Watch(wait_for_ready=True)
+            await call.write(rpc.WatchRequest(create_request=create))
+            async for response in call:
+                for event in response.events:
+                    self._receive(reader, event.kv.value.decode())
 
 
 def _channel(port: int) -> grpc.aio.Channel:

@@ -2,9 +2,8 @@
 
 import contextlib
 import re
-from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Callable, Sequence
+from functools import cached_property, partial
 from importlib.metadata import version
 
 import nats
@@ -12,7 +11,7 @@ from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 
 from bench.peers import system
-from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerWriter, Subscriber
+from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerCrowd, PeerWriter
 from chaos.cannot_run import CannotRun
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
@@ -84,8 +83,8 @@ class JetStream(PeerCluster):
     def writer(self, *, faults: bool) -> "Publisher":
         return Publisher(self._ports, faults)
 
-    def subscriber(self, author: str, index: int, node: int) -> "Consumer":
-        return Consumer(self._ports[node], author)
+    def crowd(self, author: str, first: int) -> Callable[[], PeerCrowd]:
+        return partial(Consumers, self._ports, first)
 
 
 class Publisher(PeerWriter):
@@ -101,29 +100,22 @@ class Publisher(PeerWriter):
 
     async def send(self, node: int, author: str, number: int) -> None:
         headers = {"Nats-Msg-Id": f"{author}/{number}"} if self.faults else None  # the stream drops a repeated id
-        await self._streams[node].publish(f"posts.{author}", system.text_of(number).encode(), headers=headers)
+        await self._streams[node].publish(f"posts.{author}", system.text_of(author, number).encode(), headers=headers)
 
 
-@dataclass
-class Consumer(Subscriber):
-    port: int
-    author: str
-
-    async def connect(self) -> None:
-        stream = (await _connect(self.port)).jetstream()
+class Consumers(PeerCrowd):
+    async def _read(self, reader: int, cursor: int) -> None:
+        stream, subscriptions = (await _connect(self._port(reader))).jetstream(), []
 
         async def subscribed() -> bool:
             with contextlib.suppress(*_NOT_YET):
-                subject = f"posts.{self.author}"
-                self._subscription = await stream.subscribe(subject, stream=_STREAM, ordered_consumer=True)
-                return True
-            return False
+                subject = f"posts.{self._tag}"
+                subscriptions.append(await stream.subscribe(subject, stream=_STREAM, ordered_consumer=True))
+            return bool(subscriptions)
 
         await until(subscribed, "NATS creates a consumer", WAIT_SECONDS)
-
-    async def numbers(self) -> AsyncIterator[int]:
         while True:
-            yield system.number_of((await self._subscription.next_msg(timeout=None)).data)
+            self._receive(reader, (await subscriptions[0].next_msg(timeout=None)).data.decode())
 
 
 async def _connect(port: int) -> Client:

@@ -1,4 +1,4 @@
-"""What the workloads need from a system: a cluster, a writer and a subscriber. Also the parts that the peers share."""
+"""What the workloads need from a system: a cluster, a writer and subscribers. Also the parts that the peers share."""
 
 import asyncio
 import contextlib
@@ -9,10 +9,11 @@ import signal
 import subprocess
 import time
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from bench.checkout import ROOT
+from bench.readers import Crowd
 from chaos.cannot_run import CannotRun
 from chaos.helpers import with_death_signal
 
@@ -26,13 +27,9 @@ _AGAIN_SECONDS = 0.005  # after a node has refused a post
 _UNPACKED = ROOT / "build/etcd/usr/bin"  # by scripts/setup
 
 
-def text_of(number: int) -> str:
-    """Return the text of a post: its number, and a hash of it, so that no two posts share their text."""
-    return f"{number:08d} {hashlib.sha512(b'%d' % number).hexdigest()}"[:TEXT_BYTES]
-
-
-def number_of(text: str | bytes) -> int:
-    return int(text[:8])
+def text_of(author: str, number: int) -> str:
+    """Return the text of a post, as a `Crowd` expects it. A hash fills it, so that no two posts share their text."""
+    return f"{author} {number:08d} {hashlib.sha512(b'%d' % number).hexdigest()}"[:TEXT_BYTES]
 
 
 class Writer(ABC):
@@ -47,15 +44,17 @@ class Writer(ABC):
         """Return when the system has acknowledged this post as durable."""
 
 
-class Subscriber(ABC):
-    """A client with connections of its own, which reads the posts of one author. It is pickled before it connects."""
+class PeerCrowd(Crowd):
+    """Subscribers of a peer. They read the posts of the author whose name is the tag, from the `ports` in turn."""
 
-    @abstractmethod
-    async def connect(self) -> None: ...
+    _AT_ONCE = 4  # more would block the event loop for so long that others time out
 
-    @abstractmethod
-    def numbers(self) -> AsyncIterator[int]:
-        """Yield the numbers of all stored posts, and then those of new ones."""
+    def __init__(self, ports: Sequence[int], first: int) -> None:
+        super().__init__()
+        self._ports, self._first = ports, first
+
+    def _port(self, reader: int) -> int:
+        return self._ports[(self._first + reader) % len(self._ports)]
 
 
 class Cluster(ABC):
@@ -93,8 +92,8 @@ class Cluster(ABC):
         """Return a new writer. `faults`: it must survive the loss of a node."""
 
     @abstractmethod
-    def subscriber(self, author: str, index: int, node: int) -> Subscriber:
-        """Return a new subscriber. It reads from `node`, unless the system's client chooses by itself."""
+    def crowd(self, author: str, first: int) -> Callable[[], Crowd]:
+        """Return what creates the author's subscribers. They use the nodes in turn, unless they choose themselves."""
 
     def course_writer(self) -> Writer | None:
         """Return a course client, if the system serves them."""

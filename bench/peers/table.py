@@ -1,12 +1,12 @@
-"""The sizes and results of a run, and their Markdown: a table, and the list of its conditions."""
+"""The sizes of a run, and its Markdown: a table, and its conditions. Measures are called "SYSTEM/NAME"."""
 
 import textwrap
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from bench.peers.system import TEXT_BYTES, TRY_SECONDS
-from chaos.checks.percentiles import summarise
+from bench.results import Entry, Results, number
+from bench.tables import paragraphs, table
 
 Samples: TypeAlias = dict[str, list[float]]
 
@@ -29,23 +29,14 @@ class Plan:
 QUICK = Plan(writers=4, subscribers=6, samples=1, sample_seconds=0.2, single_seconds=0.2, silent_seconds=0.2, faults=1)
 
 
-@dataclass(slots=True)
-class Column:
-    """What was measured on one system."""
-
-    title: str
-    conditions: str
-    samples: Samples = field(default_factory=dict)
-
-
-@dataclass(slots=True)
-class Results:
-    plan: Plan
-    cores: int
-    columns: dict[str, Column] = field(default_factory=dict)  # by the names of --system
-    omissions: list[str] = field(default_factory=list)  # a sentence for each missing system or failed workload
-
-
+TITLES = {
+    "tiny": "Tiny SNS",
+    "tiny-tuned": "Tiny SNS, tuned",
+    "etcd": "etcd",
+    "etcd-tuned": "etcd, tuned",
+    "nats": "NATS JetStream",
+}
+COUNTS = ("lost", "duplicated", "posts")  # their samples are added up
 _HEADLINES = {
     "kill_ms": "writer's downtime, leader killed, ms",
     "stop_ms": "writer's downtime, leader stopped, ms",
@@ -66,28 +57,28 @@ _DETAILS = {
 
 
 def markdown(results: Results) -> str:
-    return f"{table(results)}\n\n{conditions(results)}"
+    notes = (textwrap.fill(f"- {note}", 120, subsequent_indent="  ", break_on_hyphens=False) for note in results.notes)
+    return paragraphs(comparison(results), "\n".join(notes))
 
 
-def table(results: Results, *, headline: bool = False) -> str:
+def comparison(results: Results, *, headline: bool = False) -> str:
     """Return a column for each system, and a row for each measured figure. `headline`: only the main figures."""
-    columns = [column for column in results.columns.values() if column.samples]
-    labels = _HEADLINES if headline else _HEADLINES | _DETAILS
+    columns = {title: found for system, title in TITLES.items() if (found := results.group(system))}
     rows = {
-        label.format_map(asdict(results.plan)): [_cell(column.samples.get(name, ())) for column in columns]
-        for name, label in labels.items()
+        label.format_map(results.settings): [_cell(column.get(name)) for column in columns.values()]
+        for name, label in (_HEADLINES if headline else _HEADLINES | _DETAILS).items()
     }
     if not headline:
-        rows["all faults, posts lost / duplicated / acknowledged"] = [_counts(column.samples) for column in columns]
-    lines = [_line("median (maximum; samples)", [column.title for column in columns]), "|---|" + "--:|" * len(columns)]
-    return "\n".join(lines + [_line(label, cells) for label, cells in rows.items() if any(cells)])
+        counts = ([f"{column[name].p50:,.0f}" for name in COUNTS if name in column] for column in columns.values())
+        rows["all faults, posts lost / duplicated / acknowledged"] = [*map(" / ".join, counts)]
+    filled = ([label, *(cell or "–" for cell in cells)] for label, cells in rows.items() if any(cells))
+    return table(("median (maximum; samples)", *columns), filled, numeric=True)
 
 
-def conditions(results: Results) -> str:
-    """Return a list of the conditions under which the figures were measured."""
-    plan = results.plan
-    items = [
-        f"Each system has three nodes on 127.0.0.1, which share {results.cores} CPU cores and one disk with the "
+def conditions(plan: Plan, cores: int) -> list[str]:
+    """Return the conditions under which all systems are measured."""
+    return [
+        f"Each system has three nodes on 127.0.0.1, which share {cores} CPU cores and one disk with the "
         f"clients. A post has {TEXT_BYTES} bytes. Each system is set to fsync its log. "
         "CPU time and memory are those of all server processes.",
         "All clients use Python with asyncio and uvloop. The unbatched writers share one process and one client, "
@@ -99,26 +90,10 @@ def conditions(results: Results) -> str:
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
         "ms, over open connections. A transaction or a message id prevents duplicates. A killed node starts again "
         "when writes continue. Tuned systems run only the workloads that their timers affect.",
-        *(f"**{column.title}:** {column.conditions}" for column in results.columns.values()),
-        *results.omissions,
     ]
-    return "\n".join(textwrap.fill(f"- {item}", 120, subsequent_indent="  ", break_on_hyphens=False) for item in items)
 
 
-def _line(label: str, cells: Sequence[str]) -> str:
-    return f"| {' | '.join([label, *(cell or '–' for cell in cells)])} |"
-
-
-def _cell(samples: Sequence[float]) -> str:
-    if len(samples) < 2:
-        return "".join(map(_number, samples))
-    summary = summarise(samples)
-    return f"{_number(summary.p50)} ({_number(summary.max)}; {summary.runs})"
-
-
-def _counts(samples: Mapping[str, Sequence[float]]) -> str:
-    return " / ".join(f"{sum(samples[name]):,.0f}" for name in ("lost", "duplicated", "posts") if name in samples)
-
-
-def _number(value: float) -> str:
-    return f"{value:,.{0 if value >= 10 else 1 if value >= 1 else 2}f}"
+def _cell(entry: Entry | None) -> str:
+    if entry is None:
+        return ""
+    return f"{number(entry.p50)} ({number(entry.max)}; {entry.runs})" if entry.runs > 1 else number(entry.p50)

@@ -3,15 +3,17 @@
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from grpc.aio import StreamStreamCall
 
 import tinysns
 from bench.peers import system
-from bench.peers.system import NODES, Cluster, Subscriber, Writer
+from bench.peers.system import NODES, Cluster, Writer
+from bench.readers import LibraryCrowd, number_of
 from chaos.cannot_run import CannotRun
 from chaos.waiting import complete
 from tinysns.client import Client, Session
@@ -71,8 +73,8 @@ class TinySns(Cluster):
     def course_writer(self) -> Writer:
         return CourseWriter(self._local.router)
 
-    def subscriber(self, author: str, index: int, node: int) -> Subscriber:
-        return Follower(self._local.client_routers, self._local.ca, _follower(author, index))
+    def crowd(self, author: str, first: int) -> Callable[[], LibraryCrowd]:
+        return partial(Followers, self._local.client_routers, self._local.ca, partial(_follower, author))
 
     def connecting_seconds(self, subscribers: int) -> float:
         return pace.crowd_seconds(subscribers)
@@ -92,21 +94,11 @@ class LibraryWriter(Writer):
             self._sessions = defaultdict[str, Session](self._client.session)
 
     async def post(self, author: str, number: int) -> None:
-        await self._sessions[author].post(author, system.text_of(number))
+        await self._sessions[author].post(author, system.text_of(author, number))
 
 
-@dataclass
-class Follower(Subscriber):
-    routers: Sequence[str]
-    ca: Path
-    user: str
-
-    async def connect(self) -> None:
-        self._client = await Client(self.routers, ca=self.ca, limits=HOWEVER_SLOW).connect()
-
-    async def numbers(self) -> AsyncIterator[int]:
-        async for post in self._client.timeline(self.user):
-            yield system.number_of(post.text)
+class Followers(LibraryCrowd):
+    _LIMITS = HOWEVER_SLOW
 
 
 class CourseWriter(Writer):
@@ -121,9 +113,9 @@ class CourseWriter(Writer):
 
     async def post(self, author: str, number: int) -> None:
         reading, posting = await self._timeline(_follower(author, 0)), await self._timeline(author)
-        await posting.write(Message(username=author, msg=system.text_of(number)))
+        await posting.write(Message(username=author, msg=system.text_of(author, number)))
         while isinstance(message := await reading.read(), Message):
-            if system.number_of(message.msg) == number:
+            if number_of(message.msg) == number:
                 return
         raise CannotRun("lost its timeline: the router has ended it")
 

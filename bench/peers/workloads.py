@@ -14,10 +14,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from bench.accounting import Span, between, usages, watch
-from bench.peers.clients import Subscribers, Writers
-from bench.peers.system import NODES, Cluster, Writer
+from bench.accounting import Span, watch, watching
+from bench.peers.system import WAIT_SECONDS, Cluster, Writer
 from bench.peers.table import Plan, Samples
+from bench.peers.writers import Writers
+from bench.readers import Arrival, Crowd
+from chaos.cannot_run import CannotRun
 from chaos.checks.downtime import longest_ns
 from chaos.helpers import Helper
 from chaos.waiting import complete
@@ -40,23 +42,27 @@ def single(cluster: Cluster, plan: Plan) -> Samples:
     ):
         writing.call(Writers.start, plan.every_seconds)
         writing.call(Writers.wait_for_posts, _WARM_POSTS)
+        _arrivals(reading, 1, 0)  # the subscriber has connected
         span = _while_posting(writing, cluster.pids(), plan.single_seconds)
         (posted,) = writing.call(Writers.stop)
-        reading.call(Subscribers.wait_for_post, len(posted.sent_ns) - 1)
-        delivered_ns = reading.call(Subscribers.delivered_ns)
+        arrivals = _arrivals(reading, 1, len(posted.sent_ns) - 1)
         memory_bytes = sum(map(_proportional_bytes, cluster.pids().values()))
     numbers = [number for number, at_ns in enumerate(posted.acknowledged_ns) if at_ns in span]
     return {
-        "idle_percent": [_percent(idle)],
+        "idle_percent": [idle.cpu_percent],
         "acknowledged_ms": [(posted.acknowledged_ns[n] - posted.sent_ns[n]) / 1e6 for n in numbers],
-        "delivered_ms": [(delivered_ns[n] - posted.sent_ns[n]) / 1e6 for n in numbers],
-        "single_cpu_ms": [1000 * _cpu_seconds(span) / len(numbers)],
+        "delivered_ms": [1000 * arrivals[n].last_seconds - posted.sent_ns[n] / 1e6 for n in numbers],
+        "single_cpu_ms": [1000 * span.cpu_seconds / len(numbers)],
         "memory_mib": [memory_bytes / 2**20],
     }
 
 
 def writers(cluster: Cluster, plan: Plan) -> Samples:
     """Many authors post as fast as they can, each one post at a time. They have no subscribers."""
+
+    def client_seconds(span: Span) -> float:
+        return span.used["client"].cpu_ns / 1e9
+
     authors = [f"{_AUTHOR}{n}" for n in range(plan.writers)]
     leader = _prepare(cluster, authors, 0)
     with _connected(cluster.writer(faults=False), authors, leader) as writing:
@@ -68,8 +74,8 @@ def writers(cluster: Cluster, plan: Plan) -> Samples:
     counts = [(span, sum(at_ns in span for at_ns in acknowledged_ns)) for span in spans]
     return {
         "posts_per_second": [posts / span.seconds for span, posts in counts],
-        "writers_cpu_ms": [1000 * _cpu_seconds(span) / posts for span, posts in counts],
-        "writers_client_percent": [span.used["client"].cpu_ns / 1e7 / span.seconds for span in spans],
+        "writers_cpu_ms": [1000 * (span.cpu_seconds - client_seconds(span)) / posts for span, posts in counts],
+        "writers_client_percent": [100 * client_seconds(span) / span.seconds for span in spans],
     }
 
 
@@ -84,23 +90,25 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
         _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
     ):
 
-        def deliver(first: int, count: int) -> None:
-            for number in range(first, first + count):
-                due = time.monotonic() + _DELIVERY_SECONDS
-                writing.call(Writers.post, _AUTHOR, number)
-                reading.call(Subscribers.wait_for_post, number)
-                time.sleep(max(0, due - time.monotonic()))  # keeps the pace
+        def deliver(first: int, count: int) -> Span:
+            with watching(pids) as span:
+                for number in range(first, first + count):
+                    due = time.monotonic() + _DELIVERY_SECONDS
+                    writing.call(Writers.post, _AUTHOR, number)
+                    _arrivals(reading, plan.subscribers, number)
+                    time.sleep(max(0, due - time.monotonic()))  # keeps the pace
+            return span
 
         posts, pids = max(1, round(plan.sample_seconds / _DELIVERY_SECONDS)), cluster.pids()
         deliver(0, 1)
         time.sleep(cluster.connecting_seconds(plan.subscribers))
         deliver(1, posts - 1)  # warms up
-        spans = [_during(partial(deliver, (1 + n) * posts, posts), pids) for n in range(plan.samples)]
+        spans = [deliver((1 + n) * posts, posts) for n in range(plan.samples)]
         silent = watch(pids, plan.silent_seconds)
         deliver((1 + plan.samples) * posts, 1)  # proves that all were still subscribed
     return {
-        "deliveries_per_cpu_second": [posts * plan.subscribers / _cpu_seconds(span) for span in spans],
-        "silent_percent": [_percent(silent)],
+        "deliveries_per_cpu_second": [posts * plan.subscribers / span.cpu_seconds for span in spans],
+        "silent_percent": [silent.cpu_percent],
     }
 
 
@@ -173,8 +181,8 @@ def _faults(
     counts: Samples = {"posts": [], "lost": [], "duplicated": []}
     for author, acknowledged_ns in times.items():
         with _subscribed(cluster, author, 1, leader) as reading:
-            reading.call(Subscribers.wait_for_post, len(acknowledged_ns) - 1)
-            lost, duplicated = damage(len(acknowledged_ns), reading.call(Subscribers.deliveries))
+            arrivals = _arrivals(reading, 1, len(acknowledged_ns) - 1)
+        lost, duplicated = damage(len(acknowledged_ns), Counter({n: one.readers for n, one in arrivals.items()}))
         counts["posts"].append(len(acknowledged_ns))
         counts["lost"].append(lost)
         counts["duplicated"].append(duplicated)
@@ -195,37 +203,27 @@ def _connected(writer: Writer, authors: Sequence[str], leader: int) -> Iterator[
 
 
 @contextlib.contextmanager
-def _subscribed(cluster: Cluster, author: str, count: int, leader: int) -> Iterator[Helper[Subscribers]]:
+def _subscribed(cluster: Cluster, author: str, count: int, leader: int) -> Iterator[Helper[Crowd]]:
     """Spread subscribers evenly over the nodes. The first one reads from a node that does not lead."""
-    crowd = [cluster.subscriber(author, index, (leader + 1 + index) % len(NODES)) for index in range(count)]
-    with Helper("the subscribers' process", partial(Subscribers, crowd)) as helper:
-        helper.call(Subscribers.start)
+    with Helper("the subscribers' process", cluster.crowd(author, leader + 1)) as helper:
+        helper.call(Crowd.start, count, author, 0)
         yield helper
+
+
+def _arrivals(reading: Helper[Crowd], count: int, number: int) -> Mapping[int, Arrival]:
+    """Wait until all `count` subscribers have this post, and return the arrivals of all posts. Raises CannotRun."""
+    arrivals = reading.call(Crowd.arrivals, number, WAIT_SECONDS)
+    if arrivals[number].readers < count:
+        raise CannotRun(f"{arrivals[number].readers} of {count} subscribers had post {number} in {WAIT_SECONDS:g} s")
+    return arrivals
 
 
 def _while_posting(writing: Helper[Writers], pids: Mapping[str, int], seconds: float) -> Span:
     """Watch the processes for so long, and until the span has an acknowledgement."""
-
-    def wait() -> None:
+    with watching(pids) as span:
         time.sleep(seconds)  # the measured time
         writing.call(Writers.wait_for_posts, 1)
-
-    return _during(wait, pids)
-
-
-def _during(work: Callable[[], None], pids: Mapping[str, int]) -> Span:
-    begin_ns, before = time.monotonic_ns(), usages(pids)
-    work()
-    return Span(begin_ns, time.monotonic_ns(), between(before, usages(pids)))
-
-
-def _cpu_seconds(span: Span) -> float:
-    return sum(usage.cpu_ns for name, usage in span.used.items() if name != "client") / 1e9
-
-
-def _percent(span: Span) -> float:
-    """Return the servers' CPU time in percent of one core."""
-    return 100 * _cpu_seconds(span) / span.seconds
+    return span
 
 
 def _proportional_bytes(pid: int) -> int:

@@ -1,22 +1,22 @@
 """Runs the measurements, prints their tables, and writes build/bench/scale.json and scale.svg."""
 
-import json
-import resource
+import itertools
 import shutil
 import time
-from collections import defaultdict
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 
 import click
 
 from bench import checkout, scratch
 from bench.crowd import graph
-from bench.crowd.table import Sizes
+from bench.crowd.sizes import Sizes
+from bench.results import Results, entries, number
 from bench.scale import measures
 from bench.scale.measures import QUICK, Plan
 from bench.scale.quotas import find_quotas
-from bench.scale.results import Results, Served, draw, markdown
+from bench.scale.table import draw, markdown
+from bench.tables import publish
 from chaos.command import output_option
 
 
@@ -38,26 +38,22 @@ def command(quick: bool, cores: float, clients: int | None, no_cgroups: bool, ou
     Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
     with the CPU controller that you own. Otherwise, the rates are computed from CPU times.
 
-    Exit status: 4 the run could not start or finish. A missed target is no failure.
+    Exit status: 4 the run could not start or finish.
     """
     plan = QUICK if quick else Plan()
     plan = replace(plan, cores=cores, clients=clients or plan.clients)
     folder, began = output.resolve() / "scale", time.monotonic()
-    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
+    scratch.allow_descriptors()
     quotas = None if no_cgroups else find_quotas()
     sizes = Sizes(readers=plan.clients, many_readers=0, course_readers=0)
     backup = graph.cached(checkout.ours(), output.resolve() / "graphs", plan.users, sizes)
     scratch.start_empty(folder)
-    served, post_cpu_ms = defaultdict[str, dict[int, Served]](dict), {}
-    for load, readers, found in measures.reads(plan, folder / "reads", backup, quotas):
-        served[load][readers] = found
-        click.echo(f"{time.monotonic() - began:4.0f} s  readers: {readers}, {load}/s: {found.per_second:,.0f}")
-    for readers in (0, plan.many_readers):
-        ms = post_cpu_ms[readers] = measures.post_cpu_ms(plan, folder / f"posts-{readers}", readers)
-        click.echo(f"{time.monotonic() - began:4.0f} s  readers: {readers}, leader's ms for a post: {ms['leader']:.2f}")
+    found = []
+    posts = (measures.post_cpu_ms(plan, folder / f"posts-{readers}", readers) for readers in (0, plan.many_readers))
+    for one in itertools.chain(measures.reads(plan, folder / "reads", backup, quotas), posts):
+        found.append(one)
+        click.echo(f"{time.monotonic() - began:4.0f} s  {one.name} readers: {number(one.values[0])} {one.unit}")
     shutil.rmtree(folder)
-    results = Results(plan.cores, quotas is not None, plan.clients, dict(served), post_cpu_ms)
-    (output / "scale.json").write_text(json.dumps(asdict(results), indent=1))
+    results = Results(entries(found), {"cores": plan.cores, "is_limited": quotas is not None, "clients": plan.clients})
+    publish(results, output / "scale.json", markdown(results))
     draw(results, output / "scale.svg")
-    click.echo(f"\n{markdown(results)}\n\nwritten: {output / 'scale.json'}, {output / 'scale.svg'}")

@@ -6,9 +6,9 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.cluster.context import Lost
 from bench.crowd import graph
-from bench.crowd.readers import Author, LibraryCrowd
+from bench.readers import Author, LibraryCrowd
+from bench.results import Lost
 from tinysns.client import Limits
 from tinysns.client.choosing import LINKS
 from tinysns.domain.paging import DEFAULT_LIMIT

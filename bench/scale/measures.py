@@ -1,9 +1,8 @@
 """The two measurements: what readers serve under a full load, and what a post costs each role."""
 
-import math
 import statistics
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import partial
@@ -12,10 +11,11 @@ from pathlib import Path
 from bench import accounting, checkout
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
+from bench.results import Measure, single
 from bench.scale.load import PagingCrowd, SteadyAuthor
 from bench.scale.quotas import Quotas
-from bench.scale.results import Served
 from chaos.cannot_run import CannotRun
+from chaos.checks.percentiles import summarise
 from chaos.helpers import Helper
 from chaos.waiting import NotYet, complete, retry
 
@@ -38,8 +38,8 @@ class Plan:
 QUICK = Plan(clients=60, users=500, seconds=2.0, readers=(2, 1), many_readers=2)
 
 
-def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[tuple[str, int, Served]]:
-    """Yield what each number of readers serves, for the loads "deliveries" and "pages". Raises CannotRun."""
+def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
+    """Yield what each number of readers serves, as "deliveries/READERS" and "pages/READERS". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
     local = cluster.local
     with (
@@ -62,33 +62,32 @@ def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iter
             audience.next_post_seconds()  # to warm up
             crowd.call(PagingCrowd.read_pages, _CALLERS_PER_READER * count, plan.seconds / 10)
             for load, (run, each) in loads.items():
-                with quotas.limiting(pids.values(), plan.cores) if quotas else nullcontext():
-                    waits, seconds, cpu_ms = _measured(run, pids)
-                done = each * len(waits)
-                per_second = done / (seconds if quotas else max(cpu_ms.values()) / 1000 / plan.cores)
-                p99_seconds = sorted(waits)[math.ceil(0.99 * len(waits)) - 1]
+                limits = quotas.limiting(pids.values(), plan.cores) if quotas else nullcontext()
+                with limits, accounting.watching(pids) as span:
+                    waits = run()
+                cpu_ms = span.cpu_ms_per(each * len(waits))
+                per_second = each * len(waits) / span.seconds if quotas else 1000 * plan.cores / max(cpu_ms.values())
                 of_readers = sum(cpu_ms[name] for name in readers)
-                yield load, count, Served(per_second, p99_seconds, of_readers / done, cpu_ms[leader] / done)
+                parts = {"p99 s": summarise(waits).p99, "readers ms": of_readers, "leader ms": cpu_ms[leader]}
+                yield single(f"{load}/{count}", per_second, "1/s", parts)
 
 
-def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> dict[str, float]:
-    """Return what a post costs the leader, a standby and a reader. No master is limited. Raises CannotRun."""
+def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> Measure:
+    """Return what a post costs the leader, a standby and a reader, as "post/READERS". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, None, readers=readers)
     local, posts = cluster.local, round(plan.seconds * _POSTS_PER_SECOND)
     with cluster.running(), Helper("the author", partial(SteadyAuthor, local.client_routers, local.ca)) as author:
         author.call(SteadyAuthor.log_in)
         author.call(SteadyAuthor.post_steadily, posts // 5, _POSTS_PER_SECOND)  # to warm up
-        leader, before = cluster.leader(), accounting.usages(pids := cluster.master_pids())
-        author.call(SteadyAuthor.post_steadily, posts, _POSTS_PER_SECOND)
-        used = accounting.between(before, accounting.usages(pids))
+        leader = cluster.leader()
+        with accounting.watching(cluster.master_pids()) as span:
+            author.call(SteadyAuthor.post_steadily, posts, _POSTS_PER_SECOND)
         if cluster.leader().term != leader.term:
             raise CannotRun("the leader has changed during a measurement; try again while the machine is idle")
     roles = {"leader": [leader.name], "standby": [n for n in local.voters if n != leader.name], "reader": local.readers}
-    return {
-        role: statistics.mean(used[name].cpu_ns for name in names) / 1e6 / posts
-        for role, names in roles.items()
-        if names
-    }
+    cpu_ms = span.cpu_ms_per(posts)
+    parts = {role: statistics.mean(cpu_ms[name] for name in names) for role, names in roles.items() if names}
+    return single(f"post/{readers}", parts["leader"], "ms", parts)
 
 
 def _deliver(audience: Audience, seconds: float) -> list[float]:
@@ -97,14 +96,6 @@ def _deliver(audience: Audience, seconds: float) -> list[float]:
     while time.monotonic() < end:
         waits.append(audience.next_post_seconds())
     return waits
-
-
-def _measured(run: Callable[[], list[float]], pids: Mapping[str, int]) -> tuple[list[float], float, dict[str, float]]:
-    """Return the result of `run`, its seconds, and the CPU time of each process in ms."""
-    began, before = time.monotonic(), accounting.usages(pids)
-    waits = run()
-    seconds, used = time.monotonic() - began, accounting.between(before, accounting.usages(pids))
-    return waits, seconds, {name: one.cpu_ns / 1e6 for name, one in used.items()}
 
 
 def _settle(cluster: CrowdCluster, crowd: Helper[PagingCrowd], readers: list[str], clients: int) -> str:

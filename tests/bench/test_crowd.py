@@ -14,11 +14,12 @@ import pytest
 from click.testing import CliRunner
 
 from bench.checkout import ROOT, Checkout
-from bench.cluster.context import Lost
 from bench.crowd import command, graph
-from bench.crowd.readers import CheapCrowd
+from bench.crowd.rows import ROWS
 from bench.crowd.scenarios import SCENARIOS
-from bench.crowd.table import QUICK, ROWS
+from bench.crowd.sizes import QUICK
+from bench.readers import CheapCrowd
+from bench.results import Lost, Results
 from chaos.cannot_run import CannotRun
 from tinysns.rpc.failures import abort
 from tinysns.wire.v1.sns_pb2 import Posts, TimelinePost, TimelineRequest
@@ -27,7 +28,7 @@ SECONDS = 120.0
 
 
 def test_the_scenarios_fill_all_rows() -> None:
-    assert [row for scenario in SCENARIOS.values() for row in scenario.rows] == list(ROWS)
+    assert sorted(row for scenario in SCENARIOS.values() for row in scenario.rows) == sorted(ROWS)
 
 
 def test_a_graph_depends_on_its_seed_and_has_a_power_law(tmp_path: Path) -> None:
@@ -117,8 +118,9 @@ def test_a_tiny_run_goes_on_after_a_failed_row(output: Path, monkeypatch: pytest
     words = f"--quick --only kill --only many --wait-seconds 120 --row-seconds 800 --output {output}"
     result = CliRunner().invoke(command.command, words.split(), catch_exceptions=False)
     assert result.exit_code == command.FAILED
-    assert "after a kill of the leader | failed: a planted failure |" in result.output
-    ((*failed, many),) = json.loads((output / "crowd.json").read_text())["results"].values()
-    assert [(figure["row"], figure["value"]) for figure in failed] == [("idle", None), ("kill", None)]
-    assert many["value"] == many["details"]["s"] / many["details"]["baseline s"], result.output
-    assert many["details"]["elections"] >= 1
+    assert "| kill | failed: a planted failure |" in result.output
+    found = Results.of_json(json.loads((output / "crowd.json").read_text())).measures
+    assert {row: entry.runs for row, entry in found.items()} == {"idle": 0, "kill": 0, "many": 1}, result.output
+    many = found["many"]
+    assert many.p50 * many.parts["baseline s"] == pytest.approx(many.parts["s"], abs=0.001 * (1 + many.p50))
+    assert many.parts["elections"] >= 1

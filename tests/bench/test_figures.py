@@ -1,6 +1,5 @@
 """`make figures` writes each part into its blocks of the pages, and the README agrees with the page of figures."""
 
-import json
 import re
 import shlex
 import shutil
@@ -10,12 +9,13 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bench.crowd.table import ROWS, Figure, Sizes
+from bench.crowd.rows import ROWS
+from bench.crowd.sizes import Sizes
 from bench.figures.command import command
 from bench.figures.pages import CHAOS, FIGURES, README, SCALING, headlines
 from bench.figures.parts import PARTS
-from bench.peers.table import Column, Plan, Results
-from bench.results import Measure, write_summary
+from bench.peers.table import Plan
+from bench.results import Measure, Results, entries, single
 from chaos.report import build
 from tests.chaos.factories import append, write_run
 
@@ -38,6 +38,10 @@ def set_lab_status(line: str) -> None:
     script.parent.mkdir(exist_ok=True)
     script.write_text(f"#!/bin/sh\necho {shlex.quote(line)}\n")
     script.chmod(0o755)
+
+
+def write_summary(folder: Path, measures: list[Measure]) -> None:
+    Results(entries(measures)).write(folder / "summary.json")
 
 
 def run(*arguments: str) -> Result:
@@ -63,7 +67,7 @@ def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytes
 
 def test_a_part_rewrites_only_its_block_and_the_headlines(checkout: Path) -> None:
     measures = [Measure("posts_per_second", "posts/s", [1000, 2000, 3000]), Measure("idle_master_mib", "MiB", [65])]
-    write_summary(checkout, (), measures)
+    write_summary(checkout, measures)
     before = outside_of("loopback", FIGURES), outside_of("headlines", README)
     assert run("--loopback", "summary.json").exception is None
     assert (outside_of("loopback", FIGURES), outside_of("headlines", README)) == before
@@ -76,11 +80,10 @@ def test_a_part_rewrites_only_its_block_and_the_headlines(checkout: Path) -> Non
 def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     write_run(checkout)
     build(checkout)
-    write_summary(checkout, (), [Measure("new_client", "ms", [16])])
-    peers = Results(Plan(), 2, {"etcd": Column("etcd", "default", {"kill_ms": [1234]})})
-    Path("peers.json").write_text(json.dumps(asdict(peers)))
-    ours = [asdict(Figure("kill", 2.5, "s")), *(asdict(Figure(row, None, "late")) for row in ROWS if row != "kill")]
-    Path("crowd.json").write_text(json.dumps({"options": "--large", "sizes": asdict(Sizes()), "results": {"": ours}}))
+    write_summary(checkout, [Measure("new_client", "ms", [16])])
+    Results(entries([single("etcd/kill_ms", 1234, "")]), asdict(Plan())).write(checkout / "peers.json")
+    ours = [single("kill", 2.5, "s"), *(Measure(row, "", [], failed="late") for row in ROWS if row != "kill")]
+    Results(entries(ours), asdict(Sizes()), options="--large").write(checkout / "crowd.json")
     assert run(*(f"--{part}=." for part in ("peers", "bench", "faults", "hour", "crowd"))).exception is None
     page, readme = FIGURES.read_text(), README.read_text()
     assert page.count("| `kill` of leader | 1 | 5 | 5 |  |\n") == 2
@@ -103,7 +106,7 @@ def test_a_run_that_broke_a_guarantee_changes_no_page(checkout: Path) -> None:
 
 
 def test_a_failed_part_loses_no_other_result(checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_summary(checkout, (), [Measure("new_client", "ms", [4321])])
+    write_summary(checkout, [Measure("new_client", "ms", [4321])])
     monkeypatch.setitem(PARTS, "peers", replace(PARTS["peers"], target="false"))
     copy = replace(PARTS["loopback"], target="install -D", options="summary.json build/bench/summary.json")
     monkeypatch.setitem(PARTS, "loopback", copy)

@@ -6,15 +6,18 @@ import signal
 import subprocess
 import sys
 from collections import Counter
+from dataclasses import asdict
 from pathlib import Path
 
 import msgspec
 import pytest
 
+from bench.peers.command import measures_of
 from bench.peers.etcd import Etcd
 from bench.peers.system import NODES, PeerWriter
-from bench.peers.table import Column, Plan, Results, table
+from bench.peers.table import Plan, comparison
 from bench.peers.workloads import damage
+from bench.results import Results, entries
 
 
 def bench(output: Path, *options: str, path: str | Path) -> subprocess.CompletedProcess[str]:
@@ -30,9 +33,9 @@ def test_the_table_shows_one_sample_as_one_number_and_omits_empty_rows() -> None
         "lost": [0, 0],
         "duplicated": [0, 2],
     }
-    columns = {"a": Column("A", "", ours), "b": Column("B", "", {"kill_ms": [1218]}), "c": Column("C", "")}
-    assert table(Results(Plan(), 2, columns)).splitlines() == [
-        "| median (maximum; samples) | A | B |",
+    measures = measures_of({"tiny": ours, "etcd": {"kill_ms": [1218]}, "nats": {}})
+    assert comparison(Results(entries(measures), asdict(Plan()))).splitlines() == [
+        "| median (maximum; samples) | Tiny SNS | etcd |",
         "|---|--:|--:|",
         "| writer's downtime, leader killed, ms | 15 (20; 3) | 1,218 |",
         "| no clients, CPU, % of a core | 4.2 | – |",
@@ -100,8 +103,8 @@ def test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results(
     done = bench(output, "--system=tiny", "--only=stop", path=os.environ["PATH"])
     assert done.returncode == 0, done.stdout + done.stderr
     assert sorted(path.name for path in output.iterdir()) == ["peers.json", "peers.md"]
-    samples = msgspec.json.decode((output / "peers.json").read_bytes(), type=Results).columns["tiny"].samples
-    assert len(samples["stop_ms"]) == len(samples["course_stop_ms"]) == 1
-    assert samples["lost"] == samples["duplicated"] == [0, 0]
-    assert min(samples["posts"]) > 0
+    found = Results.of_json(msgspec.json.decode((output / "peers.json").read_bytes())).group("tiny")
+    assert found["stop_ms"].runs == found["course_stop_ms"].runs == 1
+    assert found["lost"].max == found["duplicated"].max == 0
+    assert found["posts"].min > 0
     assert (output / "peers.md").read_text() in done.stdout

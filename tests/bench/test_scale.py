@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from bench.results import Results, entries, single
 from bench.scale.quotas import find_quotas
-from bench.scale.results import Results, Served, draw, markdown
+from bench.scale.table import LOADS, draw, markdown
 
 
 def test_a_process_is_limited_only_during_the_block_even_after_an_error() -> None:
@@ -30,9 +31,15 @@ def test_a_process_is_limited_only_during_the_block_even_after_an_error() -> Non
 
 
 def test_the_results_show_factors_late_answers_and_computed_rates(tmp_path: Path) -> None:
-    served = {4: Served(3500, 0.5, 0.1, 0.01), 1: Served(1000, 3.5, 0.1, 0.01)}
+    served = {4: (3500, 0.5), 1: (1000, 3.5)}
     posts = {0: {"leader": 2.0, "standby": 1.0}, 8: {"leader": 3.0, "standby": 1.0, "reader": 0.5}}
-    results = Results(0.1, False, 1000, {"deliveries": served, "pages": served}, posts)
+    measures = [
+        single(f"{load}/{readers}", rate, "1/s", {"p99 s": p99, "readers ms": 0.1, "leader ms": 0.01})
+        for load in LOADS
+        for readers, (rate, p99) in served.items()
+    ]
+    measures += [single(f"post/{readers}", ms["leader"], "ms", ms) for readers, ms in posts.items()]
+    results = Results(entries(measures), {"cores": 0.1, "is_limited": False, "clients": 1000})
     text = markdown(results)
     assert "computed from CPU times" in text
     assert "| pages | 1 | 1,000 | 1.00x | 3.50 (over the limit) |" in text

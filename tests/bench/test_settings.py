@@ -73,4 +73,4 @@ def test_cpu_time_includes_threads_that_have_ended() -> None:
 
 def test_a_process_that_is_gone_is_named() -> None:
     with pytest.raises(CannotRun, match=r"standby 1 \(process 4194305\) ended"):
-        accounting.usages({"standby 1": 2**22 + 1})
+        accounting.watch({"standby 1": 2**22 + 1}, 0)

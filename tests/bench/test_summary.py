@@ -2,12 +2,16 @@
 
 import json
 from pathlib import Path
+from typing import Any
+from unittest import mock
 
+import msgspec
 import pytest
 
 from bench.cluster.checked_traffic import check
-from bench.cluster.context import Lost
-from bench.results import Measure, Sink, entries, lines, ratios, write_summary
+from bench.cluster.command import report
+from bench.results import Lost, Measure, Results, Sink, entries
+from bench.tables import overview
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
 from tests.chaos.factories import READERS, WRITERS, with_deliveries
@@ -16,11 +20,18 @@ FLOOR = Measure("floor_kill", "ms", [4.0, 5.0, 90.0])
 GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="floor_kill")
 
 
+def summary(folder: Path, *arguments: Any) -> dict[str, Any]:
+    with mock.patch("sys.argv", ["bench", "cluster"]):
+        report(folder, *arguments)
+    return json.loads((folder / "summary.json").read_text())
+
+
 def test_an_entry_has_the_figures_and_their_multiples_of_the_baseline() -> None:
     found = entries([FLOOR, GAP])
-    assert found["gap"] == {
+    assert msgspec.to_builtins(found["gap"]) == {
         "unit": "ms",
         "runs": 100,
+        "min": 1.0,
         "p50": 50.0,
         "p99": 99.0,
         "max": 100.0,
@@ -28,24 +39,22 @@ def test_an_entry_has_the_figures_and_their_multiples_of_the_baseline() -> None:
         "multiple_p99": 19.8,
         "of": "floor_kill",
     }
-    assert "of" not in found["floor_kill"]
+    assert "of" not in msgspec.to_builtins(found["floor_kill"])
 
 
 def test_a_measure_without_a_baseline_has_no_multiples() -> None:
-    assert "multiple_p50" not in entries([GAP])["gap"]
+    assert "multiple_p50" not in msgspec.to_builtins(entries([GAP])["gap"])
 
 
 def test_ratios_cover_the_measures_that_both_commits_have() -> None:
     ours = [Measure("a", "ms", [2.0]), Measure("b", "ms", [1.0]), Measure("only ours", "ms", [1.0])]
     theirs = [Measure("a", "ms", [4.0]), Measure("b", "ms", [0.0]), Measure("only theirs", "ms", [1.0])]
-    assert ratios(ours, theirs) == {"a": 0.5}
+    assert Results(entries(ours), theirs=entries(theirs)).ratios() == {"a": 0.5}
 
 
 def test_the_file_names_the_compared_commit(tmp_path: Path) -> None:
     theirs = [Measure("gap", "ms", [25.0], of="floor_kill")]
-    path = write_summary(tmp_path, [FLOOR], [GAP], commit="abc", theirs=theirs, notes=["fsyncs are not known"])
-    found = json.loads(path.read_text())
-    assert path == tmp_path / "summary.json"
+    found = summary(tmp_path, [FLOOR], [GAP], "abc", theirs, ["fsyncs are not known"])
     assert set(found) == {"floor_kill", "gap", "against", "notes"}
     assert found["against"]["commit"] == "abc"
     assert found["against"]["ratios"] == {"gap": 2.0}
@@ -54,7 +63,7 @@ def test_the_file_names_the_compared_commit(tmp_path: Path) -> None:
 
 
 def test_the_file_has_no_comparison_without_another_commit(tmp_path: Path) -> None:
-    assert set(json.loads(write_summary(tmp_path, [], [GAP]).read_text())) == {"gap"}
+    assert set(summary(tmp_path, [], [GAP])) == {"gap"}
 
 
 def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
@@ -64,25 +73,30 @@ def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
     sink.add("nothing", "ms", [])
     (measure,) = sink.measures()
     assert measure.values == [2.0, 6.0, 3.0]
-    assert entries([measure])["cpu"]["parts"] == {"leader": 2.0, "router": 1.0}
+    assert entries([measure])["cpu"].parts == {"leader": 2.0, "router": 1.0}
 
 
 def test_the_printed_lines_show_multiples_and_parts() -> None:
     cpu = Measure("cpu", "ms", [3.0], parts={"leader": [2.0]})
-    first, second, third, fourth = lines(entries([FLOOR, GAP, cpu]))
-    assert "6" not in first
+    _, _, first, second, third = overview(Results(entries([FLOOR, GAP, cpu]))).splitlines()
+    assert first == "| floor_kill | 5 ms (median), 90 (maximum) | 3 |"
     assert "10.0 / 19.8 x floor_kill" in second
-    assert third.startswith("cpu")
-    assert fourth.strip() == "leader 2"
+    assert third == "| cpu | 3 ms; leader 2 | 1 |"
 
 
-def test_one_sample_is_printed_as_one_number() -> None:
-    (line,) = lines(entries([Measure("rate", "posts/s", [42.0])]))
-    assert line.split() == ["rate", "42", "posts/s", "1", "run"]
+def test_one_sample_is_printed_as_one_number_beside_that_of_the_other_commit() -> None:
+    ours, theirs = (entries([Measure("rate", "posts/s", [value])]) for value in (42.0, 21.0))
+    assert overview(Results(ours, commit="abc", theirs=theirs)).endswith("| rate | 42 posts/s | 1 | 21 posts/s | 2.0 |")
+
+
+def test_results_are_read_as_they_were_written(tmp_path: Path) -> None:
+    results = Results(entries([FLOOR, GAP, Measure("late", "", [], failed="why")]), {"users": 5}, ["a"], options="-x")
+    results.write(tmp_path / "any.json")
+    assert Results.of_json(json.loads((tmp_path / "any.json").read_text())) == results
 
 
 def test_a_renamed_measure_is_also_written_under_its_old_names(tmp_path: Path) -> None:
-    found = json.loads(write_summary(tmp_path, [], [Measure("leader_kill_write_gap", "ms", [7.0])]).read_text())
+    found = summary(tmp_path, [], [Measure("leader_kill_write_gap", "ms", [7.0])])
     for old in ("available_kill_write_gap", "available_kill_write_gap_until_back"):
         assert found[old] == found["leader_kill_write_gap"]
         assert json.loads((tmp_path / f"{old}.json").read_text())[old]["min"] == 7.0

@@ -1,6 +1,7 @@
-"""The author and three kinds of crowds, each in a helper process. Every reader has connections of its own.
+"""The crowd of all benchmarks and its author, each in a helper process. Every reader has connections of its own.
 
-The author's posts are numbered: "TAG 0", "TAG 1" and so on. Every reader must receive each of them once, in order.
+The author's posts are numbered: "TAG 0", "TAG 1" and so on, with any text after the number. Every reader must
+receive each of them once, in order. A subclass of `Crowd` only says how one reader reads.
 """
 
 import asyncio
@@ -11,15 +12,15 @@ import random
 import time
 from abc import ABC, abstractmethod
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import grpc
 
-from bench.cluster.context import Lost
 from bench.crowd.graph import STAR, fan
-from bench.crowd.http2 import Connection
+from bench.http2 import Connection
+from bench.results import Lost
 from chaos.traffic.course_clients import CourseUser
 from tinysns.client import Client, Limits, calls
 from tinysns.local.local_cluster import HOWEVER_SLOW
@@ -30,6 +31,10 @@ from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
 TIMELINE = "/tinysns.v1.Sns/Timeline"
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0  # the limits of a random pause after repeated failures
+
+
+def number_of(text: str) -> int:
+    return int(text.split(maxsplit=2)[1])
 
 
 class Author:
@@ -65,19 +70,24 @@ class Crowd(ABC):
         self._problem = ""
 
     async def start(self, count: int, tag: str, cursor: int) -> None:
-        """Begin to open the timelines. Post 0 must exist, and come after `cursor`."""
+        """Begin to open the timelines. Only the first ones open before post 0, which must come after `cursor`."""
         self._tag, self._expected = tag, [0] * count
         self._tasks.start("open timelines", self._open_all(cursor))
 
     async def wait_for(self, number: int, seconds: float) -> Arrival:
         """Wait until all readers have this post, for `seconds` at most. Raises Lost."""
+        arrival = (await self.arrivals(number, seconds))[number]
+        if self._problem:
+            raise Lost(self._problem)
+        return arrival
+
+    async def arrivals(self, number: int, seconds: float) -> defaultdict[int, Arrival]:
+        """Wait like `wait_for`, and return the arrivals of all posts, even if some are missing or duplicated."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._complete[number].wait()
-        if self._problem:
-            raise Lost(self._problem)
         gc.freeze()  # a collection in a process with thousands of readers would count as a wait
-        return self._arrivals[number]
+        return self._arrivals
 
     async def take_counts(self) -> dict[str, float]:
         """Return what the readers have counted since the last call."""
@@ -93,10 +103,9 @@ class Crowd(ABC):
             self._tasks.start(fan(reader), self._read(reader, cursor))
 
     def _receive(self, reader: int, text: str) -> None:
-        tag, _, digits = text.strip().rpartition(" ")
-        if tag != self._tag:  # course clients also get earlier posts
+        if not text.startswith(f"{self._tag} "):  # course clients also get earlier posts
             return
-        number = int(digits)
+        number = number_of(text)
         if number != self._expected[reader]:
             self._problem = f"received post {number} instead of {self._expected[reader]} for {fan(reader)}"
         self._expected[reader] = number + 1
@@ -113,15 +122,15 @@ class LibraryCrowd(Crowd):
     _AT_ONCE = 4  # connecting blocks the event loop, which other readers would take for silence of their master
     _LIMITS = Limits(connect_seconds=60.0)
 
-    def __init__(self, routers: Sequence[str], ca: Path) -> None:
+    def __init__(self, routers: Sequence[str], ca: Path, user_of: Callable[[int], str] = fan) -> None:
         super().__init__()
-        self._routers, self._ca = routers, ca
+        self._routers, self._ca, self._user_of = routers, ca, user_of
         self._clients: list[Client] = []
 
     async def _read(self, reader: int, cursor: int) -> None:
         async with Client(self._routers, ca=self._ca, limits=self._LIMITS) as client:
             self._clients.append(client)
-            async for post in client.timeline(fan(reader), cursor):
+            async for post in client.timeline(self._user_of(reader), cursor):
                 self._receive(reader, post.text)
 
 

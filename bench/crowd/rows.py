@@ -1,0 +1,38 @@
+"""The rows of the benchmark, in words."""
+
+from collections.abc import Mapping
+
+from bench.results import Entry, number
+from bench.tables import cell
+
+_NEXT_POST = "have the next post, when the leader"
+# The label of a row, with fields of Sizes, and its result, with the `value` and the parts of its measure.
+ROWS = {
+    "idle": ("CPU time that {readers} idle Python clients add to all servers", "{value} % of a core"),
+    "kill": (f"Time until {{readers}} Python clients {_NEXT_POST} is killed", "{value} s"),
+    "stop": (f"Time until {{readers}} Python clients {_NEXT_POST} is stopped", "{value} s"),
+    "course": (f"Time until {{course_readers}} course clients {_NEXT_POST} is killed", "{value} s"),
+    "many": (
+        f"Time until {{many_readers}} plain clients {_NEXT_POST} is killed",
+        "{s} s; the baseline connects them in {baseline s} s",
+    ),
+    "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
+    "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
+    "delivery": ("CPU time for a delivery to one of {readers} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
+    "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
+    "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
+    "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
+    "large_calls": ("CPU time of a call, against {users} users", "at most {value} times as much"),
+    "large_kill": (f"Time until {{readers}} plain clients {_NEXT_POST} is killed", "{value} s"),
+    "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
+    "large_rebuild": ("Rebuild of a master on an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
+}
+
+
+def label_of(row: str, sizes: Mapping[str, float]) -> str:
+    return ROWS[row][0].format_map({name: f"{size:,}" for name, size in sizes.items()})
+
+
+def result_of(row: str, entry: Entry) -> str:
+    values = {name: number(value) for name, value in (entry.parts | {"value": entry.p50}).items()}
+    return cell(entry) if entry.failed else ROWS[row][1].format_map(values)

@@ -1,0 +1,21 @@
+"""The sizes of a run."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Sizes:
+    readers: int = 1_000
+    many_readers: int = 10_000
+    course_readers: int = 500
+    users: int = 20_000
+    state_users: int = 200_000
+    large_users: int = 1_000_000
+    seed: int = 1
+    idle_seconds: float = 10.0
+    call_seconds: float = 3.0
+    wait_seconds: float = 45.0  # for a post to reach all readers
+    repeats: int = 3
+
+
+QUICK = Sizes(20, 100, 20, 500, 2_000, 2_000, idle_seconds=2.0, call_seconds=0.5, repeats=1)
