@@ -93,7 +93,7 @@ demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
 
 chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
-	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 --writers 1 --followers 2 $(window_options) $(CHAOS)
+	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 $(window_options) $(CHAOS)
 
 deploy-profile: setup  ## deploy, and show which tasks took longest
 	began=$$(date +%s%N); ansible router:masters -m ansible.builtin.command -a true >/dev/null; \

@@ -8,7 +8,8 @@ from collections import Counter
 from pathlib import Path
 
 from chaos.checks.coverage import MIN_CHANGES
-from chaos.history import HistoryLine, Result, Tail, history_files
+from chaos.history import Result, history_files
+from chaos.lines import HistoryLine, Tail
 
 _NEEDED = {"writer": ("post",), "visitor": ("read", "login"), "mixer": ("change",)}  # in each window
 

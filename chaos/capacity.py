@@ -12,14 +12,14 @@ from chaos.traffic.processes import Load
 
 RESERVE = 1 / 3  # of all cores stays idle
 _SAMPLE_SECONDS = 1.0
-# The cores that a whole run takes with each load, including a cluster on the same machine. Writers get fewer before
-# they get slower, because their pace is the resolution of all measured waits.
+LIGHTEST = Load(writers=1, followers=1, pace=Pace(every_ms=50))
+# The cores that a whole run takes with each load: also probe, course clients, baseline and a cluster on this machine.
 _LOADS = (
-    (2.6, Load(writers=3, followers=3)),
-    (2.0, Load(writers=2, followers=2)),
-    (1.4, Load(writers=1, followers=1)),
+    (3.4, Load(writers=3, followers=3)),
+    (2.8, Load(writers=2, followers=2)),
+    (2.1, Load(writers=1, followers=1)),
+    (1.5, Load(writers=1, followers=1, pace=Pace(every_ms=20))),
 )
-_LIGHTEST = Load(writers=1, followers=1, pace=Pace(every_ms=10))
 
 
 class IdleMeter:
@@ -43,4 +43,4 @@ class IdleMeter:
 
 def choose_load(cores: int, idle_cores: float) -> Load:
     """Return the heaviest load that leaves the reserve idle, or else the lightest one."""
-    return next((load for needed, load in _LOADS if needed <= idle_cores - RESERVE * cores), _LIGHTEST)
+    return next((load for needed, load in _LOADS if needed <= idle_cores - RESERVE * cores), LIGHTEST)

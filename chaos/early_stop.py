@@ -3,11 +3,12 @@
 It ends a run early that has lost a post or exceeded a budget. The verdict comes later, from all lines.
 """
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from pathlib import Path
 
 from chaos.checks.downtime import longest_ns
-from chaos.history import HistoryLine, Result, Tail, history_files
+from chaos.history import Result, history_files
+from chaos.lines import HistoryLine, Tail
 from chaos.record import FaultRecord
 
 
@@ -21,9 +22,10 @@ class EarlyStop:
 
     def why_stop(self, fault: FaultRecord) -> str:
         """Return "", or why the run must end after this fault."""
-        acknowledged = set[int]().union(*(writer.look(Result.OK) for writer in self._writers))
+        acknowledged = {line.position for writer in self._writers for line in writer.look(Result.OK)}
+        authors = {writer.author for writer in self._writers}
         for follower in self._followers:
-            if lost := follower.lost(acknowledged):
+            if lost := follower.lost(acknowledged, authors):
                 return f"{follower.name} skipped the acknowledged post at position {min(lost)}"
         budget_ms = self._budgets_ms.get(fault.kind, 0)
         if budget_ms and fault.asked_ns and (waited_ms := self._longest_ms(fault)) - fault.bare_ms > budget_ms:
@@ -45,14 +47,16 @@ class _GrowingHistory:
     """One history. `times_ns`: the successes that the last `look` found, after the last one before them."""
 
     def __init__(self, path: Path) -> None:
-        self.name, self.times_ns = path.stem, list[int]()
+        self.name, self.author, self.times_ns = path.stem, "", list[int]()
         self._tail = Tail(path)
 
-    def look(self, success: str) -> set[int]:
-        """Read the new events of the kind `success`, and return the positions of their posts."""
-        lines = [line for line in self._tail.lines(HistoryLine) if line.event == success]
+    def look(self, success: str) -> list[HistoryLine]:
+        """Return the new events of the kind `success`."""
+        new = list(self._tail.lines(HistoryLine))
+        self.author = next((line.author for line in new if line.event == "writer"), self.author)
+        lines = [line for line in new if line.event == success]
         self.times_ns = [*self.times_ns[-1:], *(line.at_ns for line in lines)]
-        return {line.position for line in lines}
+        return lines
 
 
 class _Follower(_GrowingHistory):
@@ -60,9 +64,10 @@ class _Follower(_GrowingHistory):
         super().__init__(path)
         self._missing, self._early, self._last = set[int](), set[int](), 0
 
-    def lost(self, acknowledged: set[int]) -> list[int]:
-        """Return the positions that it has skipped. `acknowledged`: positions since the last call."""
-        received, expected = self.look("got") | self._early, self._missing | acknowledged
+    def lost(self, acknowledged: set[int], authors: Container[str]) -> list[int]:
+        """Return the positions that it has skipped. `acknowledged`: those of the `authors` since the last call."""
+        received = {line.position for line in self.look("got") if line.posted_by in authors} | self._early
+        expected = self._missing | acknowledged
         self._last = max(self._last, max(received, default=0))
         self._missing, self._early = expected - received, received - expected
         return [position for position in self._missing if position < self._last]

@@ -1,53 +1,28 @@
-"""Writes and reads histories: what each client did and saw. Each process has a file with one JSON line per event.
+"""Reads histories: what each client did and saw. Each process has a file with one line for each event (lines.py).
 
-Times are CLOCK_MONOTONIC in ns, which all processes of a machine share. Each line is written at once, so a crash loses
-at most the last one. Readers ignore an incomplete last line.
+Whatever grows with the length of a run is a `Stream`, which reads the file again for each iteration.
 
 A process of the crowd has many readers. Its history has each post once, and a second file has a RECEIPT for each
 delivery.
 """
 
-import json
 import struct
-import time
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
 from enum import StrEnum
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import zip_longest
 from pathlib import Path
-from typing import TypeAlias, TypeVar
 
-import msgspec
+from chaos.lines import EventFile, HistoryLine
+from chaos.streams import Stream
 
+READ_PAUSE_NS = 50_000_000  # of a visitor, between an answer and its next read
 _TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
 # The number of a reader in its process, the index of a post in the history, and the ms since the crowd began.
 RECEIPT = struct.Struct("<HII")
-
-Field: TypeAlias = str | int | float | bool | None
-_Decoded = TypeVar("_Decoded")
-
-
-class HistoryLine(msgspec.Struct):
-    """One event in a file. Each kind of event sets only a few of the fields."""
-
-    event: str = msgspec.field(name="e", default="")
-    at_ns: int = msgspec.field(name="t", default=0)
-    number: int = msgspec.field(name="n", default=0)  # of a call or a post
-    position: int = msgspec.field(name="p", default=0)
-    posted_by: str = msgspec.field(name="a", default="")
-    text: str = msgspec.field(name="x", default="")
-    due_ns: int = msgspec.field(name="due", default=0)
-    router: str = msgspec.field(name="door", default="")
-    master: str = ""
-    run: str = ""
-    user: str = ""
-    author: str = ""
-    family: str = ""  # of the course's interfaces
-    call: str = ""  # "follow", "unfollow" or "list"
-    follows: str = ""  # names, separated by blanks
-    changed: bool = False
-    problem: str = ""
+_RECEIPTS_AT_ONCE = 100_000
 
 
 class Result(StrEnum):
@@ -58,7 +33,7 @@ class Result(StrEnum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # frozen would take four times as long to create
 class Write:
     """One attempt to post. Without an answer, for example because the writer crashed, it is UNKNOWN."""
 
@@ -69,6 +44,7 @@ class Write:
     result: Result = Result.UNKNOWN
     position: int = 0  # set with OK
     due_ns: int = 0  # when it was planned; 0: its writer has no pace
+    stream: int = 0  # only the writes of one stream must keep their order
 
     @property
     def waited_since_ns(self) -> int:
@@ -82,20 +58,15 @@ class WriterHistory:
 
     name: str
     author: str
-    writes: tuple[Write, ...]
+    writes: Collection[Write]
     ended: bool
 
     @cached_property
-    def acknowledged(self) -> tuple[Write, ...]:
-        return tuple(write for write in self.writes if write.result is Result.OK)
-
-    @cached_property
-    def answered_ns(self) -> list[int]:
-        """When posts were acknowledged, sorted."""
-        return sorted(write.answered_ns for write in self.acknowledged)
+    def acknowledged(self) -> Collection[Write]:
+        return Stream(lambda: (write for write in self.writes if write.result is Result.OK))
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # not frozen, like Write
 class Delivery:
     """One post that a reader received."""
 
@@ -105,20 +76,15 @@ class Delivery:
     text: str
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class ReaderHistory:
     """Everything that one reader received, in order. `ended`: it read as far as asked; if not, `problem` says why."""
 
     name: str
-    deliveries: tuple[Delivery, ...]
+    deliveries: Collection[Delivery]
     ended: bool
     live: bool = True  # a follower; False: a new client that read everything after the traffic
     problem: str = ""
-
-    @cached_property
-    def received_ns(self) -> list[int]:
-        """When posts arrived, sorted."""
-        return sorted(delivery.at_ns for delivery in self.deliveries)
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,8 +116,8 @@ class MixerHistory:
 
     name: str
     user: str
-    changes: tuple[Change, ...]
-    listings: tuple[FollowList, ...]
+    changes: Collection[Change]  # in order of their calls, like the lists
+    listings: Collection[FollowList]
     ended: bool
     timeline: ReaderHistory
 
@@ -161,8 +127,8 @@ class VisitorHistory:
     """One user who read all the time, and logged in again and again as a new client."""
 
     name: str
-    reads_ns: tuple[int, ...]  # when reads were answered
-    arrivals_ns: tuple[tuple[int, int], ...]  # (first attempt, login answered); 0: never answered
+    reads_ns: Collection[int]  # when reads were answered
+    arrivals_ns: Collection[tuple[int, int]]  # (first attempt, login answered); 0: never answered
     ended: bool
 
 
@@ -171,7 +137,7 @@ class CourseTimeline:
     """One timeline stream of a course client, which receives no answers to its posts."""
 
     router: str  # the router that it used, "address:port"
-    typed: Sequence[str]
+    typed: Collection[str]
     ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
 
 
@@ -183,9 +149,9 @@ class CourseHistory:
     author: str
     timelines: tuple[CourseTimeline, ...]
     ended: bool
-    typed_ns: Mapping[int, int] = field(default_factory=dict)  # by the number of the post
+    typed_ns: Collection[tuple[int, int]] = ()  # (number of the post, time)
     follows: str = ""  # the author whose posts it records; empty: none
-    received_ns: Mapping[int, int] = field(default_factory=dict)  # by the number of that author's post, in order
+    received_ns: Collection[tuple[int, int]] = ()  # (number of that author's post, time)
 
     @property
     def typed(self) -> int:
@@ -219,14 +185,10 @@ class CrowdHistory:
     readers: int
     began_ns: int
     last_ns: int  # of its last event
-    posts: tuple[Delivery, ...]  # the first delivery of each post to any reader
-    receipts: bytes  # a RECEIPT for each delivery, in order
+    posts: Collection[Delivery]  # the first delivery of each post to any reader
+    receipts: Iterable[bytes]  # a RECEIPT for each delivery, in order; each item has many
+    received: int  # the number of deliveries
     ended: bool
-
-    @property
-    def received(self) -> int:
-        """The number of deliveries."""
-        return len(self.receipts) // RECEIPT.size
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,15 +203,16 @@ class Histories:
     stopped_readers: tuple[StoppedReaderHistory, ...] = ()
     crowd: tuple[CrowdHistory, ...] = ()
     crowd_authors: tuple[WriterHistory, ...] = ()  # one, if the run has a crowd
+    probes: tuple[WriterHistory, ...] = ()  # one, if the run has a probe
 
     @property
     def crowd_size(self) -> int:
         return sum(part.readers for part in self.crowd)
 
     @property
-    def acknowledged(self) -> list[Write]:
+    def acknowledged(self) -> Collection[Write]:
         """The acknowledged posts of all writers."""
-        return [write for writer in self.writers for write in writer.acknowledged]
+        return Stream(lambda: (write for writer in self.writers for write in writer.acknowledged))
 
     @property
     def followers(self) -> list[ReaderHistory]:
@@ -261,127 +224,129 @@ def text_of(run: str, author: str, number: int) -> str:
     return f"{run}/{author}/{number}"
 
 
-class Recorder:
-    """Appends events to one file."""
-
-    def __init__(self, path: Path) -> None:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        self._file = path.open("a", buffering=1, encoding="utf-8")
-
-    def write(self, event: str, **fields: Field) -> None:
-        """Write an event with the current time."""
-        line = {"t": time.monotonic_ns(), "e": event, **fields}
-        self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
-
-    def close(self) -> None:
-        self._file.close()
+def number_of(text: str) -> int:
+    """Return the number in the text of a post; 0 if it has none."""
+    number = text.rpartition("/")[2].strip()
+    return int(number) if number.isdecimal() else 0
 
 
-class Tail:
-    """Reads the events of a file that may still grow."""
-
-    def __init__(self, path: Path) -> None:
-        self.path, self._read_bytes = path, 0
-
-    def lines(self, kind: type[_Decoded]) -> Iterator[_Decoded]:
-        """Yield the events since the last call, without an incomplete last line. Raises ValueError for other damage."""
-        if not self.path.exists():
-            return
-        with self.path.open("rb") as file:
-            file.seek(self._read_bytes)
-            for text in file:
-                if not text.endswith(b"\n"):
-                    return
-                self._read_bytes += len(text)
-                renamed = text.replace(b'"trouble"', b'"problem"')  # release 0.1.0 writes the first name
-                yield msgspec.json.decode(renamed, type=kind)
+def _ended(file: EventFile) -> bool:
+    return bool(file.counts["end"]) and not file.last("end").problem
 
 
-class _HistoryFile:
-    """All events of one client."""
+def _calls(file: EventFile) -> Iterator[tuple[HistoryLine, HistoryLine]]:
+    """Yield each call with its answer, in order of the calls. A missing answer counts as UNKNOWN."""
+    calls, answers = deque[HistoryLine](), dict[int, HistoryLine]()
+    for line in file.read("invoke", *Result):
+        if line.event == "invoke":
+            calls.append(line)
+        else:
+            answers[line.number] = line
+        while calls and calls[0].number in answers:
+            yield (call := calls.popleft()), answers.pop(call.number)
+    for call in calls:
+        yield call, answers.get(call.number) or HistoryLine(Result.UNKNOWN)
 
-    def __init__(self, path: Path) -> None:
-        self._lines = list(Tail(path).lines(HistoryLine))
-        self._answers = {line.number: line for line in self.all(*Result)}
-        self.ended = any(not line.problem for line in self.all("end"))
 
-    def all(self, *events: str) -> list[HistoryLine]:
-        return [line for line in self._lines if line.event in events]
+def _deliveries(file: EventFile) -> Stream[Delivery]:
+    def read() -> Iterator[Delivery]:
+        return (Delivery(line.at_ns, line.position, line.posted_by, line.text) for line in file.read("got"))
 
-    def last(self, event: str) -> HistoryLine:
-        """Return the last event of this kind, or an empty one."""
-        return next(reversed(self.all(event)), HistoryLine())
-
-    def calls(self) -> list[tuple[HistoryLine, HistoryLine]]:
-        """Return each call with its answer. A missing answer counts as UNKNOWN."""
-        return [(call, self._answers.get(call.number) or HistoryLine(Result.UNKNOWN)) for call in self.all("invoke")]
+    return Stream(read, file.counts["got"])
 
 
 def read_writer(path: Path) -> WriterHistory:
-    file = _HistoryFile(path)
-    writer, writes = file.last("writer"), []
-    for call, answer in file.calls():
-        text, result = text_of(writer.run, writer.author, call.number), Result(answer.event)
-        writes.append(Write(text, call.number, call.at_ns, answer.at_ns, result, answer.position, call.due_ns))
-    return WriterHistory(path.stem, writer.author, tuple(writes), ended=bool(file.all("end")))
+    file = EventFile(path)
+    writer, results = file.last("writer"), {str(result): result for result in Result}
+
+    def writes() -> Iterator[Write]:
+        for call, answer in _calls(file):
+            text, result = text_of(writer.run, writer.author, call.number), results[answer.event]
+            yield Write(text, call.number, call.at_ns, answer.at_ns, result, answer.position, call.due_ns)
+
+    return WriterHistory(path.stem, writer.author, Stream(writes, file.counts["invoke"]), bool(file.counts["end"]))
 
 
 def read_reader(path: Path) -> ReaderHistory:
     """Read the history of a follower, or of a client that read everything after the traffic."""
-    file = _HistoryFile(path)
-    got = tuple(Delivery(line.at_ns, line.position, line.posted_by, line.text) for line in file.all("got"))
-    return ReaderHistory(path.stem, got, file.ended, live=not file.all("reread"), problem=file.last("end").problem)
+    file = EventFile(path)
+    return ReaderHistory(
+        path.stem, _deliveries(file), _ended(file), not file.counts["reread"], file.last("end").problem
+    )
 
 
 def read_mixer(path: Path) -> MixerHistory:
     """Read the history of a mixer, and the timeline that was read for it afterwards."""
-    file, changes, listings = _HistoryFile(path), [], []
-    for call, answer in file.calls():
-        times_ns, result = (call.at_ns, answer.at_ns), Result(answer.event)
-        if call.call != "list":
-            follows = call.call == "follow"
-            changes.append(Change(call.author, follows, *times_ns, result, answer.changed, answer.position))
-        elif result is Result.OK:
-            listings.append(FollowList(call.master, *times_ns, frozenset(answer.follows.split())))
+    file = EventFile(path)
+
+    def changes() -> Iterator[Change]:
+        for call, answer in _calls(file):
+            if call.call != "list":
+                follows, result = call.call == "follow", Result(answer.event)
+                yield Change(call.author, follows, call.at_ns, answer.at_ns, result, answer.changed, answer.position)
+
+    def listings() -> Iterator[FollowList]:
+        for call, answer in _calls(file):
+            if call.call == "list" and answer.event == Result.OK:
+                yield FollowList(call.master, call.at_ns, answer.at_ns, frozenset(answer.follows.split()))
+
     timeline = read_reader(path.with_name(path.name.replace("mixer", "mixed")))
-    return MixerHistory(path.stem, file.last("mixer").user, tuple(changes), tuple(listings), file.ended, timeline)
+    return MixerHistory(path.stem, file.last("mixer").user, Stream(changes), Stream(listings), _ended(file), timeline)
 
 
 def read_visitor(path: Path) -> VisitorHistory:
-    file = _HistoryFile(path)
-    reads_ns, comes_ns, came_ns = ([line.at_ns for line in file.all(event)] for event in ("read", "comes", "came"))
-    arrivals_ns = zip_longest(comes_ns, came_ns, fillvalue=0)  # only the last login can lack its answer
-    return VisitorHistory(path.stem, tuple(reads_ns), tuple(arrivals_ns), file.ended)
+    file = EventFile(path)
+
+    def times_ns(event: str) -> Iterator[int]:
+        return (line.at_ns for line in file.read(event))
+
+    def arrivals_ns() -> Iterator[tuple[int, int]]:
+        return zip_longest(times_ns("comes"), times_ns("came"), fillvalue=0)  # only the last login can lack its answer
+
+    reads_ns = Stream(partial(times_ns, "read"), file.counts["read"])
+    return VisitorHistory(path.stem, reads_ns, Stream(arrivals_ns, file.counts["comes"]), _ended(file))
 
 
 def read_course(path: Path) -> CourseHistory:
-    file = _HistoryFile(path)
-    client, timelines = file.last("course"), []
+    file = EventFile(path)
+    client = file.last("course")
     end_of_line = "\n" if client.family in ("hw2", "hw4") else ""  # the server adds it
-    for line in file.all("enter", "typed", "thrown out"):
+
+    def texts(first: int, last: int) -> Iterator[str]:
+        return (text_of(client.run, client.author, number) + end_of_line for number in range(first, last + 1))
+
+    def numbered_ns(event: str) -> Iterator[tuple[int, int]]:
+        return ((line.number, line.at_ns) for line in file.read(event))
+
+    entered, ends_ns, typed = list[tuple[str, int]](), dict[int, int](), 0  # entered: (router, posts before)
+    for line in file.read("enter", "typed", "thrown out"):
         if line.event == "enter":
-            typed: list[str] = []
-            timelines.append(CourseTimeline(line.router, typed))
+            entered.append((line.router, typed))
         elif line.event == "typed":
-            typed.append(text_of(client.run, client.author, line.number) + end_of_line)
+            typed = line.number
         else:
-            timelines[-1] = replace(timelines[-1], ended_ns=line.at_ns)
-    typed_ns, received_ns = ({line.number: line.at_ns for line in file.all(event)} for event in ("typed", "got"))
+            ends_ns[len(entered) - 1] = line.at_ns
+    lasts = [*(before for _, before in entered[1:]), typed]
+    timelines = tuple(
+        CourseTimeline(router, Stream(partial(texts, before + 1, lasts[n]), lasts[n] - before), ends_ns.get(n, 0))
+        for n, (router, before) in enumerate(entered)
+    )
+    typed_ns, received_ns = (Stream(partial(numbered_ns, event), file.counts[event]) for event in ("typed", "got"))
     follows = file.last("follow").author
-    return CourseHistory(path.stem, client.author, tuple(timelines), file.ended, typed_ns, follows, received_ns)
+    return CourseHistory(path.stem, client.author, timelines, _ended(file), typed_ns, follows, received_ns)
 
 
 def read_stopped_reader(path: Path) -> StoppedReaderHistory:
-    file = _HistoryFile(path)
+    file = EventFile(path)
     return StoppedReaderHistory(
         name=path.stem,
         author=file.last("enter").author,
         router=file.last("enter").router,
         opened_ns=file.last("enter").at_ns,
         last=file.last("until").number,
-        received=tuple(line.number for line in file.all("got")),
+        received=tuple(line.number for line in file.read("got")),
         cut_off_ns=file.last("thrown out").at_ns,
-        ended=file.ended,
+        ended=_ended(file),
     )
 
 
@@ -391,14 +356,22 @@ def receipts_file(history: Path) -> Path:
 
 def read_crowd(path: Path) -> CrowdHistory:
     """Read the history of one process of the crowd, without an incomplete last receipt. Raises ValueError."""
-    receipts = receipts_file(path).read_bytes() if receipts_file(path).exists() else b""  # first: the files may grow
-    receipts = receipts[: len(receipts) - len(receipts) % RECEIPT.size]
-    file = _HistoryFile(path)
-    posts = tuple(Delivery(line.at_ns, line.position, line.posted_by, line.text) for line in file.all("got"))
-    start, last_ns = file.last("crowd"), max(file.last(event).at_ns for event in ("got", "end"))
-    if any(reader >= start.number or post >= len(posts) for reader, post, _ in RECEIPT.iter_unpack(receipts)):
-        raise ValueError(f"{receipts_file(path).name} names a reader or a post that {path.name} lacks")
-    return CrowdHistory(path.stem, start.number, start.due_ns, last_ns, posts, receipts, file.ended)
+    source = receipts_file(path)
+    received = source.stat().st_size // RECEIPT.size if source.exists() else 0  # first: the files may grow
+
+    def receipts() -> Iterator[bytes]:
+        for first in range(0, received, _RECEIPTS_AT_ONCE):
+            with source.open("rb") as stored:
+                stored.seek(first * RECEIPT.size)
+                yield stored.read(min(_RECEIPTS_AT_ONCE, received - first) * RECEIPT.size)
+
+    file = EventFile(path)
+    posts, start = _deliveries(file), file.last("crowd")
+    count, last_ns = len(posts), max(file.last(event).at_ns for event in ("got", "end"))
+    for some in receipts():
+        if any(reader >= start.number or post >= count for reader, post, _ in RECEIPT.iter_unpack(some)):
+            raise ValueError(f"{source.name} names a reader or a post that {path.name} lacks")
+    return CrowdHistory(path.stem, start.number, start.due_ns, last_ns, posts, Stream(receipts), received, _ended(file))
 
 
 def history_files(folder: Path, *kinds: str) -> list[Path]:
@@ -417,4 +390,5 @@ def read_histories(folder: Path) -> Histories:
         stopped_readers=tuple(map(read_stopped_reader, history_files(folder, "stopped"))),
         crowd=tuple(map(read_crowd, history_files(folder, "readers"))),
         crowd_authors=tuple(map(read_writer, history_files(folder, "author"))),
+        probes=tuple(map(read_writer, history_files(folder, "probe"))),
     )

@@ -3,16 +3,19 @@
 They explain a verdict, but never decide it. All times are in the runner's clock.
 """
 
+import heapq
 import json
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.history import HistoryLine, Tail
+from chaos.host_clock import read_clock
 from chaos.inventory import InventoryHost
-from chaos.remotes import Remote, RemoteError, Remotes
+from chaos.lines import EventFile
+from chaos.remotes import RemoteError, Remotes
+from chaos.streams import Stream
 from tinysns.domain import events
 from tinysns.runtime import recent_log
 
@@ -21,6 +24,7 @@ _READ_SECONDS = 60.0
 _LINE = re.compile(r"(\d+)\.(\d{6}) [^ :]+: (.*)")
 _OURS = re.compile(r"[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
 _MAX_CHARACTERS = 1000
+_MAX_LATE_SECONDS = 20.0  # of the journal after an event; if they differ by more, a fault has changed a clock
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,23 +37,13 @@ class JournalEntry:
     event: events.Event | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Journal:
-    """The lines of all hosts, sorted by time."""
-
-    lines: Sequence[JournalEntry] = ()
-
-    def between(self, begin_ns: int, end_ns: int) -> list[JournalEntry]:
-        return [entry for entry in self.lines if begin_ns <= entry.at_ns <= end_ns]
-
-
 def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[str]:
     """Fetch the lines since `began_ns`. Yield a sentence for each host whose journal is missing."""
     (folder / "events").mkdir(exist_ok=True)
     for host in remotes.inventory.hosts:
         remote = remotes[host.name]
         try:
-            clock_ns = _clock_ns(remote)
+            clock_ns = read_clock(remote).ahead_ns
             seconds = (time.monotonic_ns() - began_ns) // 1_000_000_000 + 1
             if host.playground:
                 found = _read_recent_log(host, began_ns + clock_ns)
@@ -58,28 +52,20 @@ def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[st
         except RemoteError as e:
             yield f"the report has no journal of {host.name}: {e}"
             continue
-        lines = ({"t": at_ns - clock_ns, "e": "said", "x": entry} for at_ns, entry in found)
+        lines = (
+            {"t": at_ns - clock_ns, "e": "said", "x": entry} for at_ns, entry in sorted(found, key=lambda one: one[0])
+        )
         (folder / "events" / f"{host.name}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
-def read_journal(folder: Path) -> Journal:
-    """Read the journals of a run. Return an empty one if the runner has fetched none."""
-    paths = folder.glob("events/*.jsonl")
-    found = ((path.stem, line) for path in paths for line in Tail(path).lines(HistoryLine))
-    lines = (JournalEntry(line.at_ns, host, *events.read(line.text)) for host, line in found)
-    return Journal(sorted(lines, key=lambda entry: entry.at_ns))
+def read_journal(folder: Path) -> Collection[JournalEntry]:
+    """Return the lines of all hosts in order of time; none if the runner has fetched none. Raises ValueError."""
+    files = {path.stem: EventFile(path) for path in sorted(folder.glob("events/*.jsonl"))}
 
+    def entries(host: str) -> Iterator[JournalEntry]:
+        return (JournalEntry(line.at_ns, host, *events.read(line.text)) for line in files[host].read("said"))
 
-def _clock_ns(remote: Remote) -> int:
-    """Return the host's wall clock at time 0 of the runner's clock.
-
-    Both wall clocks count as equal if the host's answer lies within the call.
-    """
-    asked_ns = time.time_ns()
-    host_ns = int(remote.run("date +%s%N"))
-    answered_ns, now_ns = time.time_ns(), time.monotonic_ns()
-    ahead_ns = 0 if asked_ns <= host_ns <= answered_ns else host_ns - (asked_ns + answered_ns) // 2
-    return answered_ns - now_ns + ahead_ns
+    return Stream(lambda: heapq.merge(*map(entries, files), key=lambda entry: entry.at_ns))
 
 
 def _read_recent_log(host: InventoryHost, since_ns: int) -> Iterator[tuple[int, str]]:
@@ -97,4 +83,5 @@ def _parse(output: str) -> Iterator[tuple[int, str]]:
             entry = _OURS.sub(r"\1: \2", found[3])[:_MAX_CHARACTERS]
             _, event = events.read(entry)
             logged_ns = int(found[1] + found[2]) * 1000
-            yield (round(event.at * 1e9) if event and event.at else logged_ns), entry
+            is_timed = event and abs(event.at - logged_ns / 1e9) < _MAX_LATE_SECONDS
+            yield (round(event.at * 1e9) if event and is_timed else logged_ns), entry

@@ -4,7 +4,7 @@ Together with the histories, it is enough for a report, even after the runner ha
 """
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -13,8 +13,9 @@ import msgspec
 
 from chaos.cluster import ClusterView
 from chaos.faults import ProcessIdentity
-from chaos.history import Field, Recorder, Tail
-from chaos.journal import Journal, read_journal
+from chaos.faults.signals import KillOnce
+from chaos.journal import JournalEntry, read_journal
+from chaos.lines import Field, Recorder, Tail
 from chaos.plan import fault_name
 
 FILE = "run.jsonl"
@@ -41,6 +42,19 @@ class FaultRecord:
     others: str = ""  # other hosts with the same fault, separated by blanks
     bare_ms: float = 0.0  # the longest wait of the baseline's client in this time
     pace: float = 1.0  # of the machine, see Baseline.pace
+    signal_ns: int = 0  # when the host began the fault; 0: not recorded
+    sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
+    clock_error_ns: int = 0  # the most by which these two are wrong
+
+    @property
+    def at_ns(self) -> int:
+        """The instant of the fault, as far as it is known."""
+        return self.signal_ns or self.asked_ns
+
+    @property
+    def is_instant(self) -> bool:
+        """Whether the fault is one signal, after which the service is left alone."""
+        return self.kind == KillOnce.kind
 
     @property
     def label(self) -> str:
@@ -100,7 +114,8 @@ class RunRecord:
     load: str = ""  # the options that repeat it
     cores: int = 0  # of the runner's machine; 0: not recorded
     idle_cores: float = 0.0  # on average during the windows
-    baseline_kills_ms: tuple[float, ...] = ()  # waits of the baseline's client after kills of its server
+    baseline_kills_ms: tuple[float, ...] = ()  # the longest gap of the baseline's client after each kill of its server
+    baseline_downtimes_ms: tuple[float, ...] = ()  # its downtime after these kills
     faults: tuple[FaultRecord, ...] = ()
     windows: tuple[WindowRecord, ...] = ()
     left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
@@ -109,7 +124,7 @@ class RunRecord:
     reread: tuple[str, ...] = ()  # hosts whose masters were read in full after the traffic
     problems: tuple[str, ...] = ()  # other problems of the run
     finished: bool = False  # the runner completed the run
-    journal: Journal = field(default_factory=Journal)
+    journal: Collection[JournalEntry] = ()
 
 
 class RunRecorder(Recorder):
@@ -153,6 +168,7 @@ def read_record(folder: Path) -> RunRecord:
         "doors": dict(word.split("=") for word in started.get("doors", "").split()),
         "clients": [line["name"] for line in events["client"]],
         "baseline_kills_ms": [line["ms"] for line in events["floor"]],
+        "baseline_downtimes_ms": [line["downtime_ms"] for line in events["floor"] if "downtime_ms" in line],
         "faults": [line | _process(line, "before") | _process(line, "after") for line in faults.values()],
         "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],
         "left_out": [line["sentence"] for line in events["left out"]],

@@ -53,6 +53,7 @@ class Running:
     """A running command."""
 
     output: Iterator[str]  # lines
+    send: Callable[[str], object]  # writes to its standard input
     wait: Callable[[], int]  # returns its exit status; -1: the connection was lost
     errors: Callable[[], str]  # returns its standard error, once it has ended
     close: Callable[[], object]  # ends its standard input
@@ -149,6 +150,7 @@ class ParamikoRemote(Remote):
         channel.exec_command(line)
         return Running(
             output=channel.makefile("r"),
+            send=lambda text: channel.sendall(text.encode()),
             wait=channel.recv_exit_status,
             errors=lambda: channel.makefile_stderr().read().decode(errors="replace"),
             close=channel.close,
@@ -200,6 +202,7 @@ class ProgramRemote(Remote):
 
         return Running(
             output=process.stdout,
+            send=lambda text: print(text, end="", file=process.stdin, flush=True),
             wait=lambda: _exit_status(process),
             errors=process.stderr.read,
             close=close,

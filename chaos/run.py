@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
@@ -66,7 +66,8 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         bare = stack.enter_context(Baseline())
-        traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, options.load, masters=masters))
+        load = replace(options.load, probe=True)
+        traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
         recorder = RunRecorder(folder)
         stack.callback(recorder.close)
         _write_start(recorder, inventory, name)
@@ -83,7 +84,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         bare.begin()
         shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
         steps = enumerate(plan.steps, 1)
-        windows = (FaultWindow(n, step, *shared, on_progress, traffic.post_to_crowd) for n, step in steps)
+        windows = (FaultWindow(n, step, *shared, traffic, on_progress) for n, step in steps)
         routers = inventory.router_addresses if options.load.stopped_reader else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):

@@ -1,4 +1,8 @@
-"""Runs one window: injects a fault, undoes it, and waits until the cluster is healthy again."""
+"""Runs one window: a sham, a fault, its undoing, and the wait until the cluster is healthy again.
+
+From before the sham until a second after the fault, the runner asks no process for its status. That would take CPU time
+from the clients that it measures.
+"""
 
 import contextlib
 import time
@@ -10,13 +14,17 @@ from chaos.bare import KILL_SECONDS, Baseline
 from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.faults.base import WRITE_SECONDS
+from chaos.faults.signals import sham
+from chaos.host_clock import HostClock, own_clock, read_clock
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecorder
 from chaos.remotes import RemoteError, Remotes
+from chaos.traffic.processes import Traffic
 from chaos.waiting import NotYet, retry
 
-# Before the first health check, because it would compete with the clients for CPU time.
-_QUIET_SECONDS = 1.0
+_LEAD_SECONDS = 0.8  # about the time for the choice of a target and for the sham
+_SETTLE_SECONDS = 0.2  # between the last status call and the sham; the probe changes its pace in this time
+_QUIET_SECONDS = 1.0  # between the fault and the next status call
 HEALTHY_SECONDS = 120.0  # the longest wait for a healthy cluster before a fault
 _UNDO_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
 _LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
@@ -36,8 +44,8 @@ class FaultWindow:
     recorder: RunRecorder
     bare: Baseline
     activity: Activity
+    traffic: Traffic
     on_progress: Callable[[str], None]
-    on_injected: Callable[[], None]
 
     @property
     def seconds_left(self) -> float:
@@ -49,6 +57,7 @@ class FaultWindow:
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
         recorded_ns = time.monotonic_ns()
+        self.bare.forget_calls()
         retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.bare.clock)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
@@ -65,7 +74,8 @@ class FaultWindow:
         if self.bare.kills < _BASELINE_KILLS and (
             not self.bare.kills or time.monotonic() + KILL_SECONDS < begin + seconds
         ):
-            self.recorder.write("floor", ms=self.bare.kill())
+            killed = self.bare.kill()
+            self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
         _pause_until(begin + seconds)
         if not fault.problem:
             self._wait_for_activity(recorded_ns)
@@ -82,14 +92,20 @@ class FaultWindow:
 
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]
-        _pause_until(at)
+        _pause_until(at - _LEAD_SECONDS)
         # On a busy machine, a healthy master may answer too late.
         victim = retry(
             lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
         )
-        asked_ns = time.monotonic_ns()
+        clock = read_clock(self.remotes[victim.host])
+        self.traffic.set_probe_quick(True)
         try:
-            record = self._inject_and_undo(fault, victim)
+            time.sleep(_SETTLE_SECONDS)
+            control = sham(self.remotes, fault.target, victim)
+            asked_ns = time.monotonic_ns()
+            record = self._inject_and_undo(fault, victim, clock, control)
+            self.traffic.set_probe_quick(not record.is_instant)
+            time.sleep(_QUIET_SECONDS)
         except Unfinished as e:
             done_ns = time.monotonic_ns()
             try:
@@ -98,7 +114,11 @@ class FaultWindow:
                 record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
                 return replace(record, problem=f"{e}; {unhealthy}")
             raise
-        time.sleep(_QUIET_SECONDS)
+        finally:
+            self.traffic.set_probe_quick(False)
+        return self._wait_for_recovery(fault, victim, record)
+
+    def _wait_for_recovery(self, fault: BaseFault, victim: Victim, record: FaultRecord) -> FaultRecord:
         goal, waited_for = 0, ""  # goal: what the leader had applied when the target was back
 
         def recovered() -> ClusterView:
@@ -124,13 +144,17 @@ class FaultWindow:
             problem=record.problem or fault.harm(cluster, victim),
         )
 
-    def _inject_and_undo(self, fault: BaseFault, victim: Victim) -> FaultRecord:
+    def _inject_and_undo(self, fault: BaseFault, victim: Victim, clock: HostClock, control: Injection) -> FaultRecord:
         """Inject the fault, let it last, and undo it even if something fails in between."""
         seconds = self.plan.window_seconds * self.step.lasts if fault.lasts else 0.0
         try:
-            record = self._record(fault, victim, fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS))
+            injection = fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS)
+            sham_ns, sham_error_ns = _instant(clock, control)
+            signal_ns, error_ns = _instant(clock if fault.runs_on_host else own_clock(), injection)
+            record = self._record(fault, victim, injection)
+            record = replace(record, signal_ns=signal_ns, sham_ns=sham_ns, clock_error_ns=max(error_ns, sham_error_ns))
             self.recorder.fault(record)
-            self.on_injected()
+            self.traffic.post_to_crowd()
             time.sleep(seconds)
             if fault.checks_writes:
                 record = replace(record, problem=self._no_writes())
@@ -197,6 +221,10 @@ class FaultWindow:
         pids = f"pid {fault.before.pid} -> {fault.after.pid}, " if fault.after.pid != fault.before.pid else ""
         last = f" (last problem: {fault.waited_for})" if seconds > _LONG_SECONDS else ""
         return f"{where}, {pids}healthy after {seconds:.1f} s{last}"
+
+
+def _instant(clock: HostClock, injection: Injection) -> tuple[int, int]:
+    return clock.instant(injection.host_clock, injection.asked_ns, injection.done_ns)
 
 
 def _pause_until(at: float) -> None:

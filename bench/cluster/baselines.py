@@ -16,14 +16,12 @@ _BLOCK_BYTES = 1 << 20
 
 
 def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
-    """Measure how long a client waits when the baseline server is killed and a warm spare is ready.
-
-    The client calls every 5 ms. Its waits are computed like those of the service's clients.
-    """
+    """Measure downtime and longest gap of a client when the baseline server is killed and a warm spare is ready."""
     with Baseline() as bare:
         bare.begin()
-        values = [bare.kill() for _ in range(effort.bare_kills)]
-    sink.add("floor_kill", "ms", values)
+        kills = [bare.kill() for _ in range(effort.bare_kills)]
+    sink.add("floor_kill_downtime", "ms", [kill.downtime_ms for kill in kills])
+    sink.add("floor_kill", "ms", [kill.gap_ms for kill in kills])
 
 
 def floor_echo(effort: Effort, sink: Sink, folder: Path) -> None:

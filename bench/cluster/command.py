@@ -108,7 +108,7 @@ def report(
     theirs: Sequence[Measure] = (),
     notes: Sequence[str] = (),
 ) -> None:
-    """Print the measures, and write them under all their names: to summary.json, and each of ours to NAME.json."""
+    """Print the measures, and write them under all their names: to summary.json, and ours also to NAME.json."""
 
     def with_old_names(found: Mapping[str, Entry]) -> dict[str, Entry]:
         return {**found, **{old: found[name] for old, name in OLD_NAMES.items() if name in found}}

@@ -5,9 +5,8 @@ import os
 import random
 import signal
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import NamedTuple
 
 from bench.cluster.checked_traffic import one_author, posting
 from bench.cluster.context import BenchContext
@@ -16,13 +15,15 @@ from bench.freezable_master import FREEZE_SECONDS
 from bench.measured import Local
 from bench.results import Lost
 from chaos.cannot_run import CannotRun
-from chaos.checks.downtime import writes_downtime_ms
-from chaos.checks.verdict import Verdict, Word, check_run
+from chaos.checks.downtime import NS_PER_MS, longest_ns
+from chaos.checks.verdict import Word
+from chaos.checks.waits import ByClient, Client
 from chaos.faults import Target
 from chaos.helpers import Helper
-from chaos.history import Histories, read_histories
+from chaos.history import read_histories
 from chaos.plan import make_plan
-from chaos.record import RunRecord, read_record
+from chaos.record import read_record
+from chaos.report.contents import Run
 from chaos.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.processes import Load
 from tests.signpost import Signpost
@@ -32,36 +33,34 @@ _WINDOW_SECONDS = 2.5  # leaves about a second between a recovery and the next k
 _FAULT_FREE_SECONDS = 1.0
 
 
-class Kills(NamedTuple):
-    """The results of a chaos run."""
-
-    record: RunRecord
-    seen: Histories
-    verdict: Verdict
-
-
-def run_kills(session: BenchContext, targets: Sequence[Target], load: Load, window_seconds: float) -> Kills:
+def run_kills(session: BenchContext, targets: Sequence[Target], load: Load, window_seconds: float) -> Run:
     """Let the chaos runner kill each target `effort.kills` times. Raises Lost if the run fails, and CannotRun."""
     kills = [("kill", str(target)) for target in targets]
     plan = make_plan(random.randrange(1_000_000), session.effort.kills * len(kills), window_seconds, kills)
     folder = new_folder(session.histories)
     run(session.cluster.remotes, Options(plan, load, RECOVER_SECONDS, ()), folder, session.sink.on_progress)
-    record, seen = read_record(folder), read_histories(folder)
-    verdict = check_run(plan, record, seen)
+    found = Run(folder, plan, read_record(folder), read_histories(folder))
+    verdict = found.verdict
     if verdict.word is Word.FAIL:
         raise Lost(f"{verdict.reasons[0]}; see `sns-chaos report {folder}`")
-    if record.problems or len(verdict.faults) < len(plan.steps):
+    if found.record.problems or len(verdict.faults) < len(plan.steps):
         raise CannotRun(f"{'; '.join(verdict.reasons)}; see `sns-chaos report {folder}`")
-    session.sink.notes += verdict.reasons
-    session.posts += len(seen.acknowledged)
-    return Kills(record, seen, verdict)
+    session.sink.notes += (*verdict.reasons, *([found.warning] if found.is_too_busy else ()))
+    session.posts += len(found.seen.acknowledged)
+    return found
 
 
 def kill_leader(session: BenchContext) -> None:
-    """Kill the leader several times, and add the downtime of a writer and of a follower for each kill."""
+    """Kill the leader several times. Add the downtime and the longest gap of a writer and a follower for each kill."""
     faults = run_kills(session, [Target.AVAILABLE], one_author(_EVERY_MS), _WINDOW_SECONDS).verdict.faults
-    session.sink.add("leader_kill_write_gap", "ms", [fault.writes_ms for fault in faults], of="floor_kill")
-    session.sink.add("leader_kill_timeline_gap", "ms", [fault.timeline_ms for fault in faults], of="floor_kill")
+
+    def add(name: str, client: Client, values: Iterable[ByClient], baseline: str = "") -> None:
+        session.sink.add(name, "ms", [found[client] for found in values if client in found], of=baseline)
+
+    add("sham_downtime", Client.WRITES, (fault.sham_ms for fault in faults))
+    for name, client in (("write", Client.WRITES), ("timeline", Client.TIMELINE)):
+        add(f"leader_kill_{name}_downtime", client, (fault.downtime_ms for fault in faults), "floor_kill_downtime")
+        add(f"leader_kill_{name}_gap", client, (fault.gaps_ms for fault in faults), "floor_kill")
 
 
 def restart_to_serving(session: BenchContext) -> None:
@@ -89,7 +88,7 @@ def frozen_python(session: BenchContext) -> None:
             os.kill(leader.pid, signal.SIGUSR2)  # freezable_master.py
             time.sleep(FREEZE_SECONDS + _FAULT_FREE_SECONDS)  # the writer's waits in this time count
             end_ns = time.monotonic_ns()
-    waited = writes_downtime_ms(traffic.seen.writers, asked_ns, end_ns)
+    waited = longest_ns([write.answered_ns for write in traffic.seen.acknowledged], asked_ns, end_ns) / NS_PER_MS
     terms = cluster.leader().term - leader.term
     session.sink.add("frozen_python_new_terms", "", [terms])
     session.sink.add("frozen_python_write_gap", "ms", [waited])

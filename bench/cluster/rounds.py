@@ -28,6 +28,7 @@ _IN_ROUNDS: dict[str, Bench] = {
     "cpu_ms_per_post_100": single_posts,
     "cpu_ms_per_post_500": partial(single_posts, per_second=500),
     "busy_posts": busy_posts,
+    "leader_kill_write_downtime": kill_leader,
     "leader_kill_write_gap": kill_leader,
     "leader_kill_timeline_gap": kill_leader,
     "course_streams": course_streams,
@@ -67,6 +68,7 @@ _DEPLOYED_DEFAULTS = (
 _BASELINES_OF = {
     "post_to_follower_ms": ("floor_echo", "floor_fsync"),
     "busy_posts": ("floor_echo", "floor_fsync"),
+    "leader_kill_write_downtime": ("floor_kill",),
     "leader_kill_write_gap": ("floor_kill",),
     "leader_kill_timeline_gap": ("floor_kill",),
 }

@@ -4,38 +4,42 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.cluster.kills import Kills
 from bench.results import Measure
 from chaos.checks.percentiles import summarise
+from chaos.checks.waits import Client
 from chaos.faults import Target
 from chaos.history import Histories
 from chaos.plan import target_name
+from chaos.report.contents import Run
 from chaos.report.plots import COLOURS, new_figure
 from chaos.report.rendering import render_page
-from chaos.traffic.course_clients import MEASURED_EVERY_MS
+from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
 
 PAGE, PICTURE = "evaluation.md", "evaluation-timeline.svg"
+RECORDS = Path("build/evaluation")  # `latest` there is the chaos run, with its report
 TARGETS = (Target.AVAILABLE, Target.SLAVE, Target.ROUTER)
 # Like a real course client, these know one router.
-LOAD = Load(writers=1, followers=1, course_families=("csce438", "hw2"), course_changes_router=False)
+LOAD = Load(
+    writers=1, followers=1, pace=Pace(every_ms=50), course_families=("csce438", "hw2"), course_changes_router=False
+)
 
 
-def write_page(folder: Path, measures: Sequence[Measure], kills: Kills, command: str, machine_load: float) -> Path:
+def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: str, machine_load: float) -> Path:
     """Write the page and its picture, and return its path. If this fails, the old files stay."""
-    faults = kills.verdict.faults
     page = render_page(
         "bench.evaluation",
         "evaluation.md.j2",
         command=command,
         machine_load=machine_load,
         measures={measure.name: summarise(measure.values) for measure in measures},
+        run=kills,
+        Client=Client,
         record=kills.record,
         verdict=kills.verdict,
-        by_target={target_name(target): [f for f in faults if f.fault.target == target] for target in TARGETS},
-        summarise=summarise,
+        by_target={target_name(target): kills.downtimes[f"kill {target}"] for target in TARGETS},
         every_ms=LOAD.pace.every_ms,
-        course_every_ms=MEASURED_EVERY_MS,
+        course_every_ms=LOAD.course_every_ms,
         picture=PICTURE,
     )
     with tempfile.TemporaryDirectory(dir=folder) as unfinished:
@@ -49,14 +53,15 @@ def write_page(folder: Path, measures: Sequence[Measure], kills: Kills, command:
 def _journeys_ns(seen: Histories) -> dict[str, list[tuple[int, int]]]:
     """Return when each post was sent and when its follower received it, by the kind of client."""
     author, follower = seen.courses
+    typed_ns = dict(author.typed_ns)
     arrivals_ns = {delivery.text: delivery.at_ns for delivery in seen.followers[0].deliveries}
     return {
-        "course clients": [(author.typed_ns[number], at_ns) for number, at_ns in follower.received_ns.items()],
+        "course clients": [(typed_ns[number], at_ns) for number, at_ns in follower.received_ns],
         "Python clients": [(write.invoked_ns, arrivals_ns[write.text]) for write in seen.acknowledged],
     }
 
 
-def _draw(path: Path, kills: Kills) -> None:
+def _draw(path: Path, kills: Run) -> None:
     """Draw how long each post took, with a line for each kill."""
     figure, journeys, began_ns = new_figure(10, 4.5), _journeys_ns(kills.seen), kills.record.began_ns
     rows = figure.subplots(len(journeys), 1, sharex=True, sharey=True)

@@ -13,9 +13,10 @@ from bench.scale import table as scale_table
 from bench.tables import cell, paragraphs, table
 
 _MEASURES = {
-    "leader_kill_write_gap": "Downtime of a writer that posts every 5 ms, when the leader is killed",
-    "leader_kill_timeline_gap": "Downtime of its follower",
-    "floor_kill": "Baseline: downtime when its server is killed and a spare is ready",
+    "leader_kill_write_downtime": "Downtime of a writer when the leader is killed",
+    "leader_kill_timeline_downtime": "Downtime of its follower",
+    "sham_downtime": "Downtime of that writer without a fault",
+    "floor_kill_downtime": "Baseline: downtime when its server is killed and a spare is ready",
     "post_acknowledged_ms": "Time until a post is acknowledged, at 100 posts/s",
     "post_to_follower_ms": "Time until a post reaches a follower on another master, at 100 posts/s",
     "post_to_follower_ms_500": "Time until a post reaches a follower on another master, at 500 posts/s",

@@ -24,13 +24,12 @@ _START_LAB = "make lab deploy"
 
 def _result_options(command: Callable[..., None]) -> Callable[..., None]:
     for name, part in reversed(PARTS.items()):
-        if part.result:
-            command = click.option(
-                *((f"--{name}", "--bench", name) if name == "lab" else (f"--{name}",)),
-                type=click.Path(path_type=Path, exists=True),
-                multiple=name == "crowd",
-                help=f"Write the part `{name}` from this {part.result.name} or its folder, without measuring.",
-            )(command)
+        command = click.option(
+            *((f"--{name}", "--bench", name) if name == "lab" else (f"--{name}",)),
+            type=click.Path(path_type=Path, exists=True),
+            multiple=name == "crowd",
+            help=f"Write the part `{name}` from this {part.result.name} or its folder, without measuring.",
+        )(command)
     return command
 
 
@@ -82,7 +81,7 @@ def _attempt(name: str, paths: Sequence[Path], inventory: Path) -> tuple[float, 
 
 
 def _measure(name: str, inventory: Path) -> list[Path]:
-    """Run the command of a part, and return the folder with its result, if it has one. Raises CannotRun."""
+    """Run the command of a part, and return the folder with its result. Raises CannotRun."""
     part = PARTS[name]
     if part.needs_lab and not _lab_is_running() and _run(_START_LAB, inventory):
         raise CannotRun(f"it needs a deployed lab; run `{_START_LAB}` as root")
@@ -90,17 +89,15 @@ def _measure(name: str, inventory: Path) -> list[Path]:
     status = _run(part.command, inventory)
     if status not in (0, EXIT[Word.NO_VERDICT]):  # without a verdict, the downtimes are still valid
         remedy = "; if the lab has no healthy service, run `make deploy`" if part.needs_lab else ""
-        if part.result and part.result.exists() and part.result.stat().st_mtime > began:
+        if part.result.exists() and part.result.stat().st_mtime > began:
             remedy = f"; to use what it has finished, pass --{name} {keep(name, part.files, stamp)}"
         raise CannotRun(f"`{part.target}` ended with exit status {status}, see its output above{remedy}")
-    return [keep(name, part.files, stamp)] if part.result else []
+    return [keep(name, part.files, stamp)]
 
 
 def _write(name: str, paths: Sequence[Path]) -> None:
     """Rewrite the blocks of a part, and then the README's headlines. Raises CannotRun."""
     part = PARTS[name]
-    if not part.result:
-        return
     try:
         blocks = list(part.blocks(*(read_result(path, part.result.name, part.target) for path in paths)))
     except (LookupError, TypeError, ValueError, msgspec.ValidationError) as e:

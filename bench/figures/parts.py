@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from bench.evaluation.page import PAGE, PICTURE, RECORDS
 from bench.figures import benchmarks, runs
 from bench.figures.pages import Block
 
@@ -15,8 +16,8 @@ _CHAOS = "lab/hosts exec .venv/bin/sns-chaos run"
 class Part:
     target: str  # the command without its options
     options: str
-    result: Path | None = None  # a JSON file; None: the command writes its page itself
-    blocks: Callable[..., Iterator[Block]] = lambda: iter(())  # takes the results
+    result: Path  # a JSON file
+    blocks: Callable[..., Iterator[Block]]  # takes the results
     more_files: tuple[Path, ...] = ()  # that `blocks` needs; of a folder, its contents
     needs_lab: bool = False
     is_default: bool = True
@@ -27,7 +28,7 @@ class Part:
 
     @property
     def files(self) -> list[Path]:
-        return [self.result, *self.more_files] if self.result else []
+        return [self.result, *self.more_files]
 
 
 def _only(*names: str, more: str = "") -> str:
@@ -41,7 +42,7 @@ PARTS = {
         "make bench-loopback",
         _only(
             "post_to_follower_ms",
-            "leader_kill_write_gap",
+            "leader_kill_write_downtime",
             "posts_per_second",
             more="--rounds 3 --kills 9 ",
         ),
@@ -71,7 +72,14 @@ PARTS = {
         (_RUN,),
         needs_lab=True,
     ),
-    "evaluation": Part("make evaluation", "", needs_lab=True),
+    "evaluation": Part(
+        "make evaluation",
+        f'EVALUATION="-o {RECORDS}"',
+        RECORDS / "latest/report.json",
+        runs.evaluation,
+        (RECORDS / PAGE, RECORDS / PICTURE),
+        needs_lab=True,
+    ),
     "faults": Part(
         _CHAOS, "--faults all --each 1 --window-seconds 4 --seed 17", _RUN / "report.json", runs.faults, needs_lab=True
     ),

@@ -79,6 +79,8 @@ def read_result(path: Path, name: str, command: str) -> Result:
         raise CannotRun(f"{file} is not a {name}")
     if content.get("verdict") == Word.FAIL:
         raise CannotRun(f"the run of {file} has failed, so its figures are invalid")
+    if content.get("too_busy"):
+        raise CannotRun(f"the run of {file} has no valid figures. {content['warning']}")
     if (kept := file.with_name(_STAMP)).exists():
         return Result(file, content, Stamp(**json.loads(kept.read_text())))
     stamp = replace(stamp_now(command), day=str(date.fromtimestamp(file.stat().st_mtime)))

@@ -39,6 +39,7 @@ TITLES = {
 COUNTS = ("lost", "duplicated", "posts")  # their samples are added up
 _HEADLINES = {
     "kill_ms": "writer's downtime, leader killed, ms",
+    "sham_ms": "writer's downtime, no fault, ms",
     "stop_ms": "writer's downtime, leader stopped, ms",
     "course_stop_ms": "course client's downtime, leader stopped, ms",
     "posts_per_second": "{writers} unbatched writers, posts/s",
@@ -84,8 +85,10 @@ def conditions(plan: Plan, cores: int) -> list[str]:
         "All clients use Python with asyncio and uvloop. The unbatched writers share one process and one client, "
         "and each has one post in flight. If that process takes most of a core, it limits the rate: compare the CPU "
         "per post. Each subscriber has a client of its own.",
-        f"A single writer posts every {1000 * plan.every_seconds:g} ms. Its downtime is the longest time between two "
-        "acknowledgements, from the SIGKILL or SIGSTOP until all nodes are healthy again. A sample is one fault. "
+        "Downtime is measured as in a chaos test: from the SIGKILL, SIGSTOP or signal 0 until the first later post is "
+        "acknowledged. That writer has one post in flight. After a SIGSTOP, further long waits are added until all "
+        "nodes are healthy again. A sample is one fault. "
+        f"In the rows with one writer, it posts every {1000 * plan.every_seconds:g} ms. "
         f"The samples of a rate are successive spans of about {plan.sample_seconds:g} s on one cluster.",
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
         "ms, over open connections. A transaction or a message id prevents duplicates. A killed node starts again "

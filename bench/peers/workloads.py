@@ -10,9 +10,10 @@ import re
 import signal
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from bench.accounting import Span, watch, watching
 from bench.peers.system import WAIT_SECONDS, Cluster, Writer
@@ -20,8 +21,9 @@ from bench.peers.table import Plan, Samples
 from bench.peers.writers import Writers
 from bench.readers import Arrival, Crowd
 from chaos.cannot_run import CannotRun
-from chaos.checks.downtime import longest_ns
+from chaos.checks.downtime import Wait, added_downtime_ms, downtime_ms
 from chaos.helpers import Helper
+from chaos.traffic.probe import QUICK_SECONDS
 from chaos.waiting import complete
 
 _AUTHOR, _COURSE_AUTHOR = "author", "student"
@@ -114,9 +116,11 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
 
 def kill(cluster: Cluster, plan: Plan) -> Samples:
     """Kill the leader again and again, while one writer posts."""
-    authors = {_AUTHOR: cluster.writer(faults=True)}
-    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGKILL)
-    return {"kill_ms": downtimes_ms[_AUTHOR]} | counts
+    waits, faults, counts = _faults(cluster, plan, {_AUTHOR: cluster.writer(faults=True)}, signal.SIGKILL)
+    return counts | {
+        "sham_ms": _measured(downtime_ms(waits[_AUTHOR], *fault.sham) for fault in faults),
+        "kill_ms": _measured(downtime_ms(waits[_AUTHOR], *fault.signal) for fault in faults),
+    }
 
 
 def stop(cluster: Cluster, plan: Plan) -> Samples:
@@ -124,8 +128,11 @@ def stop(cluster: Cluster, plan: Plan) -> Samples:
     authors = {_AUTHOR: cluster.writer(faults=True)}
     if course := cluster.course_writer():
         authors[_COURSE_AUTHOR] = course
-    downtimes_ms, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
-    return {"stop_ms": downtimes_ms[_AUTHOR], "course_stop_ms": downtimes_ms.get(_COURSE_AUTHOR, [])} | counts
+    waits, faults, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
+    return counts | {
+        name: _measured(added_downtime_ms(waits.get(author, ()), *fault.signal, fault.healthy_ns) for fault in faults)
+        for name, author in (("stop_ms", _AUTHOR), ("course_stop_ms", _COURSE_AUTHOR))
+    }
 
 
 WORKLOADS: Mapping[str, Callable[[Cluster, Plan], Samples]] = {
@@ -138,12 +145,33 @@ def damage(acknowledged: int, stored: Counter[int]) -> tuple[int, int]:
     return sum(number not in stored for number in range(acknowledged)), stored.total() - len(stored)
 
 
+class _Signal(NamedTuple):
+    at_ns: int
+    error_ns: int  # how much later it may have come
+
+
+class _Fault(NamedTuple):
+    sham: _Signal
+    signal: _Signal
+    healthy_ns: int
+
+
+def _send(pid: int, number: int) -> _Signal:
+    at_ns = time.monotonic_ns()
+    os.kill(pid, number)
+    return _Signal(at_ns, time.monotonic_ns() - at_ns)
+
+
+def _measured(downtimes_ms: Iterable[float | None]) -> list[float]:
+    return [ms for ms in downtimes_ms if ms is not None]
+
+
 def _faults(
     cluster: Cluster, plan: Plan, authors: Mapping[str, Writer], fault: signal.Signals
-) -> tuple[dict[str, list[float]], Samples]:
-    """Return the downtime of each author for each fault, and the numbers of acknowledged, lost and duplicated posts."""
+) -> tuple[dict[str, list[Wait]], list[_Fault], Samples]:
+    """Return the waits of each author, the faults, and the numbers of acknowledged, lost and duplicated posts."""
     leader = _prepare(cluster, [*authors], 1)
-    faults_ns: list[tuple[int, int]] = []  # from the signal until the cluster is healthy again
+    faults: list[_Fault] = []
     with contextlib.ExitStack() as stack:
         helpers = [stack.enter_context(_connected(writer, [author], leader)) for author, writer in authors.items()]
 
@@ -152,17 +180,19 @@ def _faults(
                 wait()
 
         for helper in helpers:
-            helper.call(Writers.start, plan.every_seconds)
+            helper.call(Writers.start, 0.0, QUICK_SECONDS)
         wait_for_posts()
         last_begin = time.monotonic() + plan.faults_seconds
-        while not faults_ns or (len(faults_ns) < plan.faults and time.monotonic() < last_begin):
+        while not faults or (len(faults) < plan.faults and time.monotonic() < last_begin):
             for helper in helpers:
                 helper.call(Writers.connect, leader)
             wait_for_posts()
             leader = complete(cluster.leader())  # short timers may have caused an election
-            time.sleep(random.uniform(0.5, 1.5) * _JITTER_SECONDS)
-            pid, begin_ns = cluster.pid(leader), time.monotonic_ns()
-            os.kill(pid, fault)
+            pid = cluster.pid(leader)
+            time.sleep(random.uniform(0.25, 0.75) * _JITTER_SECONDS)
+            sham = _send(pid, 0)
+            time.sleep(random.uniform(0.25, 0.75) * _JITTER_SECONDS)
+            sent = _send(pid, fault)
             try:
                 time.sleep(_FAULT_SECONDS)  # any polling would take CPU time from the failover
                 wait_for_posts()
@@ -172,21 +202,19 @@ def _faults(
             if fault == signal.SIGKILL:
                 cluster.restart(leader)
             leader = complete(cluster.leader())
-            faults_ns.append((begin_ns, time.monotonic_ns()))
+            faults.append(_Fault(sham, sent, time.monotonic_ns()))
         wait_for_posts()
-        times = {
-            author: helper.call(Writers.stop)[0].acknowledged_ns
-            for author, helper in zip(authors, helpers, strict=True)
-        }
+        posted = {author: helper.call(Writers.stop)[0] for author, helper in zip(authors, helpers, strict=True)}
+    waits = {author: [*map(Wait, one.sent_ns, one.acknowledged_ns)] for author, one in posted.items()}
     counts: Samples = {"posts": [], "lost": [], "duplicated": []}
-    for author, acknowledged_ns in times.items():
+    for author, posts in waits.items():
         with _subscribed(cluster, author, 1, leader) as reading:
-            arrivals = _arrivals(reading, 1, len(acknowledged_ns) - 1)
-        lost, duplicated = damage(len(acknowledged_ns), Counter({n: one.readers for n, one in arrivals.items()}))
-        counts["posts"].append(len(acknowledged_ns))
+            arrivals = _arrivals(reading, 1, len(posts) - 1)
+        lost, duplicated = damage(len(posts), Counter({n: one.readers for n, one in arrivals.items()}))
+        counts["posts"].append(len(posts))
         counts["lost"].append(lost)
         counts["duplicated"].append(duplicated)
-    return {author: [longest_ns(at_ns, *span) / 1e6 for span in faults_ns] for author, at_ns in times.items()}, counts
+    return waits, faults, counts
 
 
 def _prepare(cluster: Cluster, authors: Sequence[str], subscribers_each: int) -> int:

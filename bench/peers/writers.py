@@ -37,9 +37,10 @@ class Writers:
     async def post(self, author: str, number: int) -> None:
         await self._writer.post(author, number)
 
-    async def start(self, every_seconds: float) -> None:
-        """Let each author post at this interval, but never before its last post is acknowledged."""
-        self._tasks = [asyncio.create_task(self._keep_posting(author, every_seconds)) for author in self._posted]
+    async def start(self, every_seconds: float, pause_seconds: float = 0.0) -> None:
+        """Let each author post at this interval, but never before `pause_seconds` after its last acknowledgement."""
+        posting = (self._keep_posting(author, every_seconds, pause_seconds) for author in self._posted)
+        self._tasks = [*map(asyncio.create_task, posting)]
 
     async def wait_for_posts(self, count: int) -> None:
         """Wait until each author has so many more acknowledgements."""
@@ -63,7 +64,7 @@ class Writers:
                 raise CannotRun(f"waited {WAIT_SECONDS:g} s in vain for {what}")
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def _keep_posting(self, author: str, every_seconds: float) -> None:
+    async def _keep_posting(self, author: str, every_seconds: float, pause_seconds: float) -> None:
         posted, due = self._posted[author], time.monotonic()
         for number in itertools.count():
             posted.sent_ns.append(time.monotonic_ns())
@@ -71,7 +72,7 @@ class Writers:
             posted.acknowledged_ns.append(time.monotonic_ns())
             if self._stopping:
                 return
-            if every_seconds:
+            if every_seconds or pause_seconds:
                 now = time.monotonic()
-                due = max(due + every_seconds, now)  # after a pause, there is no burst
+                due = max(due + every_seconds, now + pause_seconds)  # after a pause, there is no burst
                 await asyncio.sleep(due - now)

@@ -5,13 +5,23 @@ timeline together with its router, the last posts may be lost. All posts before 
 A fault of another process on the router's host is no such exception.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 
 from chaos.checks.delivery import Finding
 from chaos.faults import FAULTS, Target
-from chaos.history import CourseHistory, CourseTimeline, Histories, StoppedReaderHistory, Write, WriterHistory
+from chaos.history import (
+    CourseHistory,
+    CourseTimeline,
+    Histories,
+    StoppedReaderHistory,
+    Write,
+    WriterHistory,
+    number_of,
+)
 from chaos.record import FaultRecord, RunRecord
+from chaos.streams import Stream
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,29 +33,31 @@ class CoursePosts:
     lost_with_router: int  # last posts of timelines whose router was a target
 
 
-def check_course(record: RunRecord, seen: Histories) -> CoursePosts:
-    """Check the posts of all course clients, if a master was read in full."""
-    whole = [reader for reader in seen.readers if reader.ended and not reader.live]
-    stored = {delivery.text for reader in whole for delivery in reader.deliveries}
+def check_course(record: RunRecord, seen: Histories, unstored: Container[str]) -> CoursePosts:
+    """Check the posts of all course clients. `unstored`: the texts that no full read of a master has."""
     lost, lost_with_router = [], 0
-    for client in seen.courses if whole else ():
+    for client in seen.courses:
         for timeline in client.timelines:
-            due, excused = list(timeline.typed), _router_had_fault(record, timeline)
-            while excused and due and due[-1] not in stored:
-                due.pop()
-                lost_with_router += 1
+            missing, at_end = [], 0  # at_end: how many of the missing ones no stored post follows
+            for text in timeline.typed:
+                at_end = at_end + 1 if text in unstored else 0
+                missing += [text] if at_end else []
+            if at_end and _router_had_fault(record, timeline):
+                del missing[-at_end:]
+                lost_with_router += at_end
             sentence = f"{client.name} typed it into an open timeline at {timeline.router}, but no master stored it"
-            lost += [Finding(text, sentence) for text in due if text not in stored]
+            lost += [Finding(text, sentence) for text in missing]
     return CoursePosts(sum(client.typed for client in seen.courses), tuple(lost), lost_with_router)
 
 
-def as_writers(clients: Sequence[CourseHistory]) -> Iterator[WriterHistory]:
+def as_writer(client: CourseHistory) -> WriterHistory:
     """Return the posts as writes with an unknown result: they may be missing, but not duplicated or out of order."""
-    for client in clients:
-        # A post in flight may be stored after those of the next timeline.
-        for n, timeline in enumerate(client.timelines, 1):
-            writes = (Write(text, number, 0) for number, text in enumerate(timeline.typed, 1))
-            yield WriterHistory(f"{client.name}, timeline {n}", client.author, tuple(writes), client.ended)
+
+    def writes() -> Iterator[Write]:
+        for n, timeline in enumerate(client.timelines):  # a post in flight may be stored after those of the next one
+            yield from (Write(text, number_of(text), 0, stream=n) for text in timeline.typed)
+
+    return WriterHistory(client.name, client.author, Stream(writes, client.typed), client.ended)
 
 
 def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
@@ -54,13 +66,19 @@ def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
     Its timeline may end early only if a fault has affected its router.
     """
     for reader in seen.stopped_readers:
-        writes = (write for writer in seen.writers if writer.author == reader.author for write in writer.acknowledged)
-        due = {write.number for write in writes if write.invoked_ns > reader.opened_ns and write.number <= reader.last}
+        due = _due(reader, seen)
         received = [number for number in reader.received if number in due]
         if received != sorted(due)[: None if reader.caught_up else len(received)]:
             yield f"{reader.name} did not receive its {len(due)} posts once and in order"
         elif reader.cut_off_ns and not _router_failed(record, reader):
             yield f"{reader.name} lost its timeline at {reader.router} after {len(received)} of {len(due)} posts"
+
+
+def _due(reader: StoppedReaderHistory, seen: Histories) -> set[int]:
+    """Return the numbers of the posts that a stopped reader must receive."""
+    writes = (write for writer in seen.writers if writer.author == reader.author for write in writer.acknowledged)
+    until_last = takewhile(lambda write: write.number <= reader.last, writes)
+    return {write.number for write in until_last if write.invoked_ns > reader.opened_ns}
 
 
 def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:

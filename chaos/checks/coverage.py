@@ -1,22 +1,39 @@
 """Finds what a run should have tested, and did not. A run passes only if nothing is missing."""
 
-from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
 
 from chaos.checks.agreement import compared
-from chaos.checks.downtime import acknowledged
 from chaos.history import Histories, Result
 from chaos.plan import Plan, target_name
-from chaos.record import RunRecord, WindowRecord
+from chaos.record import RunRecord
 
 MIN_POSTS = 10  # in each second without downtime, at the full pace of the machine
 MIN_CHANGES = 20  # of follows, by each mixer
 ARRIVAL_SECONDS = 5.0  # windows of this length need a login of a new client; one tries every second
 
 
-def coverage_gaps(plan: Plan, record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> list[str]:
-    """Return a sentence for each missing part, the most important first. `waits_ms`: the wait of writers, by window."""
-    windows = _idle_windows(record, seen, waits_ms)
+def by_window(record: RunRecord, times_ns: Iterable[int]) -> Counter[int]:
+    """Count the times by the number of their window. Times after the last one count for the next number."""
+    windows, counts = record.windows, Counter[int]()
+    ends_ns = [window.end_ns for window in windows]
+    for at_ns in times_ns:
+        if (n := bisect_right(ends_ns, at_ns)) == len(windows):
+            counts[n + 1] += 1
+        elif windows[n].begin_ns <= at_ns:
+            counts[windows[n].number] += 1
+    return counts
+
+
+def coverage_gaps(
+    plan: Plan, record: RunRecord, seen: Histories, posts: Mapping[int, int], waits_ms: Mapping[int, float]
+) -> list[str]:
+    """Return a sentence for each missing part, the most important first.
+
+    `posts`, `waits_ms`: the acknowledged posts and the longest gap of the writers, by window.
+    """
+    windows = _idle_windows(record, seen, posts, waits_ms)
     return [*_faults(plan, record), *windows, *_clients(record, seen), *_masters(record, seen)]
 
 
@@ -36,37 +53,31 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
             yield f"window {fault.window}: the run ended before {target} had recovered"
 
 
-def _idle_windows(record: RunRecord, seen: Histories, waits_ms: Mapping[int, float]) -> Iterator[str]:
+def _idle_windows(
+    record: RunRecord, seen: Histories, posts: Mapping[int, int], waits_ms: Mapping[int, float]
+) -> Iterator[str]:
     paces = {fault.window: fault.pace for fault in record.faults}
-    changes_ns = {
-        mixer.name: sorted(change.answered_ns for change in mixer.changes if change.result is Result.OK)
+    reads = {visitor.name: by_window(record, visitor.reads_ns) for visitor in seen.visitors}
+    logins = [by_window(record, (came for _, came in visitor.arrivals_ns if came)) for visitor in seen.visitors]
+    changes = {
+        mixer.name: by_window(record, (change.answered_ns for change in mixer.changes if change.result is Result.OK))
         for mixer in seen.mixers
     }
     for window in record.windows:
-        posts = acknowledged(seen.writers, window.begin_ns, window.end_ns)
-        seconds = (window.seconds - waits_ms.get(window.number, 0) / 1000) * paces.get(window.number, 1)
-        least = max(1, round(MIN_POSTS * seconds))
-        if posts < least:
-            yield f"window {window.number}: only {posts} acknowledged posts, at least {least} are needed"
-        for visitor in seen.visitors:
-            if not _any_in(window, visitor.reads_ns):
-                yield f"window {window.number}: {visitor.name} had no answer to any read"
-            if seconds >= ARRIVAL_SECONDS and not _any_in(window, [came for _, came in visitor.arrivals_ns if came]):
-                yield f"window {window.number}: no new client could log in"
-        for name, answered_ns in changes_ns.items():
-            if not _any_in(window, answered_ns):
-                yield f"window {window.number}: {name} could not change any follow"
-
-
-def _any_in(window: WindowRecord, times_ns: Sequence[int]) -> bool:
-    """Check whether one of the times, which are sorted, is in this window."""
-    return bisect_left(times_ns, window.begin_ns) < bisect_left(times_ns, window.end_ns)
+        n = window.number
+        seconds = (window.seconds - waits_ms.get(n, 0) / 1000) * paces.get(n, 1)
+        if posts.get(n, 0) < (least := max(1, round(MIN_POSTS * seconds))):
+            yield f"window {n}: only {posts.get(n, 0)} acknowledged posts, at least {least} are needed"
+        yield from (f"window {n}: {name} had no answer to any read" for name in reads if not reads[name][n])
+        if seconds >= ARRIVAL_SECONDS and not all(counts[n] for counts in logins):
+            yield f"window {n}: no new client could log in"
+        yield from (f"window {n}: {name} could not change any follow" for name in changes if not changes[name][n])
 
 
 def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     yield from record.problems
     kinds = (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors, seen.stopped_readers, seen.crowd)
-    endings = [(client.name, client.ended) for clients in (*kinds, seen.crowd_authors) for client in clients]
+    endings = [(client.name, client.ended) for kind in (*kinds, seen.crowd_authors, seen.probes) for client in kind]
     cut = [name for name, ended in endings if not ended]
     if cut:
         yield f"the record of {', '.join(cut)} ends early"

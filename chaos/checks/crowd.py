@@ -6,18 +6,34 @@ correct crowd costs as much as one reader for each process.
 A reader waits for a post from its author's first attempt until the reader has that post, or a later one.
 """
 
+import hashlib
+from array import array
+from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import islice
 
 import numpy
 from numpy.typing import NDArray
 
 from chaos.checks.delivery import Delivered, check_delivery
 from chaos.checks.percentiles import summarise
-from chaos.history import CrowdHistory, Histories, ReaderHistory, Result, WriterHistory
+from chaos.history import (
+    RECEIPT,
+    CrowdHistory,
+    Delivery,
+    Histories,
+    ReaderHistory,
+    Result,
+    Write,
+    WriterHistory,
+    number_of,
+)
+from chaos.streams import Slices, Stream
 
 _RECEIPT = numpy.dtype([("reader", "<u2"), ("post", "<u4"), ("at_ms", "<u4")])  # as history.RECEIPT
-_NS_PER_MS = 1e6
+_NS_PER_MS = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,65 +57,101 @@ def _confirmed_by_readers(author: WriterHistory, crowd: Sequence[CrowdHistory]) 
     Readers stop at the last acknowledged post, so later ones stay unknown.
     """
     last = max((write.position for write in author.acknowledged), default=0)
-    received = {post.text: post for part in crowd for post in part.posts if post.position < last}
-    writes = (
-        replace(write, result=Result.OK, position=post.position, answered_ns=max(post.at_ns, write.answered_ns))
-        if write.result is Result.UNKNOWN and (post := received.get(write.text))
-        else write
-        for write in author.writes
-    )
-    return replace(author, writes=tuple(writes))
+    unknown = {write.text for write in author.writes if write.result is Result.UNKNOWN}
+    received = {
+        post.text: post for part in crowd for post in part.posts if post.text in unknown and post.position < last
+    }
+
+    def confirmed(write: Write) -> Write:
+        if not (post := received.get(write.text)):
+            return write
+        return replace(write, result=Result.OK, position=post.position, answered_ns=max(post.at_ns, write.answered_ns))
+
+    return replace(author, writes=Stream(lambda: map(confirmed, author.writes)))
 
 
 def _different_readers(part: CrowdHistory) -> Iterator[ReaderHistory]:
     """Yield one history for each sequence of posts that any reader received."""
+    digests = [hashlib.sha256() for _ in range(part.readers)]
+    for some in part.receipts:
+        receipts = numpy.frombuffer(some, _RECEIPT)
+        readers = receipts["reader"].copy()  # comparisons are faster without the other fields in between
+        for reader, digest in enumerate(digests):
+            digest.update(receipts["post"][readers == reader].tobytes())
     alike: dict[bytes, list[int]] = {}
-    for number, receipts in enumerate(_by_reader(part), 1):
-        alike.setdefault(receipts["post"].tobytes(), []).append(number)
-    for sequence, (first, *others) in alike.items():
-        name = f"reader {first} of {part.name}" + (f" (and {len(others)} more)" if others else "")
-        indexes = numpy.frombuffer(sequence, _RECEIPT["post"]).tolist()
-        yield ReaderHistory(name, tuple(part.posts[index] for index in indexes), part.ended)
+    for reader, digest in enumerate(digests):
+        alike.setdefault(digest.digest(), []).append(reader)
+    for first, *others in alike.values():
+        name = f"reader {first + 1} of {part.name}" + (f" (and {len(others)} more)" if others else "")
+        yield ReaderHistory(name, Stream(partial(_deliveries, part, first)), part.ended)
 
 
-def _by_reader(part: CrowdHistory) -> Iterator[NDArray[numpy.void]]:
-    """Yield the receipts of each reader, in order."""
-    receipts = numpy.frombuffer(part.receipts, _RECEIPT)
-    readers = receipts["reader"].copy()  # comparisons are faster without the other fields in between
-    for reader in range(part.readers):
-        yield receipts[readers == reader]
+def _deliveries(part: CrowdHistory, reader: int) -> Iterator[Delivery]:
+    posts, passed = iter(part.posts), 0
+    for some in part.receipts:
+        receipts = numpy.frombuffer(some, _RECEIPT)
+        for index in receipts["post"][receipts["reader"] == reader].tolist():
+            if index < passed:  # only after a wrong delivery
+                posts, passed = iter(part.posts), 0
+            yield next(islice(posts, index - passed, None))
+            passed = index + 1
+
+
+@dataclass(frozen=True, slots=True)
+class _Post:
+    """When a post was sent, and when the wait for it ended."""
+
+    sent_ns: int
+    everywhere_ns: int
+    arrived_ns: NDArray[numpy.int64]  # for each reader
 
 
 class CrowdWaits:
-    """When each post of the crowd's author was sent, and when each reader's wait for it ended."""
+    """The waits of the crowd. Ask for them in order of time."""
 
     def __init__(self, seen: Histories) -> None:
-        writes = [write for author in seen.crowd_authors for write in author.writes]
-        columns = {write.text: column for column, write in enumerate(writes)}
-        self._sent_ms = numpy.array([write.invoked_ns / _NS_PER_MS for write in writes])
-        self._arrived_ms = numpy.empty((seen.crowd_size, len(writes)))  # a row for each reader
-        rows = iter(self._arrived_ms)
-        for part in seen.crowd:
-            column_of = numpy.array([columns.get(post.text, -1) for post in part.posts], dtype=int)
-            for receipts in _by_reader(part):
-                row, found = next(rows), column_of[receipts["post"]]
-                at_ms = receipts["at_ms"] + part.began_ns / _NS_PER_MS
-                row[:] = max(part.last_ns / _NS_PER_MS, at_ms.max(initial=0))  # for posts that never arrived
-                numpy.minimum.at(row, found[found >= 0], at_ms[found >= 0])
-                row[:] = numpy.minimum.accumulate(row[::-1])[::-1]
-        self._everywhere_ms = self._arrived_ms.max(axis=0, initial=0)
+        self._posts = Slices(_posts(seen), lambda post: (post.sent_ns, post.everywhere_ns))
 
-    def during(self, fault_ns: int, end_ns: int) -> CrowdWait | None:
-        """Return the waits for posts that were on their way in this time; None if there were none."""
-        return self._of((self._sent_ms < end_ns / _NS_PER_MS) & (self._everywhere_ms >= fault_ns / _NS_PER_MS))
+    def around(self, begin_ns: int, fault_ns: int, end_ns: int) -> tuple[CrowdWait | None, CrowdWait | None]:
+        """Return the waits for posts that all readers had before the fault, and for those on their way after it."""
+        posts = self._posts.between(begin_ns, end_ns)
+        before = [post for post in posts if post.sent_ns >= begin_ns and post.everywhere_ns < fault_ns]
+        during = [post for post in posts if post.sent_ns < end_ns and post.everywhere_ns >= fault_ns]
+        return _longest(before), _longest(during)
 
-    def before(self, begin_ns: int, fault_ns: int) -> CrowdWait | None:
-        """Return the waits for posts that all readers had before the fault; None if there were none."""
-        return self._of((self._sent_ms >= begin_ns / _NS_PER_MS) & (self._everywhere_ms < fault_ns / _NS_PER_MS))
 
-    def _of(self, chosen: NDArray[numpy.bool_]) -> CrowdWait | None:
-        waits_ms = self._arrived_ms[:, chosen] - self._sent_ms[chosen]
-        if not waits_ms.size:
-            return None
-        longest = summarise(waits_ms.max(axis=1, initial=0).round().tolist())
-        return CrowdWait(longest.p50, longest.max)
+def _longest(posts: Sequence[_Post]) -> CrowdWait | None:
+    if not posts:
+        return None
+    waits_ms = numpy.array([post.arrived_ns - post.sent_ns for post in posts]) / _NS_PER_MS
+    longest = summarise(waits_ms.max(axis=0, initial=0).round().tolist())
+    return CrowdWait(longest.p50, longest.max)
+
+
+def _posts(seen: Histories) -> Iterator[_Post]:
+    for author in seen.crowd_authors if seen.crowd_size else ():
+        parts = (_arrivals_ns(part, len(author.writes)) for part in seen.crowd)
+        for write, rows in zip(author.writes, zip(*parts, strict=True), strict=True):
+            arrived_ns = numpy.array([at_ns for row in rows for at_ns in row], numpy.int64)
+            yield _Post(write.invoked_ns, int(arrived_ns.max()), arrived_ns)
+
+
+def _arrivals_ns(part: CrowdHistory, posts: int) -> Iterator[list[int]]:
+    """Yield for each of the author's `posts` when each reader had it or a later one; else when its history ended."""
+    numbers = array("I", (number if (number := number_of(post.text)) <= posts else 0 for post in part.posts))
+    rows, done = deque[dict[int, int]](), 0  # a row, by reader, for each post after the `done` ones that all have
+    reached, last_ns = [0] * part.readers, part.last_ns
+    for reader, index, at_ms in (receipt for some in part.receipts for receipt in RECEIPT.iter_unpack(some)):
+        at_ns = part.began_ns + at_ms * _NS_PER_MS
+        last_ns = max(last_ns, at_ns)
+        while reached[reader] < numbers[index]:
+            if reached[reader] == done + len(rows):
+                rows.append({})
+            rows[reached[reader] - done][reader] = at_ns
+            reached[reader] += 1
+        while rows and len(rows[0]) == part.readers:
+            yield [at_ns for _, at_ns in sorted(rows.popleft().items())]
+            done += 1
+    for _ in range(done, posts):
+        row = rows.popleft() if rows else {}
+        yield [row.get(reader, last_ns) for reader in range(part.readers)]

@@ -11,14 +11,18 @@ The complete model:
                          a post that was sent after another one was acknowledged has a higher position
 
 If the history of a reader ends early, only the part before its end is checked.
+
+The check merges the deliveries of all readers by position, and reads each author's writes as far as these need. A post
+is *open* until every reader has received it, and is then dropped. So a delivery of a dropped post is a duplicate, and
+an acknowledged post that is open at the end is lost. Memory grows only with wrong posts and unanswered writes.
 """
 
-from collections import Counter
+import heapq
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from chaos.history import ReaderHistory, Result, Write, WriterHistory
+from chaos.history import Delivery, ReaderHistory, Result, Write, WriterHistory, number_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +42,7 @@ class Delivered:
     duplicated: tuple[Finding, ...]
     disordered: tuple[Finding, ...]
     invented: tuple[Finding, ...]  # received, although refused or never written
+    unstored: frozenset[str] = frozenset()  # texts of unknown writes that no full read of a master has
 
     def __add__(self, other: "Delivered") -> "Delivered":
         """Combine the results for different authors."""
@@ -47,6 +52,7 @@ class Delivered:
             self.duplicated + other.duplicated,
             self.disordered + other.disordered,
             self.invented + other.invented,
+            self.unstored | other.unstored,
         )
 
     @property
@@ -62,128 +68,163 @@ class Delivered:
 
 
 def check_delivery(writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> Delivered:
-    """Compare the answers that writers received with the posts that readers received."""
-    written = {write.text: write for writer in writers for write in writer.writes}
-    sources = {write.text: writer.name for writer in writers for write in writer.writes}
-    acknowledged = [write for write in written.values() if write.result is Result.OK]
-    return Delivered(
-        acknowledged=len(acknowledged),
-        lost=_once_per_post(f for reader in readers for f in _lost(reader, acknowledged)),
-        duplicated=_once_per_post(chain(_twice(readers), _two_positions(acknowledged, readers))),
-        disordered=_once_per_post(
-            chain(
-                (f for reader in readers for f in _not_growing(reader)),
-                _not_as_written(written, sources, readers),
-                _against_time(acknowledged),
-                _shared_positions(acknowledged, readers),
-            )
-        ),
-        invented=_once_per_post(f for reader in readers for f in _invented(reader, written, writers)),
-    )
+    """Compare the answers that writers received with the posts that readers received. Texts are those of `text_of`."""
+    return _Check(writers, readers).run()
 
 
-def _lost(reader: ReaderHistory, acknowledged: Sequence[Write]) -> Iterator[Finding]:
-    received = {delivery.text for delivery in reader.deliveries}
-    last = max((delivery.position for delivery in reader.deliveries), default=0)
-    for write in acknowledged:
-        if write.text not in received and (reader.ended or write.position <= last):
-            yield Finding(write.text, f"acknowledged at position {write.position}, and {reader.name} never received it")
+@dataclass(slots=True)
+class _Post:
+    """An open post."""
+
+    write: Write
+    position: int  # 0: not known yet
+    placed_by: str  # the client that first received this position
+    earlier: Write | None  # the last acknowledged write of its author before it
+    received: int = 0  # has a bit for each reader that has received it
 
 
-def _twice(readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
-    for reader in readers:
-        for text, times in Counter(delivery.text for delivery in reader.deliveries).items():
-            if times > 1:
-                yield Finding(text, f"{reader.name} received it {times} times")
+class _Author:
+    """The writes of one author, which are read on demand."""
+
+    def __init__(self, history: WriterHistory) -> None:
+        self.history, self.unread = history, self._posts(history)
+        self.last_read, self.acknowledged = 0, 0
+        self.open: dict[int, _Post] = {}  # by number
+        self.newest: dict[int, _Post] = {}  # by stream: the post with the highest number that a reader has received
+
+    def post(self, number: int) -> _Post | None:
+        """Return an open post; None if it was dropped or never written."""
+        while self.last_read < number and (post := next(self.unread, None)):
+            self.last_read = post.write.number
+            self.open[self.last_read] = post
+        return self.open.get(number)
+
+    def _posts(self, history: WriterHistory) -> Iterator[_Post]:
+        earlier = None
+        for write in history.writes:
+            is_acknowledged = write.result is Result.OK
+            yield _Post(write, write.position if is_acknowledged else 0, "its writer", earlier)
+            if is_acknowledged:
+                earlier, self.acknowledged = write, self.acknowledged + 1
 
 
-def _two_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
-    """Find writes that took effect twice: readers, or a reader and the writer, know different positions of the post."""
-    known = {write.text: (write.position, "its writer received") for write in acknowledged}
-    for reader in readers:
+class _Check:
+    """One pass over all histories. Each post gets at most one finding of each kind."""
+
+    def __init__(self, writers: Sequence[WriterHistory], readers: Sequence[ReaderHistory]) -> None:
+        self._writers, self._readers = writers, readers
+        firsts = ((next(iter(writer.writes), None), writer) for writer in writers)
+        self._authors = {_prefix(first.text): _Author(writer) for first, writer in firsts if first}
+        self._cut_short = {writer.author for writer in writers if not writer.ended}
+        self._everyone = (1 << len(readers)) - 1
+        self._interrupted: dict[int, int] = {}  # the last position of each reader that has ended early, by its bit
+        self._lost, self._duplicated, self._disordered, self._invented = (dict[str, str]() for _ in range(4))
+
+    def run(self) -> Delivered:
+        before = Delivery(0, -1, "", "")
+        for position, n, delivery in heapq.merge(*map(self._deliveries, range(len(self._readers)))):
+            if position == before.position and delivery.text != before.text:
+                sentence = f"at position {position} {self._readers[n].name} received it instead of {before.text}"
+                self._disordered.setdefault(delivery.text, sentence)
+            else:
+                before = delivery
+            self._receive(delivery, self._readers[n].name, 1 << n)
+        unstored = frozenset(self._finish())
+        self._check_real_time()
+        kinds = (self._lost, self._duplicated, self._disordered, self._invented)
+        lost, duplicated, disordered, invented = (tuple(Finding(*one) for one in kind.items()) for kind in kinds)
+        acknowledged = sum(author.acknowledged for author in self._authors.values())
+        return Delivered(acknowledged, lost, duplicated, disordered, invented, unstored)
+
+    def _deliveries(self, n: int) -> Iterator[tuple[int, int, Delivery]]:
+        reader, before, highest = self._readers[n], 0, 0
         for delivery in reader.deliveries:
-            position, who = known.setdefault(delivery.text, (delivery.position, f"{reader.name} received"))
-            if position != delivery.position:
-                yield Finding(
-                    delivery.text, f"{who} position {position}, but {reader.name} received it at {delivery.position}"
-                )
+            if (position := delivery.position) < before:
+                sentence = f"{reader.name} received position {position} after position {before}"
+                self._disordered.setdefault(delivery.text, sentence)
+            before, highest = position, max(highest, position)
+            yield position, n, delivery
+        if not reader.ended:
+            self._interrupted[1 << n] = highest
 
-
-def _shared_positions(acknowledged: Sequence[Write], readers: Sequence[ReaderHistory]) -> Iterator[Finding]:
-    """Find positions at which readers received different posts."""
-    known = {write.position: write.text for write in acknowledged}
-    for reader in readers:
-        for delivery in reader.deliveries:
-            other = known.setdefault(delivery.position, delivery.text)
-            if other != delivery.text:
-                yield Finding(
-                    delivery.text, f"at position {delivery.position} {reader.name} received it instead of {other}"
-                )
-
-
-def _not_growing(reader: ReaderHistory) -> Iterator[Finding]:
-    for before, after in zip(reader.deliveries, reader.deliveries[1:], strict=False):
-        if after.position < before.position:
-            yield Finding(
-                after.text, f"{reader.name} received position {after.position} after position {before.position}"
-            )
-
-
-def _not_as_written(
-    written: dict[str, Write], sources: dict[str, str], readers: Sequence[ReaderHistory]
-) -> Iterator[Finding]:
-    """Find posts that do not follow the order in which their author wrote them."""
-    places: dict[str, int] = {text: write.position for text, write in written.items() if write.result is Result.OK}
-    for reader in readers:
-        for delivery in reader.deliveries:
-            if delivery.text in written:
-                places.setdefault(delivery.text, delivery.position)
-    last: dict[str, tuple[int, str]] = {}
-    for text, position in sorted(places.items(), key=lambda place: (sources[place[0]], written[place[0]].number)):
-        before, before_text = last.get(sources[text], (0, ""))
-        if position <= before:
-            yield Finding(text, f"is at position {position}, before {before_text}, which its author wrote earlier")
+    def _receive(self, delivery: Delivery, reader: str, bit: int) -> None:
+        text, number = delivery.text, number_of(delivery.text)
+        author = self._authors.get(_prefix(text))
+        post = author.post(number) if author else None
+        if author and not post and 0 < number <= author.last_read:
+            self._duplicated.setdefault(text, f"{reader} received it again, at position {delivery.position}")
+        elif not author or not post or post.write.text != text:
+            if delivery.author not in self._cut_short:  # such a history lacks the last writes
+                self._invented.setdefault(text, f"{reader} received it: no client wrote it")
         else:
-            last[sources[text]] = position, text
+            self._compare(author, post, delivery, reader, bit)
+            post.received |= bit
+            if post.received | self._excused(post) == self._everyone:
+                del author.open[number]
+
+    def _compare(self, author: _Author, post: _Post, delivery: Delivery, reader: str, bit: int) -> None:
+        text, position = delivery.text, delivery.position
+        if delivery.author != author.history.author:
+            sentence = f"{reader} received it: under the name of {delivery.author}, who did not write it"
+            self._invented.setdefault(text, sentence)
+        elif post.write.result is Result.FAIL:
+            self._invented.setdefault(text, f"{reader} received it: the service had refused it")
+        if not post.position:
+            post.position, post.placed_by = position, reader
+        if post.received & bit:
+            self._duplicated.setdefault(text, f"{reader} received it again, at position {position}")
+        elif position != post.position:  # the write took effect twice
+            sentence = f"{post.placed_by} received position {post.position}, but {reader} received it at {position}"
+            self._duplicated.setdefault(text, sentence)
+        if not post.received:
+            self._check_written_order(author, post)
+
+    def _check_written_order(self, author: _Author, post: _Post) -> None:
+        """Compare a post, whose position is known, with the neighbours that its author wrote."""
+        if post.earlier and post.position <= post.earlier.position:
+            self._wrote_earlier(post, post.earlier.text)
+        newest = author.newest.get(post.write.stream)
+        if not newest or newest.write.number < post.write.number:
+            author.newest[post.write.stream] = post
+        elif newest.position <= post.position:
+            self._wrote_earlier(newest, post.write.text)
+
+    def _wrote_earlier(self, post: _Post, text: str) -> None:
+        sentence = f"is at position {post.position}, before {text}, which its author wrote earlier"
+        self._disordered.setdefault(post.write.text, sentence)
+
+    def _excused(self, post: _Post) -> int:
+        """Return the bits of the readers that have ended early, before the position of this post."""
+        return sum(bit for bit, last in self._interrupted.items() if last < post.position) if self._interrupted else 0
+
+    def _finish(self) -> Iterator[str]:
+        """Find the lost posts among the open and unread ones. Yield the texts for `Delivered.unstored`."""
+        full_reads = sum(1 << n for n, reader in enumerate(self._readers) if reader.ended and not reader.live)
+        for author in self._authors.values():
+            for post in chain(author.open.values(), author.unread):
+                if post.write.result is Result.OK:
+                    if not post.received:
+                        self._check_written_order(author, post)
+                    if missing := self._everyone & ~(post.received | self._excused(post)):
+                        reader = next(one.name for n, one in enumerate(self._readers) if missing >> n & 1)
+                        sentence = f"acknowledged at position {post.position}, and {reader} never received it"
+                        self._lost[post.write.text] = sentence
+                elif post.write.result is Result.UNKNOWN and full_reads and not post.received & full_reads:
+                    yield post.write.text
+
+    def _check_real_time(self) -> None:
+        """Find posts with a lower position than a post that was acknowledged before they were sent."""
+        in_flight: list[tuple[int, int, str]] = []  # a heap of (answered_ns, position, text)
+        highest = (0, "")
+        for write in heapq.merge(*(writer.acknowledged for writer in self._writers), key=lambda one: one.invoked_ns):
+            while in_flight and in_flight[0][0] < write.invoked_ns:
+                highest = max(highest, heapq.heappop(in_flight)[1:])
+            if write.position < highest[0]:
+                sentence = f"is at position {write.position}, before {highest[1]}, which was acknowledged earlier"
+                self._disordered.setdefault(write.text, sentence)
+            heapq.heappush(in_flight, (write.answered_ns, write.position, write.text))
 
 
-def _against_time(acknowledged: Sequence[Write]) -> Iterator[Finding]:
-    """Find posts with a lower position than a post that was acknowledged before they were sent."""
-    answered = sorted(acknowledged, key=lambda write: write.answered_ns)
-    known, highest = 0, Write("", 0, 0)
-    for write in sorted(acknowledged, key=lambda write: write.invoked_ns):
-        while answered[known].answered_ns < write.invoked_ns:
-            highest = max(highest, answered[known], key=lambda one: one.position)
-            known += 1
-        if write.position < highest.position:
-            yield Finding(
-                write.text,
-                f"is at position {write.position}, before {highest.text}, which was acknowledged earlier",
-            )
-
-
-def _invented(reader: ReaderHistory, written: dict[str, Write], writers: Sequence[WriterHistory]) -> Iterator[Finding]:
-    """Find posts that were received, although they were refused or never written.
-
-    If the history of a writer ends early, unknown posts of this author are allowed.
-    """
-    authors = {write.text: writer.author for writer in writers for write in writer.writes}
-    cut_short = {writer.author for writer in writers if not writer.ended}
-    for delivery in reader.deliveries:
-        write = written.get(delivery.text)
-        if write is None:
-            why = "" if delivery.author in cut_short else "no client wrote it"
-        elif delivery.author != authors[delivery.text]:
-            why = f"under the name of {delivery.author}, who did not write it"
-        else:
-            why = "the service had refused it" if write.result is Result.FAIL else ""
-        if why:
-            yield Finding(delivery.text, f"{reader.name} received it: {why}")
-
-
-def _once_per_post(findings: Iterator[Finding]) -> tuple[Finding, ...]:
-    """Keep the first finding about each post: a post that four readers miss is one lost post."""
-    first: dict[str, Finding] = {}
-    for finding in findings:
-        first.setdefault(finding.text, finding)
-    return tuple(first.values())
+def _prefix(text: str) -> str:
+    """Return the part of a text that all posts of its author share."""
+    return text.rpartition("/")[0]

@@ -1,69 +1,54 @@
-"""Computes downtime as clients saw it: the longest time between two successes of a client that tries all the time.
+"""The two measures of what a fault costs a client.
 
-A span counts for a fault if it overlaps the time from the fault until the cluster was healthy again. It may begin
-before the fault, by at most the pace of the client. If a machine lacks CPU time, long spans also occur without a fault.
-`calm_ms` returns the longest one just before the fault.
+A *wait* lasts from the sending of a post until it, or a later one, is acknowledged or has arrived.
+
+    downtime   from the signal until the end of the first wait that began after it. Only the probe's posts count,
+               because it has one in flight and sends the next at once. For a fault that lasts, long waits are added.
+    gap        the longest time between two successes of a client that tries all the time. It includes the interval of
+               that client, and everything else that slowed the machine down in that time.
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
+from statistics import median
+from typing import NamedTuple
 
-from chaos.history import CourseHistory, ReaderHistory, VisitorHistory, WriterHistory
-
-_NS_PER_MS = 1e6
-
-
-def writes_downtime_ms(writers: Sequence[WriterHistory], fault_ns: int, end_ns: int) -> float:
-    """Return the longest time between two acknowledgements of one writer."""
-    spans_ns = [longest_ns(writer.answered_ns, fault_ns, end_ns) for writer in writers]
-    return max(spans_ns, default=0) / _NS_PER_MS
+NEVER = 1 << 62
+NS_PER_MS = 1_000_000
+LONG_WAIT_FACTOR = 5  # of the median wait without a fault
 
 
-def calm_ms(writers: Sequence[WriterHistory], begin_ns: int, fault_ns: int) -> float:
-    """Return the longest time between two acknowledgements of one writer from `begin_ns` until the fault."""
-    spans_ns = [
-        longest_ns(writer.answered_ns[: bisect_right(writer.answered_ns, fault_ns)], begin_ns, fault_ns)
-        for writer in writers
-    ]
-    return max(spans_ns, default=0) / _NS_PER_MS
+class Wait(NamedTuple):
+    began_ns: int
+    ended_ns: int  # NEVER: the history ends before
 
 
-def timeline_downtime_ms(
-    readers: Sequence[ReaderHistory], writers: Sequence[WriterHistory], fault_ns: int, end_ns: int
-) -> float:
-    """Return the longest time between two deliveries to one follower, if a post was acknowledged in it."""
-    answered_ns = sorted(at for writer in writers for at in writer.answered_ns)
-    spans_ns = [
-        longest_ns(reader.received_ns, fault_ns, end_ns, within=answered_ns) for reader in readers if reader.live
-    ]
-    return max(spans_ns, default=0) / _NS_PER_MS
+def downtime_ms(waits: Iterable[tuple[int, int]], signal_ns: int, error_ns: int = 0) -> float | None:
+    """Return the time from a signal until the first wait that began after it had ended; None if there is none.
 
-
-def course_downtime(clients: Sequence[CourseHistory], fault_ns: int, end_ns: int) -> tuple[float | None, bool]:
-    """Return the longest time between two new posts at the course client that follows another one; None: none does.
-
-    Also return whether the timeline of one of the two ended in this time.
+    `error_ns`: how much later the signal may have come.
     """
-    follower = next((client for client in clients if client.follows), None)
-    if follower is None:
-        return None, False
-    begin, end = longest_span(list(follower.received_ns.values()), fault_ns, end_ns)
-    both = (client for client in clients if client.author in (follower.author, follower.follows))
-    ends_ns = (timeline.ended_ns for client in both for timeline in client.timelines if timeline.ended_ns)
-    return (end - begin) / _NS_PER_MS, any(min(begin, fault_ns) <= at <= max(end, end_ns) for at in ends_ns)
+    ended_ns = next((ended_ns for began_ns, ended_ns in waits if began_ns >= signal_ns + error_ns), NEVER)
+    return None if ended_ns == NEVER else (ended_ns - signal_ns) / NS_PER_MS
 
 
-def reads_downtime_ms(visitors: Sequence[VisitorHistory], fault_ns: int, end_ns: int) -> float:
-    """Return the longest time between two answers to one visitor."""
-    return max((longest_ns(v.reads_ns, fault_ns, end_ns) for v in visitors), default=0) / _NS_PER_MS
+def added_downtime_ms(waits: Sequence[Wait], signal_ns: int, error_ns: int, end_ns: int) -> float | None:
+    """Return `downtime_ms`, plus the later time until `end_ns` in which a post waited long.
 
-
-def arrivals_downtime_ms(visitors: Sequence[VisitorHistory], fault_ns: int, end_ns: int) -> float:
-    """Return the longest login of a new client that overlaps the time between the fault and its end."""
-    arrivals = ((begin, end or end_ns) for visitor in visitors for begin, end in visitor.arrivals_ns)
-    waits_ns = [end - begin for begin, end in arrivals if begin < end_ns and end > fault_ns]
-    return max(waits_ns, default=0) / _NS_PER_MS
+    The waits before the signal show what is long.
+    """
+    if (total_ms := downtime_ms(waits, signal_ns, error_ns)) is None:
+        return None
+    usual_ns = median([ended_ns - began_ns for began_ns, ended_ns in waits if ended_ns < signal_ns] or [0])
+    counted_ns = signal_ns + round(total_ms * NS_PER_MS)  # until here
+    for began_ns, ended_ns in waits:
+        if began_ns < end_ns and ended_ns > counted_ns and ended_ns - began_ns > LONG_WAIT_FACTOR * usual_ns:
+            if ended_ns == NEVER:
+                return None
+            total_ms += (ended_ns - max(began_ns, counted_ns)) / NS_PER_MS
+            counted_ns = ended_ns
+    return total_ms
 
 
 def longest_ns(successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None) -> int:
@@ -91,21 +76,3 @@ def longest_span(
     if within is not None:
         spans = ((a, b) for a, b in spans if bisect_left(within, b) > bisect_right(within, a))
     return max(spans, key=lambda span: span[1] - span[0], default=(begin_ns, begin_ns))
-
-
-def visible_ms(readers: Sequence[ReaderHistory], writers: Sequence[WriterHistory]) -> list[float]:
-    """Return how long each post took from its first attempt to each follower."""
-    invoked_ns = {write.text: write.invoked_ns for writer in writers for write in writer.writes}
-    return [
-        (delivery.at_ns - invoked_ns[delivery.text]) / _NS_PER_MS
-        for reader in readers
-        if reader.live
-        for delivery in reader.deliveries
-        if delivery.text in invoked_ns
-    ]
-
-
-def acknowledged(writers: Sequence[WriterHistory], begin_ns: int, end_ns: int) -> int:
-    """Return how many posts of all writers were acknowledged in this time."""
-    times = (writer.answered_ns for writer in writers)
-    return sum(bisect_left(answered, end_ns) - bisect_left(answered, begin_ns) for answered in times)

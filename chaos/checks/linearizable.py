@@ -10,6 +10,7 @@ how many it has used. If two worlds differ only in these counts, the one with th
 everything that the other one can.
 """
 
+import heapq
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -42,15 +43,15 @@ class _World:
         return _World(follows, self.done | {call}, self.lost_follows, self.lost_unfollows)
 
 
-def wrong_answer(calls: Sequence[Call]) -> Call | None:
+def wrong_answer(calls: Iterable[Call]) -> Call | None:
     """Return the first call whose answer fits no order of the calls before it; None if the bit is linearizable.
 
-    At first, the user does not follow the author.
+    The calls are in order of their invocations. At first, the user does not follow the author.
     """
     worlds = {_World(False, frozenset())}
     pending: set[Call] = set()
     lost = [0, 0]  # calls without an answer: unfollows, follows
-    for _, answers, call in sorted(_events(calls), key=lambda event: event[:2]):
+    for answers, call in _events(calls):
         if answers:
             worlds = _minimal({_without(world, call) for world in _until(call, worlds, pending, lost)})
             pending.remove(call)
@@ -63,12 +64,16 @@ def wrong_answer(calls: Sequence[Call]) -> Call | None:
     return None
 
 
-def _events(calls: Iterable[Call]) -> Iterator[tuple[int, bool, Call]]:
-    """Yield (time, whether it is the answer, call). At equal times, invocations come first: this allows more orders."""
-    for call in calls:
-        yield call.invoked_ns, False, call
+def _events(calls: Iterable[Call]) -> Iterator[tuple[bool, Call]]:
+    """Yield (whether it is the answer, call). At equal times, invocations come first: this allows more orders."""
+    answers: list[tuple[int, int, Call]] = []  # a heap
+    for n, call in enumerate(calls):
+        while answers and answers[0][0] < call.invoked_ns:
+            yield True, heapq.heappop(answers)[2]
+        yield False, call
         if call.answered_ns:
-            yield call.answered_ns, True, call
+            heapq.heappush(answers, (call.answered_ns, n, call))
+    yield from ((True, call) for *_, call in sorted(answers))
 
 
 def _until(call: Call, worlds: set[_World], pending: set[Call], lost: Sequence[int]) -> Iterator[_World]:

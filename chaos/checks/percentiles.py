@@ -1,7 +1,8 @@
 """Summarises measured values: their number, minimum, median, 99th percentile and maximum."""
 
 import math
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 
@@ -25,3 +26,19 @@ def summarise(values: Sequence[float]) -> Summary:
 
     figures = (round(x, 3) for x in (ordered[0], percentile(0.5), percentile(0.99), ordered[-1]))
     return Summary(len(ordered), *figures)
+
+
+def summarise_many(values: Iterable[float]) -> Summary | None:
+    """Summarise any number of values in little memory, with percentiles of three digits. None: there are no values."""
+    counts, lowest, highest = Counter[float](), math.inf, -math.inf
+    for value in values:
+        counts[float(f"{value:.3g}")] += 1
+        lowest, highest = min(lowest, value), max(highest, value)
+    if not (runs := counts.total()):
+        return None
+
+    def percentile(part: float) -> float:
+        left = math.ceil(part * runs)
+        return min(highest, max(lowest, next(value for value in sorted(counts) if (left := left - counts[value]) <= 0)))
+
+    return Summary(runs, *(round(x, 3) for x in (lowest, percentile(0.5), percentile(0.99), highest)))

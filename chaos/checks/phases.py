@@ -1,51 +1,75 @@
-"""Splits the longest wait of the writers into its parts, if a leader was elected in it, with the masters' events."""
+"""Finds the elections in the masters' events, and splits a failover into its steps."""
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from chaos.checks.downtime import longest_span
-from chaos.history import WriterHistory
-from chaos.journal import Journal
+from chaos.checks.downtime import NS_PER_MS, Wait, downtime_ms, longest_span
+from chaos.journal import JournalEntry
 from tinysns.domain.events import Elected
 
-_NS_PER_MS = 1e6
+
+@dataclass(frozen=True, slots=True)
+class Election:
+    term: int
+    host: str
+    noticed_ns: int  # when the first master gave up the previous leader
+    elected_ns: int
+
+
+@dataclass(frozen=True, slots=True)
+class Steps:
+    """The times of a failover, in ms since the signal."""
+
+    noticed: float
+    elected: float
+    acknowledged: float | None  # the first post that was sent during the failover; None: never
 
 
 @dataclass(frozen=True, slots=True)
 class Phases:
-    """Times in ms since the last acknowledgement before the wait."""
+    """The parts of the writers' longest gap, in ms since its begin."""
 
     noticed: float  # a master noticed the fault
     elected: float
     first_answer: float  # to the first writer
-    last_answer: float  # to the writer with the longest wait
+    last_answer: float  # to the writer with the longest gap
 
 
-def phases(journal: Journal, writers: Sequence[WriterHistory], fault_ns: int, end_ns: int) -> Phases | None:
-    """Return the parts of the longest wait that overlaps this fault; None if no leader was elected in it."""
-    waits = [longest_span(writer.answered_ns, fault_ns, end_ns) for writer in writers]
-    begin_ns, answered_ns = max(waits, key=lambda wait: wait[1] - wait[0], default=(0, 0))
-    found = _elections(journal, fault_ns, end_ns)
-    elections = [(noticed, elected) for noticed, elected in found if noticed < answered_ns and begin_ns < elected]
-    if not elections:
-        return None
-    noticed_ns, elected_ns = elections[-1]
-    noticed_ns, elected_ns = max(begin_ns, noticed_ns), min(elected_ns, answered_ns)  # clocks of hosts differ a little
-    behind = [writer.answered_ns[bisect_left(writer.answered_ns, elected_ns) :][:1] for writer in writers]
-    first_ns = min((at for answers in behind for at in answers), default=answered_ns)
-    instants = (noticed_ns, elected_ns, first_ns, answered_ns)
-    return Phases(*(round((at_ns - begin_ns) / _NS_PER_MS, 1) for at_ns in instants))
-
-
-def _elections(journal: Journal, begin_ns: int, end_ns: int) -> list[tuple[int, int]]:
-    """Return when the fault was noticed and when the leader was elected, for each new term in this time."""
+def elections(journal: Iterable[JournalEntry]) -> list[Election]:
+    """Return the elections whose winner has logged them, in order of time."""
     noticed_ns: dict[int, int] = {}
-    elected_ns: dict[int, int] = {}
-    for entry in journal.between(begin_ns, end_ns):
+    winners: dict[int, tuple[str, int]] = {}
+    for entry in journal:
         if isinstance(event := entry.event, Elected):
-            lost_ns = entry.at_ns - round(event.lost_ms * _NS_PER_MS)
+            lost_ns = entry.at_ns - round(event.lost_ms * NS_PER_MS)
             noticed_ns[event.term] = min(lost_ns, noticed_ns.get(event.term, lost_ns))
             if event.here:
-                elected_ns[event.term] = entry.at_ns
-    return [(noticed_ns[term], elected_ns[term]) for term in sorted(elected_ns)]
+                winners[event.term] = entry.host, entry.at_ns
+    found = (Election(term, host, noticed_ns[term], at_ns) for term, (host, at_ns) in winners.items())
+    return sorted(found, key=lambda election: election.elected_ns)
+
+
+def steps(election: Election, waits: Sequence[Wait], signal_ns: int, since_ns: int) -> Steps:
+    """Return the steps of a failover. `since_ns`: posts that were sent from then on had to wait for it."""
+    noticed, elected = (max(0, at_ns - signal_ns) / NS_PER_MS for at_ns in (election.noticed_ns, election.elected_ns))
+    acknowledged = downtime_ms(waits, signal_ns, since_ns - signal_ns)
+    return Steps(round(noticed, 1), round(elected, 1), acknowledged and round(acknowledged, 1))
+
+
+def phases(found: Sequence[Election], writers: Sequence[Sequence[int]], fault_ns: int, end_ns: int) -> Phases | None:
+    """Return the parts of the longest gap that overlaps this fault; None if no leader was elected in it.
+
+    `found`: the elections during the fault. `writers`: the times of each one's acknowledgements.
+    """
+    gaps = [longest_span(answered_ns, fault_ns, end_ns) for answered_ns in writers]
+    begin_ns, last_ns = max(gaps, key=lambda gap: gap[1] - gap[0], default=(0, 0))
+    inside = [election for election in found if election.noticed_ns < last_ns and begin_ns < election.elected_ns]
+    if not inside:
+        return None
+    # The clocks of hosts differ a little.
+    noticed_ns, elected_ns = max(begin_ns, inside[-1].noticed_ns), min(inside[-1].elected_ns, last_ns)
+    after = [answered_ns[bisect_left(answered_ns, elected_ns) :][:1] for answered_ns in writers]
+    first_ns = min((at_ns for answers in after for at_ns in answers), default=last_ns)
+    instants = (noticed_ns, elected_ns, first_ns, last_ns)
+    return Phases(*(round((at_ns - begin_ns) / NS_PER_MS, 1) for at_ns in instants))

@@ -106,7 +106,7 @@ class Injection:
 
     asked_ns: int
     done_ns: int
-    host_clock: str  # the time on the host, to find it in the host's journal
+    host_clock: str  # the time on the host, in seconds since 1970, just before the fault began
     evidence: str  # output of the host that proves the fault
 
 
@@ -121,6 +121,7 @@ class BaseFault(ABC):
     kind: ClassVar[str]
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
+    runs_on_host: ClassVar[bool] = True  # False: on the runner's machine, whose clock `Injection.host_clock` then is
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
     needs_standbys: ClassVar[bool] = False  # also if its target is the leader
     checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write

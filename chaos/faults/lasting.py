@@ -4,6 +4,7 @@ Before the fault begins, the host gets the second script, and a systemd timer th
 even if the runner, its machine or the network fails. The runner uses the same script to undo the fault.
 """
 
+import re
 import shlex
 import time
 from abc import abstractmethod
@@ -19,6 +20,7 @@ from chaos.remotes import Remote, RemoteError, Remotes
 FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
 DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk
 _UNDO_SECONDS = 30.0
+_TIME = re.compile(r"\d{9,}\.\d{9}")  # a line of output; that of the fault itself is more exact than the first
 
 # `_run` sets the variables of these scripts, and adds one of the two kinds of timers.
 _SYSTEMD_TIMER = """\
@@ -139,7 +141,9 @@ class Lasting(BaseFault):
             place = _place(remotes, replace(victim, host=name))
             scripts = self._scripts(place, fault=self.do(place), undo=self.undo(place))
             asked_ns = time.monotonic_ns()
-            clock, *evidence = _run(place.remote, _INJECT, DO_SECONDS, name=self._name, seconds=seconds, **scripts)
+            clock, *lines = _run(place.remote, _INJECT, DO_SECONDS, name=self._name, seconds=seconds, **scripts)
+        clock = next(filter(_TIME.fullmatch, lines), clock)
+        evidence = (line for line in lines if line != clock)
         return Injection(asked_ns, time.monotonic_ns(), clock, "; ".join(evidence))
 
     def revert(self, remotes: Remotes, victim: Victim) -> str:

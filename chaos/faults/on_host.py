@@ -2,8 +2,9 @@
 
     PYTHON -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
 
-GROUP is the control group of the process. In the playground, it is a variable that all its processes have, as
-"NAME=value". The script needs nothing but the Python of the service.
+SIGNAL is a name, or 0 for the sham, which does everything else. GROUP is the control group of the process.
+In the playground, it is a variable that all its processes have, as "NAME=value". The script needs nothing but the
+Python of the service.
 """
 
 import contextlib
@@ -16,24 +17,27 @@ import sys
 import time
 
 _SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (signals.py)
+_SETTLE_SECONDS = 0.05  # before the signal, because the start of this script has taken CPU time from the clients
 _FAILOVER_SECONDS = 0.1
 _EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # conda's Python has no functions for these system calls
+_LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds: str) -> None:
-    """Print the time just before the signal, and send it. Exit with a sentence if the process is not one of the
-    service.
+    """Send the signal, and print its time. Exit with a sentence if the process is not one of the service.
 
     `ages_seconds`: the age at which each successor gets the signal. The runner checks whether all of them came.
     """
-    end = time.monotonic() + _SUCCESSORS_SECONDS
+    end, number = time.monotonic() + _SUCCESSORS_SECONDS, 0 if name == "0" else signal.Signals[name]
     try:
         # The descriptor means this process only. If it ends and another one gets its pid, the signal fails.
         descriptor = system_call(_PIDFD_OPEN, int(pid), 0)
         words = check(pid, module, user, group)
-        print(f"{time.time():.9f}")
-        system_call(_PIDFD_SEND_SIGNAL, descriptor, signal.Signals[name], 0, 0)
+        time.sleep(_SETTLE_SECONDS)
+        at = time.time()  # not after the signal: the ending process may take the CPU at once
+        system_call(_PIDFD_SEND_SIGNAL, descriptor, number, 0, 0)
+        print(f"{at:.9f}")
         for age_seconds in ages_seconds:
             if not (pid := successor(pid, words, end)):
                 print(f"no other successor came within {_SUCCESSORS_SECONDS:g} s")
@@ -41,14 +45,14 @@ def main(name: str, pid: str, module: str, user: str, group: str, *ages_seconds:
             descriptor = system_call(_PIDFD_OPEN, int(pid), 0)
             check(pid, module, user, group)
             time.sleep(float(age_seconds))
-            system_call(_PIDFD_SEND_SIGNAL, descriptor, signal.Signals[name], 0, 0)
+            system_call(_PIDFD_SEND_SIGNAL, descriptor, number, 0, 0)
             print(f"to its successor {pid} after {age_seconds} s")
     except (ProcessLookupError, FileNotFoundError):
         sys.exit(f"pid {pid} is gone")
 
 
 def system_call(*numbers: int) -> int:
-    result: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, numbers))
+    result: int = _LIBC.syscall(*map(ctypes.c_long, numbers))
     if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return result

@@ -20,6 +20,7 @@ class Power(BaseFault):
 
     kind = "power"
     lasts = True
+    runs_on_host = False
 
     def disconnects(self, owner: Target) -> bool:
         return True

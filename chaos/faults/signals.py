@@ -74,7 +74,7 @@ class Pause(Lasting):
     needs_real_host = False
 
     def do(self, place: Place) -> str:
-        return f"{_signalling(place.remote, self.target, place.victim, 'SIGSTOP')} >/dev/null"
+        return _signalling(place.remote, self.target, place.victim, "SIGSTOP")
 
     def proof(self, place: Place) -> str:
         return f"grep '^State:.*stopped' /proc/{place.victim.before.pid}/status"
@@ -165,6 +165,7 @@ class Rolling(BaseFault):
     """All processes are restarted, one master at a time, as in a deploy that changes something."""
 
     kind = "rolling"
+    runs_on_host = False
     also_affects = (Target.STANDBY, Target.READER, Target.ROUTER)
 
     def disconnects(self, owner: Target) -> bool:
@@ -186,6 +187,15 @@ class Rolling(BaseFault):
             errors = [line for line in f"{done.stdout}\n{done.stderr}".splitlines() if "[ERROR]" in line]
             raise Unfinished(f"{_PLAYBOOK} failed: {errors[-1] if errors else done.stderr.strip()}")
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"ran {_PLAYBOOK}")
+
+
+def sham(remotes: Remotes, target: Target, victim: Victim) -> Injection:
+    """Run the command of a kill with signal 0, which has no effect. Raises CannotInject, RemoteError."""
+    remote = remotes[victim.host]
+    command = _signalling(remote, target, victim, "0")
+    asked_ns = time.monotonic_ns()
+    clock = remote.as_root(command, seconds=_SUCCESSORS_SECONDS).strip()
+    return Injection(asked_ns, time.monotonic_ns(), clock, "")
 
 
 def _signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages_seconds: float) -> str:

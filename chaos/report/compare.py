@@ -49,7 +49,8 @@ def _figures(report: Report) -> dict[str, list[float]]:
         name = fault_name(fault["kind"], fault["target"])
         crowd = {f"{reader} reader": ms for reader, ms in (fault.get("crowd_ms") or {}).items()}
         course = {} if fault.get("course_disconnected") else {"course": fault.get("course_ms")}
-        for what, ms in (fault["downtime_ms"] | course | crowd).items():
+        probe = {f"downtime of {client}": ms for client, ms in fault.get("probe_ms", {}).items()}
+        for what, ms in (probe | fault["downtime_ms"] | course | crowd).items():
             found.setdefault(f"{name}, {what} ms", []).append(ms)
     for name, key in ((_RATE, "posts_per_second"), ("without a fault, writes ms", "calm_ms"), (_BASELINE, "bare_ms")):
         found[name] = [fault[key] for fault in report["faults"]]

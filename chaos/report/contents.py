@@ -1,36 +1,35 @@
-"""What all reports share: the records of a run, the waits for each kind of fault, and the checked guarantees."""
+"""What all reports share: the records of a run, and the waits for each kind of fault."""
 
+from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from chaos.capacity import RESERVE
+import numpy
+
+from chaos.capacity import LIGHTEST, RESERVE
 from chaos.checks.bootstrap import interval
+from chaos.checks.costs import CheckedFault
 from chaos.checks.crowd import CrowdWait
-from chaos.checks.downtime import visible_ms
-from chaos.checks.percentiles import Summary, summarise
-from chaos.checks.verdict import CheckedFault, Verdict, check_run
+from chaos.checks.downtime import NEVER, NS_PER_MS
+from chaos.checks.percentiles import Summary, summarise, summarise_many
+from chaos.checks.verdict import Verdict, check_run
+from chaos.checks.waits import ByClient, Client, deliveries
 from chaos.history import Histories
 from chaos.plan import Plan, fault_name
 from chaos.record import RunRecord
-from chaos.traffic.suspension import STOPPED_SECONDS
+from chaos.report.leadership import Leadership, leaderships
 
-WRITERS, COURSE = "writers", "course clients"
-CLIENTS = (WRITERS, COURSE, "followers", "list calls", "new clients")
-
-
-def waits_ms(checked: CheckedFault) -> dict[str, float]:
-    """Return the downtime of each kind of client that the run had and that stayed connected."""
-    course_ms = None if checked.course_disconnected else checked.course_ms
-    found = checked.writes_ms, course_ms, checked.timeline_ms, checked.reads_ms, checked.arrivals_ms
-    return {client: ms for client, ms in zip(CLIENTS, found, strict=True) if ms}
-
-
-def longest_wait(checked: CheckedFault) -> tuple[str, float]:
-    """Return the kind of client that waited longest for this fault, and its wait in ms."""
-    crowd = {"readers of the crowd": checked.crowd_ms.last} if checked.crowd_ms else {}
-    return max((waits_ms(checked) | crowd).items(), key=lambda wait: wait[1], default=(WRITERS, 0))
+NAMES = {
+    Client.WRITES: "writers",
+    Client.COURSE: "course clients",
+    Client.TIMELINE: "followers",
+    Client.READS: "list calls",
+    Client.ARRIVALS: "new clients",
+}
+PROBED = (Client.WRITES, Client.COURSE, Client.TIMELINE)  # the kinds that have a downtime
+LEADER_KILLS = "kill available"  # a key of `Run.downtimes`
 
 
 def duration(ms: float) -> str:
@@ -38,18 +37,25 @@ def duration(ms: float) -> str:
     return f"{ms:,.0f} ms" if ms < 10_000 else f"{ms / 1000:,.1f} s"
 
 
+def by_client(several: Iterable[ByClient]) -> dict[Client, Summary]:
+    """Summarise the values of each kind of client that has any."""
+    found = list(several)
+    values = {client: [one[client] for one in found if client in one] for client in Client}
+    return {client: summarise(of_client) for client, of_client in values.items() if of_client}
+
+
 class Downtime:
-    """The waits of clients for all faults of one kind and target, in ms."""
+    """The measures of all faults of one kind and target, in ms."""
 
     def __init__(self, faults: Sequence[CheckedFault]) -> None:
-        self.kind, self.target = faults[0].fault.kind, faults[0].fault.target
+        self.kind, self.target, self.times = faults[0].fault.kind, faults[0].fault.target, len(faults)
         self.name = fault_name(self.kind, self.target)
-        self.writes = summarise([checked.writes_ms for checked in faults])
-        self.writes_p50_between = interval([checked.writes_ms for checked in faults])
-        self.timeline = summarise([checked.timeline_ms for checked in faults])
-        waits = [waits_ms(checked) for checked in faults]
-        measured = {client: [one[client] for one in waits if client in one] for client in CLIENTS}
-        self.by_client = {client: summarise(values) for client, values in measured.items() if values}
+        self.downtime = by_client(checked.downtime_ms for checked in faults)
+        self.longest = by_client(checked.longest_ms for checked in faults)
+        writes_ms = [checked.gaps_ms.get(Client.WRITES, 0) for checked in faults]
+        self.write_gaps, self.write_gaps_p50_between = summarise(writes_ms), interval(writes_ms)
+        self.timeline_gaps = summarise([checked.gaps_ms.get(Client.TIMELINE, 0) for checked in faults])
+        self.course_gaps = by_client(one.gaps_ms for one in faults if not one.course_disconnected).get(Client.COURSE)
         self.disconnects = sum(checked.course_disconnected for checked in faults)  # of course clients
         self.crowd = _crowd_downtime(checked.crowd_ms for checked in faults)
 
@@ -89,9 +95,19 @@ class Run:
             groups.setdefault(f"{checked.fault.kind} {checked.fault.target}", []).append(checked)
         return {name: Downtime(faults) for name, faults in groups.items()}
 
+    @cached_property
+    def sham(self) -> dict[Client, Summary]:
+        """The downtimes after signal 0, in ms."""
+        return by_client(checked.sham_ms for checked in self.verdict.faults)
+
+    @cached_property
+    def control(self) -> dict[Client, Summary]:
+        """The longest waits in times without a fault that are as long as the recoveries, in ms."""
+        return by_client(checked.control_ms for checked in self.verdict.faults)
+
     @property
     def calm(self) -> Summary | None:
-        """The longest waits of writers before the faults, in ms; None: there was no fault."""
+        """The longest gaps of writers before the faults, in ms; None: there was no fault."""
         return summarise([checked.calm_ms for checked in self.verdict.faults]) if self.verdict.faults else None
 
     @property
@@ -101,19 +117,35 @@ class Run:
 
     @property
     def baseline(self) -> Summary | None:
-        """How long the baseline's client waits when its server is killed, in ms; None: not measured."""
-        return summarise(self.record.baseline_kills_ms) if self.record.baseline_kills_ms else None
+        """The downtimes of the baseline's client when its server is killed, in ms; None: not measured."""
+        return summarise(self.record.baseline_downtimes_ms) if self.record.baseline_downtimes_ms else None
 
     @cached_property
     def visible(self) -> Summary | None:
         """How long posts took to their followers, in ms; None: there were no posts."""
-        found_ms = visible_ms(self.seen.readers, self.seen.writers)
-        return summarise(found_ms) if found_ms else None
+        waits = (wait for follower in self.seen.followers for wait in deliveries(self.seen.writers, follower))
+        return summarise_many((ended_ns - began_ns) / NS_PER_MS for began_ns, ended_ns in waits if ended_ns != NEVER)
+
+    @cached_property
+    def leaderships(self) -> list[Leadership]:
+        return leaderships(self.record)
+
+    @cached_property
+    def elections(self) -> list[Leadership]:
+        """The leaders that were elected during the run, in order of time."""
+        elected = (one for one in self.leaderships if one.since_ns > self.record.began_ns)
+        return sorted(elected, key=lambda one: one.since_ns)
+
+    def elections_after(self, checked: CheckedFault) -> list[Leadership]:
+        """Return the leaders that were elected from a fault until the cluster was healthy."""
+        span_ns = checked.fault.asked_ns, checked.fault.recovered_ns or checked.window.end_ns
+        first, last = (bisect_right(self.elections, at_ns, key=lambda one: one.since_ns) for at_ns in span_ns)
+        return self.elections[first:last]
 
     @property
-    def worst(self) -> CheckedFault | None:
-        """The fault with the longest wait of any client."""
-        return max(self.verdict.faults, key=lambda checked: longest_wait(checked)[1], default=None)
+    def clock_error_ms(self) -> float:
+        """The most by which the instant of a signal, and so a downtime, is wrong."""
+        return max((fault.clock_error_ns for fault in self.record.faults), default=0) / NS_PER_MS
 
     @property
     def load_note(self) -> str:
@@ -123,99 +155,26 @@ class Run:
         return note if record.cores else ""
 
     @property
+    def is_too_busy(self) -> bool:
+        """Whether a tenth of the shams took as long as the median kill of the leader, which surely costs time."""
+        kills = self.downtimes[LEADER_KILLS].downtime.get(Client.WRITES) if LEADER_KILLS in self.downtimes else None
+        shams_ms = [one.sham_ms[Client.WRITES] for one in self.verdict.faults if Client.WRITES in one.sham_ms]
+        return bool(kills and shams_ms and numpy.quantile(shams_ms, 0.9, method="lower") >= kills.p50)
+
+    @property
     def warning(self) -> str:
-        """Why the waits are longer than the service needs. Empty if the machine had enough idle CPU time."""
-        if self.record.idle_cores >= RESERVE * self.record.cores:
-            return ""
-        return "The machine was busy, so clients also waited for CPU time. Stop other programs, or lower the load."
+        """Why the waits are longer than the service needs, and what to do. Empty if there is no such reason."""
+        lacks_cpu = self.record.idle_cores < RESERVE * self.record.cores
+        if not lacks_cpu:
+            advice = "This machine had idle CPU time, so check the load, the disks and the network of the hosts."
+        elif self.record.load == str(LIGHTEST):
+            advice = "Stop other programs, or use a machine with more cores."
+        else:
+            advice = f"Stop other programs, or repeat the run with only these options for its load: {LIGHTEST}."
+        if self.is_too_busy:
+            return f"The cluster was too busy to measure: posts took as long without a fault as after a kill. {advice}"
+        return f"The machine was busy, so clients also waited for CPU time. {advice}" if lacks_cpu else ""
 
     def seconds(self, at_ns: int) -> float:
         """Convert a time to seconds since the start of the traffic."""
         return (at_ns - self.record.began_ns) / 1e9
-
-
-@dataclass(frozen=True, slots=True)
-class Check:
-    """One guarantee. `problem`: empty if it was kept."""
-
-    name: str  # in report.json and junit.xml; programs depend on it
-    title: str  # for people
-    looked_at: str  # how much data was checked; empty: none
-    problem: str
-    needs: str  # what a run must have to check it
-
-
-def checks(run: Run) -> list[Check]:
-    """Return all guarantees, kept or broken."""
-    verdict = run.verdict
-    seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
-    changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
-    listings = sum(len(mixer.listings) for mixer in seen.mixers)
-    terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
-    problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
-    with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
-    readers = len(seen.readers) + seen.crowd_size
-    return [
-        Check(
-            "every acknowledged post arrives once and in order, at every reader",
-            "every acknowledged post arrives once and in order",
-            f"{delivered.acknowledged:,} posts, {readers:,} readers" if delivered.acknowledged else "",
-            ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
-            "an acknowledged post",
-        ),
-        Check(
-            "what clients of the course type is stored, though they look at no result",
-            "every post of a course client is stored, unless its router fails",
-            _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.readers) else "",
-            f"{len(course.lost)} lost" if course.lost else "",
-            "posts of course clients, and a full read of a master at the end",
-        ),
-        Check(
-            "follows are linearizable, and timelines hold just what they entitle to",
-            "follows are linearizable, and timelines match them",
-            f"{_count(changes, 'change')}, {_count(listings, 'list')}" if changes and listings else "",
-            "; ".join(finding.sentence for finding in verdict.follows[:3]),
-            "a changed follow and a list of follows",
-        ),
-        Check(
-            "no term has two leaders",
-            "each term has at most one leader",
-            _count(len(terms), "term"),
-            "; ".join(verdict.two_leaders),
-            "a master that reports a leader",
-        ),
-        Check(
-            "all masters hold the same",
-            "all masters hold the same data",
-            f"{len(record.digests)} masters at log entry {min(entries)}" if len(entries) == 1 else "",
-            "; ".join(verdict.different_states),
-            "checksums of the masters at one log entry, taken at the end",
-        ),
-        Check(
-            "what is hit comes back, and takes nothing along",
-            "every target recovers, and no other process fails",
-            _count(sum(bool(checked.fault.recovered_ns) for checked in verdict.faults), "fault"),
-            "; ".join(problems),
-            "a fault that was injected",
-        ),
-        Check(
-            "stopped reader",
-            "a course client that was stopped receives every post afterwards",
-            _count(sum(len(reader.received) for reader in seen.stopped_readers if reader.caught_up), "post"),
-            "; ".join(verdict.stopped_readers),
-            _stopped_reader_needs(run),
-        ),
-    ]
-
-
-def _stopped_reader_needs(run: Run) -> str:
-    if not run.seen.stopped_readers:
-        return f"a run of {STOPPED_SECONDS:g} s or more"
-    if not any(reader.opened_ns for reader in run.seen.stopped_readers):
-        return "a cluster without master_single_login"
-    return f"a router without a fault for {STOPPED_SECONDS:g} s"
-
-
-def _count(number: int, noun: str) -> str:
-    """Return a number with its noun; empty for 0."""
-    return f"{number:,} {noun}{'s' if number > 1 else ''}" if number else ""

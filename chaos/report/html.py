@@ -1,84 +1,78 @@
 """Writes report.html, the report for people. It is one file that works offline."""
 
 import os
+import re
 import shlex
 import sys
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
-from markupsafe import Markup
+from markupsafe import Markup, escape
 
-from chaos.checks.verdict import CheckedFault, Verdict, Word
+from chaos.checks.costs import CheckedFault
+from chaos.checks.downtime import LONG_WAIT_FACTOR
+from chaos.checks.waits import Client
 from chaos.faults import FAULTS
 from chaos.journal import JournalEntry
 from chaos.plan import fault_name
 from chaos.record import FaultRecord
-from chaos.report.contents import CLIENTS, COURSE, Run, checks, duration, longest_wait, waits_ms
-from chaos.report.leadership import leaderships
+from chaos.report.contents import NAMES, PROBED, Run, duration
+from chaos.report.guarantees import checks
 from chaos.report.plots import COLOURS, timeline
-from chaos.report.rendering import render_page
+from chaos.report.rendering import render_parts
+from chaos.report.summary import summary
+from chaos.streams import Slices
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
+_FIGURE = re.compile(r"(?<=waited )[\d,.]+ m?s|(?<=clients )[\d,.]+ m?s|(?<=took )[\d,.]+ m?s")
 
 
 def write_html(run: Run) -> None:
     """Write report.html from the records of the run. The template escapes all text."""
     svg, values = timeline(run)
-    html = render_page(
+    parts = render_parts(
         "chaos.report",
         "report.html.j2",
         run=run,
-        sentence=_sentence(run.verdict),
+        summary=summary(run),
+        bold_figures=_bold_figures,
         checks=checks(run),
-        clients=CLIENTS,
-        course=COURSE,
+        names=NAMES,
+        probed=PROBED,
+        Client=Client,
+        long_wait_factor=LONG_WAIT_FACTOR,
         duration=duration,
-        longest_wait=longest_wait,
-        waits_ms=waits_ms,
         why=partial(_why, run),
         repeat=repeat_command(run),
         meanings={fault.kind: fault.__doc__ for fault in FAULTS.values()},
-        around=partial(_around, run),
+        around=partial(_around, Slices(run.record.journal, lambda entry: (entry.at_ns, entry.at_ns))),
         fault_name=fault_name,
         colours=COLOURS,
         timeline=Markup(svg),
         values=asdict(values),
     )
-    (run.folder / "report.html").write_text(html, encoding="utf-8")
+    with (run.folder / "report.html").open("w", encoding="utf-8") as file:
+        file.writelines(parts)
 
 
-def _sentence(verdict: Verdict) -> str:
-    """Return the result in one sentence."""
-    faults = "one fault" if len(verdict.faults) == 1 else f"{len(verdict.faults)} faults"
-    match verdict.word:
-        case Word.PASS:
-            return f"Passed: {faults}, and no acknowledged post was lost."
-        case Word.FAIL:
-            return "Failed: the service broke a guarantee."
-        case Word.TOO_SLOW:
-            return "Too slow: no acknowledged post was lost, but clients waited longer than the budget allows."
-        case Word.NO_VERDICT:
-            return "No verdict: this run collected too little data."
+def _bold_figures(sentence: str) -> Markup:
+    return Markup(_FIGURE.sub(r"<b>\g<0></b>", str(escape(sentence))))
 
 
 def _why(run: Run, checked: CheckedFault) -> str:
-    """Return what happened during the wait of the writers, or why that is unknown."""
-    fault, end_ns = checked.fault, checked.fault.recovered_ns or checked.window.end_ns
-    elected = [one.host for one in leaderships(run.record) if fault.asked_ns < one.since_ns <= end_ns]
-    if phases := checked.phases:
-        steps = (
-            *([f"masters noticed the fault after {duration(phases.noticed)}"] * (phases.noticed < phases.elected)),
-            f"{elected[-1] if elected else 'a new leader'} was elected after {duration(phases.elected)}",
-            f"writers continued after {duration(phases.first_answer)}",
-        )
-        return f"Failover: {', '.join(steps)}."
-    if not elected:
-        return "No new leader was elected."
-    if not run.record.journal.between(fault.asked_ns, end_ns):
-        return f"{elected[-1]} was elected. The steps are unknown, because the journals of the hosts are missing."
-    return f"{elected[-1]} was elected, but outside the longest wait of the writers. That wait had another cause."
+    """Return the steps of the failover after this fault, or that it had none."""
+    if not (elected := [one.host for one in run.elections_after(checked)]):
+        return "This fault caused no election."
+    later = f" Later elections: {', '.join(elected[1:])}." if elected[1:] else ""
+    if not (steps := checked.steps):
+        return f"{elected[0]} was elected. The steps are unknown, because the journal of that host is missing.{later}"
+    parts = [f"masters noticed the fault after {duration(steps.noticed)}"] if steps.noticed < steps.elected else []
+    parts.append(f"{elected[0]} was elected after {duration(steps.elected)}")
+    if steps.acknowledged is not None:
+        parts.append(f"a new post was acknowledged after {duration(steps.acknowledged)}")
+    return f"Failover: {', '.join(parts)}.{later}"
 
 
 def repeat_command(run: Run) -> str:
@@ -97,6 +91,8 @@ def _nearby(path: Path) -> Path:
     return path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
 
 
-def _around(run: Run, fault: FaultRecord) -> list[JournalEntry]:
+def _around(journal: Slices[JournalEntry], fault: FaultRecord) -> list[JournalEntry]:
     """Return the lines of the journals from the fault until the cluster was healthy."""
-    return run.record.journal.between(fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS)[:_MAX_LINES]
+    begin_ns, end_ns = fault.asked_ns, fault.recovered_ns or fault.asked_ns + _LONG_NS
+    lines = (entry for entry in journal.between(begin_ns, end_ns) if begin_ns <= entry.at_ns <= end_ns)
+    return sorted(lines, key=lambda entry: entry.at_ns)[:_MAX_LINES]

@@ -1,11 +1,17 @@
 """Writes report.json, the report for programs."""
 
 import json
+from collections.abc import Mapping
 from dataclasses import asdict
 
+from chaos.checks.costs import CheckedFault
 from chaos.checks.delivery import Finding
-from chaos.checks.verdict import CheckedFault
-from chaos.report.contents import COURSE, Run, checks
+from chaos.checks.downtime import NS_PER_MS
+from chaos.checks.percentiles import Summary, summarise
+from chaos.checks.waits import ByClient, Client
+from chaos.report.contents import Run
+from chaos.report.guarantees import checks
+from chaos.report.summary import summary
 
 VERSION = 2
 _MAX_FINDINGS = 100
@@ -18,31 +24,36 @@ def write_json(run: Run) -> None:
         "version": VERSION,
         "verdict": str(verdict.word),
         "reasons": verdict.reasons,
+        "summary": summary(run),
+        "too_busy": run.is_too_busy,
+        "warning": run.warning,
         "acknowledged": delivered.acknowledged,
         "lost": len(delivered.lost),
         "duplicated": len(delivered.duplicated),
         "out_of_order": len(delivered.disordered),
         "invented": len(delivered.invented),
         "faults": [_fault(run, checked) for checked in verdict.faults],
+        "elections": len(run.elections),
+        "probe_ms": {name: _summaries(row.downtime) for name, row in run.downtimes.items() if row.downtime},
+        "sham_ms": _summaries(run.sham),
+        "baseline_ms": asdict(run.baseline) if run.baseline else None,
+        "longest_ms": {name: _summaries(row.longest) for name, row in run.downtimes.items()},
+        "control_ms": _summaries(run.control),
         "downtime_ms": {
-            name: asdict(downtime.writes) | {"p50_between": downtime.writes_p50_between}
-            for name, downtime in run.downtimes.items()
+            name: asdict(row.write_gaps) | {"p50_between": row.write_gaps_p50_between}
+            for name, row in run.downtimes.items()
         },
-        "timeline_downtime_ms": {name: asdict(downtime.timeline) for name, downtime in run.downtimes.items()},
-        "course_downtime_ms": {
-            name: asdict(downtime.by_client[COURSE])
-            for name, downtime in run.downtimes.items()
-            if COURSE in downtime.by_client
-        },
+        "timeline_downtime_ms": {name: asdict(row.timeline_gaps) for name, row in run.downtimes.items()},
+        "course_downtime_ms": {name: asdict(row.course_gaps) for name, row in run.downtimes.items() if row.course_gaps},
         "calm_ms": asdict(run.calm) if run.calm else None,
-        "floor_ms": asdict(run.baseline) if run.baseline else None,
+        "floor_ms": asdict(summarise(record.baseline_kills_ms)) if record.baseline_kills_ms else None,
         "visible_ms": asdict(run.visible) if run.visible else None,
         "crowd": _crowd(run) if run.seen.crowd else None,
         "checks": [asdict(check) for check in checks(run)],
         "left_out": record.left_out,
         "writers": [
             {"name": w.name, "author": w.author, "attempted": len(w.writes), "acknowledged": len(w.acknowledged)}
-            for w in run.seen.writers
+            for w in (*run.seen.writers, *run.seen.probes)
         ],
         "readers": [
             {"name": r.name, "live": r.live, "received": len(r.deliveries), "ended": r.ended, "problem": r.problem}
@@ -70,7 +81,17 @@ def write_json(run: Run) -> None:
         "idle_cores": round(record.idle_cores, 2),
         "plan": asdict(run.plan),
     }
-    (run.folder / "report.json").write_text(json.dumps(report, indent=1) + "\n")
+    with (run.folder / "report.json").open("w") as file:
+        json.dump(report, file, indent=1)
+        file.write("\n")
+
+
+def _summaries(found: Mapping[Client, Summary]) -> dict[str, object]:
+    return {client: asdict(waits) for client, waits in found.items()}
+
+
+def _rounded(found: ByClient) -> dict[Client, float]:
+    return {client: round(ms, 3) for client, ms in found.items()}
 
 
 def _crowd(run: Run) -> dict[str, object]:
@@ -84,19 +105,26 @@ def _crowd(run: Run) -> dict[str, object]:
 
 
 def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
-    fault = checked.fault
+    fault, gaps_ms = checked.fault, _rounded(checked.gaps_ms)
     return {
         "kind": fault.kind,
         "target": fault.target,
         "host": fault.host,
         "at_seconds": round(run.seconds(fault.asked_ns), 3),
+        "probe_ms": _rounded(checked.downtime_ms),
+        "sham_ms": _rounded(checked.sham_ms),
+        "clock_error_ms": fault.clock_error_ns / NS_PER_MS,
+        "steps_ms": asdict(checked.steps) if checked.steps else None,
+        "longest_ms": _rounded(checked.longest_ms),
+        "control_ms": _rounded(checked.control_ms),
+        "in_flight": checked.in_flight,
         "downtime_ms": {
-            "writes": round(checked.writes_ms, 3),
-            "timeline": round(checked.timeline_ms, 3),
-            "reads": round(checked.reads_ms, 3),
-            "arrivals": round(checked.arrivals_ms, 3),
+            "writes": gaps_ms.get(Client.WRITES, 0),
+            "timeline": gaps_ms.get(Client.TIMELINE, 0),
+            "reads": gaps_ms.get(Client.READS, 0),
+            "arrivals": gaps_ms.get(Client.ARRIVALS, 0),
         },
-        "course_ms": None if checked.course_ms is None else round(checked.course_ms, 3),
+        "course_ms": gaps_ms.get(Client.COURSE),
         "course_disconnected": checked.course_disconnected,
         "crowd_ms": asdict(checked.crowd_ms) if checked.crowd_ms else None,
         "calm_ms": round(checked.calm_ms, 3),

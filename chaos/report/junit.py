@@ -3,7 +3,9 @@
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
 from chaos.checks.verdict import Word
-from chaos.report.contents import Run, checks
+from chaos.checks.waits import Client
+from chaos.report.contents import Run
+from chaos.report.guarantees import checks
 
 
 def write_junit(run: Run) -> None:
@@ -12,7 +14,7 @@ def write_junit(run: Run) -> None:
     for checked in verdict.faults:
         fault = checked.fault
         case = TestCase(f"window {fault.window}: {fault.kind} of {fault.target} on {fault.host}", "chaos.faults")
-        case.time = checked.writes_ms / 1000
+        case.time = checked.gaps_ms.get(Client.WRITES, 0) / 1000
         if fault.problem:
             case.result = [Failure(fault.problem)]
         suite.add_testcase(case)

@@ -1,26 +1,24 @@
-"""Draws the time line of a run: leaders, the waits of clients, throughput, and each fault with its longest wait."""
+"""Draws the time line of a run: leaders, the waits of clients, throughput, and each fault with its downtime."""
 
 import io
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
 
 import matplotlib.ticker
 import numpy
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from chaos.checks.verdict import CheckedFault
-from chaos.report.contents import Run, duration, longest_wait
-from chaos.report.leadership import leaderships
+from chaos.checks.downtime import NEVER, NS_PER_MS, Wait
+from chaos.checks.waits import Client, acknowledgements, deliveries
+from chaos.report.contents import Run, duration
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
-_MIN_GAP_MS = 1.0
+_MIN_WAIT_MS = 1.0
 _MAX_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer
 _MAX_LEVEL_NAMES = 8  # more are slanted
-_MAX_LABELS = 12  # of longest waits; more would overlap
-_MAX_POINTS = 4000  # of one client: its longest gaps, to keep the picture small
+_MAX_LABELS = 12  # of downtimes; more would overlap
 _MOMENTS = 800  # about the width of the picture in pixels
 _MIN_SECONDS = 0.1
 
@@ -42,21 +40,22 @@ class Values:
 
 def timeline(run: Run) -> tuple[str, Values]:
     """Draw the picture, and return its <svg> element and its values."""
-    acknowledged = [[*map(run.seconds, writer.answered_ns)] for writer in run.seen.writers]
-    deliveries = [[*map(run.seconds, follower.received_ns)] for follower in run.seen.followers]
-    end = max((times[-1] for times in (*acknowledged, *deliveries) if times), default=1.0)
+    seen, end = run.seen, _end_seconds(run)
     step = max(_MIN_SECONDS, end / _MOMENTS)  # long runs get longer steps, so that the page stays small
-    moments = int(end / step) + 1
-    counts = numpy.bincount(_moments([at for times in acknowledged for at in times], step), minlength=moments)
-    posts = [round(count / step) for count in counts]
-    figure = new_figure(11, 4.8)
+    writes, received = _Moments(run, step, end), _Moments(run, step, end)
+    for writer in (*seen.writers, *seen.probes):
+        writes.add(acknowledgements(writer))
+    for follower in seen.followers:
+        received.add(deliveries(seen.writers, follower))
+    posts = [round(count / step) for count in writes.counts]
+    figure = new_figure(11, 4.2)
     leads, waits, rate = figure.subplots(3, 1, sharex=True, height_ratios=(1.3, 4, 1.3))
     terms = _leaders(leads, run, end)
     _rate(rate, posts, step)
-    _gaps(waits, deliveries, "a follower's wait", "#5499c7")
-    _gaps(waits, acknowledged, "a writer's wait", "#212f3c")
-    _longest_waits(waits, run)
-    faults = [_fault(figure, run, checked) for checked in run.verdict.faults]
+    received.draw(waits, "a follower's longest wait", "#5499c7")
+    writes.draw(waits, "a writer's longest wait", "#212f3c")
+    _downtimes(waits, run)
+    faults = _faults(figure, run)
     for axes in figure.axes:
         axes.set_xlim(0, end)
         axes.grid(True, axis="y", color="#e5e8e8", linewidth=0.6)
@@ -66,7 +65,7 @@ def timeline(run: Run) -> tuple[str, Values]:
     file = io.StringIO()
     figure.savefig(file, format="svg", transparent=True, dpi=150, metadata={"Date": None})
     text, place = file.getvalue(), rate.get_position()  # final only after drawing
-    waits_ms = _longest_ms(acknowledged, step, moments), _longest_ms(deliveries, step, moments)
+    waits_ms = writes.longest_ms, received.longest_ms
     values = Values(round(place.x0, 4), round(place.x1, 4), end, step, posts, *waits_ms, faults, terms)
     return text[text.index("<svg") :], values
 
@@ -79,19 +78,57 @@ def new_figure(width_inches: float, height_inches: float) -> Figure:
     return Figure((width_inches, height_inches), layout="constrained")
 
 
-def _fault(figure: Figure, run: Run, checked: CheckedFault) -> tuple[float, float, str]:
-    """Draw a line at the fault, and a shade until the cluster had recovered. Return both times, and its name."""
-    fault = checked.fault
-    at, back = run.seconds(fault.asked_ns), run.seconds(fault.recovered_ns or checked.window.end_ns)
-    name, colour = fault.label, COLOURS.get(fault.target, _OTHER)
-    for axes in figure.axes:
-        axes.axvspan(at, back, color=colour, alpha=0.10, linewidth=0)
-        axes.axvline(at, color=colour, linewidth=1)
-    if (count := len(run.verdict.faults)) <= _MAX_NAMES:
-        above, angle = figure.axes[0].get_xaxis_transform(), 0 if count <= _MAX_LEVEL_NAMES else 45
-        label = figure.axes[0].text(at, 1.05, f"{name}\non {fault.host}", transform=above, color=colour)
-        label.set(rotation=angle, fontsize=7 if angle else 9)
-    return round(at, 2), round(back, 2), f"{name} on {fault.host}"
+def _end_seconds(run: Run) -> float:
+    end_ns = run.record.ended_ns or max((write.answered_ns for write in run.seen.acknowledged), default=0)
+    return run.seconds(end_ns) if end_ns else 1.0
+
+
+class _Moments:
+    """The waits of one kind of client, reduced to a few values for each step of time."""
+
+    def __init__(self, run: Run, step: float, end: float) -> None:
+        self._began_ns, self._step, count = run.record.began_ns, step, int(end / step) + 1
+        self.counts = [0] * count  # of the waits that ended in it
+        self.longest_ms = [0.0] * count  # of those that overlap it
+        self._begun_ms = [0.0] * count  # the longest of those that began in it
+
+    def add(self, waits: Iterable[Wait]) -> None:
+        step_ns, count = round(self._step * 1e9), len(self.counts)
+        for began_ns, ended_ns in waits:
+            first, last = max(0, began_ns - self._began_ns) // step_ns, max(0, ended_ns - self._began_ns) // step_ns
+            if first >= count or ended_ns == NEVER:
+                break
+            ms = round((ended_ns - began_ns) / NS_PER_MS, 1)
+            self._begun_ms[first] = max(self._begun_ms[first], ms)
+            for n in range(first, min(last + 1, count)):
+                self.longest_ms[n] = max(self.longest_ms[n], ms)
+            if last < count:
+                self.counts[last] += 1
+
+    def draw(self, axes: Axes, label: str, colour: str) -> None:
+        dots = [((n + 0.5) * self._step, max(ms, _MIN_WAIT_MS)) for n, ms in enumerate(self._begun_ms) if ms]
+        seconds, waits_ms = [at for at, _ in dots], [ms for _, ms in dots]
+        axes.scatter(seconds, waits_ms, s=7, linewidths=0, color=colour, label=label, rasterized=True)
+
+
+def _faults(figure: Figure, run: Run) -> list[tuple[float, float, str]]:
+    """Draw a line at each fault, and a shade until the cluster had recovered. Return both times, and its name."""
+    found = run.verdict.faults
+    begins = [run.seconds(checked.fault.at_ns) for checked in found]
+    ends = [run.seconds(checked.fault.recovered_ns or checked.window.end_ns) for checked in found]
+    colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in found]
+    for axes in figure.axes if found else ():
+        spans, height = [(at, back - at) for at, back in zip(begins, ends, strict=True)], axes.get_xaxis_transform()
+        limits = axes.get_ylim()
+        axes.broken_barh(spans, (0, 1), facecolors=colours, alpha=0.10, linewidth=0, transform=height)
+        axes.vlines(begins, 0, 1, colors=colours, linewidth=1, transform=height)
+        axes.set_ylim(limits)
+    above, angle = figure.axes[0].get_xaxis_transform(), 0 if len(found) <= _MAX_LEVEL_NAMES else 45
+    for checked, at, colour in zip(found, begins, colours, strict=True) if len(found) <= _MAX_NAMES else ():
+        name = f"{checked.fault.label}\non {checked.fault.host}"
+        figure.axes[0].text(at, 1.05, name, transform=above, color=colour, rotation=angle, fontsize=7 if angle else 9)
+    names = (f"{checked.fault.label} on {checked.fault.host}" for checked in found)
+    return [(round(at, 2), round(back, 2), name) for at, back, name in zip(begins, ends, names, strict=True)]
 
 
 def _rate(axes: Axes, posts: Sequence[int], step: float) -> None:
@@ -107,51 +144,30 @@ def _leaders(axes: Axes, run: Run, end: float) -> list[tuple[float, float, str]]
     hosts = run.record.masters
     terms = [
         (round(run.seconds(one.since_ns), 3), round(run.seconds(one.until_ns), 3) if one.until_ns else end, one.host)
-        for one in leaderships(run.record)
+        for one in run.leaderships
     ]
-    for since, until, host in terms:
-        axes.hlines(hosts.index(host), since, until, color="#1e8449", linewidth=5)
+    rows = [hosts.index(host) for _, _, host in terms]
+    axes.hlines(rows, [since for since, _, _ in terms], [until for _, until, _ in terms], color="#1e8449", linewidth=5)
     axes.set_yticks(range(len(hosts)), hosts)
     axes.set_ylim(max(1, len(hosts)) - 0.5, -0.5)
     axes.set_ylabel("leader")
     return terms
 
 
-def _gaps(axes: Axes, clients: Sequence[Sequence[float]], label: str, colour: str) -> None:
-    """Draw a dot at the start of each wait."""
-    shown: list[tuple[float, float]] = []
-    for times in clients:
-        gaps = ((a, (b - a) * 1000) for a, b in pairwise(times))
-        shown += sorted((gap for gap in gaps if gap[1] >= _MIN_GAP_MS), key=lambda gap: -gap[1])[:_MAX_POINTS]
-    seconds, waits_ms = [at for at, _ in shown], [gap for _, gap in shown]
-    axes.scatter(seconds, waits_ms, s=7, linewidths=0, color=colour, label=label, rasterized=True)
-
-
-def _longest_waits(axes: Axes, run: Run) -> None:
-    """Mark the longest wait of any client at each fault. If there are many faults, label only the longest wait."""
-    faults = sorted(run.verdict.faults, key=lambda checked: -longest_wait(checked)[1])
-    marks = [(run.seconds(checked.fault.asked_ns), longest_wait(checked)[1]) for checked in faults]
+def _downtimes(axes: Axes, run: Run) -> None:
+    """Mark the downtime of writers at each fault. If there are many faults, label only the longest one."""
+    measured = (checked for checked in run.verdict.faults if Client.WRITES in checked.downtime_ms)
+    faults = sorted(measured, key=lambda checked: -checked.downtime_ms[Client.WRITES])
+    marks = [(run.seconds(checked.fault.at_ns), checked.downtime_ms[Client.WRITES]) for checked in faults]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
-    axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the longest wait of any client after a fault")
+    if marks:
+        axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the downtime of writers")
     for (at, ms), colour in zip(marks if len(marks) <= _MAX_LABELS else marks[:1], colours, strict=False):
-        axes.annotate(duration(ms), (at, ms), xytext=(6, 4), textcoords="offset points", color=colour, weight="bold")
+        label = axes.annotate(duration(ms), (at, ms), xytext=(7, 4), textcoords="offset points", color=colour)
+        label.set(weight="bold", bbox={"facecolor": "white", "alpha": 0.8, "linewidth": 0, "pad": 1})
     axes.set_yscale("log")
-    axes.set_ylim(_MIN_GAP_MS, 2 * max(axes.get_ylim()[1], 50))  # with room for the labels
+    axes.set_ylim(_MIN_WAIT_MS, 2 * max(axes.get_ylim()[1], 50))  # with room for the labels
     axes.yaxis.set_major_formatter(matplotlib.ticker.StrMethodFormatter("{x:,.0f}"))
     axes.yaxis.set_minor_formatter(matplotlib.ticker.NullFormatter())
     axes.set_ylabel("wait, ms (logarithmic)")
-
-
-def _moments(times: Sequence[float], step: float) -> "numpy.ndarray[tuple[int], numpy.dtype[numpy.int64]]":
-    return (numpy.asarray(times) / step).astype(numpy.int64)
-
-
-def _longest_ms(clients: Sequence[Sequence[float]], step: float, moments: int) -> list[float]:
-    longest = numpy.zeros(moments)
-    for times in clients:
-        waits, at = numpy.diff(times) * 1000, _moments(times, step)
-        numpy.maximum.at(longest, at[1:], waits)
-        for n in numpy.flatnonzero(numpy.diff(at)):  # a wait that began in an earlier step
-            longest[at[n] : at[n + 1]] = numpy.maximum(longest[at[n] : at[n + 1]], waits[n])
-    return [round(float(wait), 1) for wait in longest]

@@ -2,6 +2,7 @@
 
 import os
 import platform
+from collections.abc import Iterator
 from pathlib import Path
 
 import jinja2
@@ -9,6 +10,11 @@ import jinja2
 
 def render_page(package: str, template: str, **values: object) -> str:
     """Render a template of a package. It also receives `machine`, a description of this machine."""
+    return "".join(render_parts(package, template, **values))
+
+
+def render_parts(package: str, template: str, **values: object) -> Iterator[str]:
+    """Yield the page of `render_page` piece by piece."""
     environment = jinja2.Environment(
         loader=jinja2.PackageLoader(package, ""),
         autoescape=jinja2.select_autoescape(["html.j2"]),
@@ -17,7 +23,7 @@ def render_page(package: str, template: str, **values: object) -> str:
         lstrip_blocks=True,
         keep_trailing_newline=True,
     )
-    return environment.get_template(template).render(machine=machine(), **values)
+    return environment.get_template(template).generate(machine=machine(), **values)
 
 
 def machine() -> str:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 import grpc
 
-from chaos.history import text_of
+from chaos.history import number_of, text_of
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages
 
@@ -36,7 +36,6 @@ FAMILIES = {
     "hw4": Family("hw4.MessengerServer", "Login", "Chat"),
 }
 EVERY_MS = 200.0  # faster than people type
-MEASURED_EVERY_MS = 20.0  # of the author whose follower measures downtime; also the resolution of that downtime
 _PROBE_SECONDS = 3.0
 _CALL_SECONDS = 30.0
 _AGAIN_SECONDS = 0.2
@@ -166,7 +165,7 @@ class CourseClient(RecordedClient):
 
     def _receive(self, message: Message) -> None:
         """Record a post, unless it is older than one before: a new timeline repeats the newest posts."""
-        if message.username == self._followed and (number := _number_of(message)) > self._newest:
+        if message.username == self._followed and (number := number_of(message.msg)) > self._newest:
             self._newest = number
             self.record("got", n=number)
 
@@ -213,11 +212,7 @@ class StoppedReader(RecordedClient):
             async with asyncio.timeout(_CALL_SECONDS) as silence:
                 async for message in self._stream:
                     silence.reschedule(asyncio.get_running_loop().time() + _CALL_SECONDS)
-                    self.record("got", n=(number := _number_of(message)))
+                    self.record("got", n=(number := number_of(message.msg)))
                     if number >= self._last_number:
                         return
         self.record("thrown out")
-
-
-def _number_of(post: Message) -> int:
-    return int(post.msg.rpartition("/")[2])

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import grpc
 
-from chaos.history import Recorder, Result, text_of
+from chaos.history import READ_PAUSE_NS, Result, text_of
+from chaos.lines import Recorder
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable, calls
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
@@ -24,7 +25,6 @@ _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must
 SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 _MIXER_SESSIONS = 2
 _LIST_SECONDS = 2.0
-_READ_EVERY_SECONDS = 0.05
 _LOGIN_EVERY_SECONDS = 1.0
 
 
@@ -32,7 +32,7 @@ _LOGIN_EVERY_SECONDS = 1.0
 class Pace:
     """How fast a writer posts."""
 
-    every_ms: float = 5.0  # also the resolution of the measured downtime
+    every_ms: float = 5.0
     steady: bool = False  # posts that are late are sent later, not left out
 
 
@@ -45,6 +45,25 @@ class LibraryUser(RecordedClient):
         self.client = await self.connections.enter_async_context(Client(self.routers, limits=self.limits))
         self.session = self.client.session(_IN_FLIGHT)
         await self.session.login(self.user)
+
+    async def has_room(self) -> bool:
+        """Wait a moment until the session takes another write. Posts past their deadline still count as in flight."""
+        try:
+            await self.session.room(_POLL_SECONDS)
+        except Unreachable:
+            return False
+        return True
+
+    def record_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
+        try:
+            answer = future.result()
+        except (SnsError, asyncio.CancelledError) as e:
+            self.record_error(number, e)
+            return
+        if answer.outcome is Outcome.DONE:
+            self.record(Result.OK, n=number, p=answer.position)
+        else:
+            self.record(Result.FAIL, n=number, why=answer.outcome.name)
 
     def record_error(self, number: int, error: BaseException) -> None:
         self.record(Result.FAIL if isinstance(error, Definite) else Result.UNKNOWN, n=number, why=str(error))
@@ -61,30 +80,17 @@ class PacedWriter(LibraryUser):
         loop = asyncio.get_running_loop()
         number, due = 0, loop.time()
         while not self.stopped.done() or (self.pace.steady and due < self.stopped.result()):
-            try:
-                await self.session.room(_POLL_SECONDS)  # posts that have passed their deadline still count as in flight
-            except Unreachable:
+            if not await self.has_room():
                 continue
             number += 1
             self.record("invoke", n=number, due=int(due * 1e9))
             future = self.session.submit(Post(self.user, (text_of(self.run, self.user, number),)))
-            future.add_done_callback(partial(self._on_answer, number))
+            future.add_done_callback(partial(self.record_answer, number))
             due += self.pace.every_ms / 1000
             if not self.pace.steady:
                 due = max(due, loop.time())
             await self.pause(due - loop.time())
         await self.session.drain()
-
-    def _on_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
-        try:
-            answer = future.result()
-        except (SnsError, asyncio.CancelledError) as e:
-            self.record_error(number, e)
-            return
-        if answer.outcome is Outcome.DONE:
-            self.record(Result.OK, n=number, p=answer.position)
-        else:
-            self.record(Result.FAIL, n=number, why=answer.outcome.name)
 
 
 @dataclass
@@ -183,7 +189,7 @@ class Visitor(LibraryUser):
             with contextlib.suppress(SnsError):
                 await self.client.list(self.user)
                 self.record("read")
-            await self.pause(_READ_EVERY_SECONDS)
+            await self.pause(READ_PAUSE_NS / 1e9)
 
     async def _log_in(self) -> None:
         while not self.stopped.done():
@@ -204,8 +210,9 @@ async def reread(history: Path, routers: Sequence[str], user: str, master: str) 
         recorder.write("reread", user=user, master=master)
         try:
             async with Client(routers, limits=_REREAD_LIMITS) as client:
-                for post in await client.history(user, only=(master,)):
-                    recorder.write("got", p=post.position, a=post.author, x=post.text)
+                async for batch in client.history_batches(user, only=(master,)):
+                    for post in batch:
+                        recorder.write("got", p=post.position, a=post.author, x=post.text)
         except SnsError as e:
             problem = str(e)
         recorder.write("end", problem=problem)

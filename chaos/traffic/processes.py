@@ -12,13 +12,15 @@ from typing import Self, TypeVar
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.history import history_files, read_writer
-from chaos.traffic.course_clients import EVERY_MS, MEASURED_EVERY_MS, CourseClient, StoppedReader
+from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedReader
 from chaos.traffic.crowd import AUTHOR_PACE, READERS_PER_PROCESS, CrowdAuthor, CrowdReaders
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
+from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient
 from chaos.waiting import complete
 
 _Client = TypeVar("_Client", bound=RecordedClient)
+_MIN_COURSE_EVERY_MS = 20.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,10 +32,16 @@ class Load:
     pace: Pace = field(default_factory=Pace)
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
-    course_families: tuple[str, ...] = ()  # one course client for each; the second follows the first, which is fast
+    course_families: tuple[str, ...] = ()  # a course client for each; the first follows the probe, the second the first
     course_changes_router: bool = True  # False: course clients know only the first router
     stopped_reader: bool = False  # see suspension.py
     readers: int = 0  # the crowd
+    probe: bool = False  # see probe.py
+
+    @property
+    def course_every_ms(self) -> float:
+        """The interval of the first course client, whose posts the second one receives."""
+        return max(_MIN_COURSE_EVERY_MS, 2 * self.pace.every_ms)
 
     def __str__(self) -> str:
         crowd = f" --readers {self.readers}" if self.readers else ""
@@ -65,21 +73,26 @@ class Traffic:
         """Start all processes: authors log in, followers follow them, and the crowd reads. Raises CannotRun."""
         load = self.load
         self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
+        intervals_ms = itertools.chain((load.course_every_ms,), itertools.repeat(EVERY_MS))
         self._course = [
-            self._add("course", CourseClient, family, EVERY_MS if n else MEASURED_EVERY_MS, load.course_changes_router)
-            for n, family in enumerate(load.course_families)
+            self._add("course", CourseClient, family, every_ms, load.course_changes_router)
+            for family, every_ms in zip(load.course_families, intervals_ms, strict=False)
         ]
-        _call_all((*self._writers, *self._course), RecordedClient.prepare)
+        self._probes = [self._add("probe", Probe)] if load.probe else []
+        _call_all((*self._writers, *self._course, *self._probes), RecordedClient.prepare)
+        for follower, probe in zip(self._course, self._users["probe"], strict=False):
+            follower.call(CourseClient.follow, probe)
         for follower in self._course[1:2]:
             follower.call(CourseClient.follow, self._users["course"][0])
         mixers = [self._add("mixer", Mixer, self._users["writer"], self.masters) for _ in range(load.mixers)]
         visitors = [self._add("visitor", Visitor) for _ in range(load.visitors)]
-        self._others: list[Helper[RecordedClient]] = [*mixers, *visitors]
-        authors, masters = self._users["writer"] + self._users["course"], itertools.cycle(self.followed_on)
+        self._others: list[Helper[RecordedClient]] = [*mixers, *visitors, *self._probes]
+        authors = [user for kind in ("writer", "course", "probe") for user in self._users[kind]]
+        masters = itertools.cycle(self.followed_on)
         self._followers = [
             self._add("follower", LiveFollower, authors, next(masters, "")) for _ in range(load.followers)
         ]
-        _call_all((*self._others, *self._followers), RecordedClient.prepare)
+        _call_all((*mixers, *visitors, *self._followers), RecordedClient.prepare)
         self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.readers else []
         _call_all(self._crowd_authors, RecordedClient.prepare)
         processes = math.ceil(load.readers / READERS_PER_PROCESS)
@@ -90,6 +103,11 @@ class Traffic:
 
     def start(self) -> None:
         _call_all((*self._followers, *self._writers, *self._course, *self._others), RecordedClient.start)
+
+    def set_probe_quick(self, is_quick: bool) -> None:
+        """Let the probe post at the pace that a measure needs, or rest. Raises CannotRun."""
+        for probe in self._probes:
+            probe.call(Probe.set_quick, is_quick)
 
     def post_to_crowd(self) -> None:
         """Send the crowd a post now. With the regular ones alone, a wait under a second could go unnoticed."""

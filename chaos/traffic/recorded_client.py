@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.history import Recorder
+from chaos.lines import Recorder
 from tinysns.client import SnsError
 from tinysns.runtime import tasks
 

@@ -17,7 +17,8 @@ from bench.figures.parts import PARTS
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
 from chaos.report import build
-from tests.chaos.factories import append, write_run
+from tests.chaos.factories import MS, append, write_run
+from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
 
 ROOT = Path(__file__).parents[2]
 
@@ -78,19 +79,19 @@ def test_a_part_rewrites_only_its_block_and_the_headlines(checkout: Path) -> Non
 
 @pytest.mark.usefixtures("empty_picture")
 def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
-    write_run(checkout)
-    build(checkout)
+    simulate(checkout)
+    acknowledged = build(checkout).verdict.delivered.acknowledged
     write_summary(checkout, [Measure("new_client", "ms", [16])])
     Results(entries([single("etcd/kill_ms", 1234, "")]), asdict(Plan())).write(checkout / "peers.json")
     ours = [single("kill", 2.5, "s"), *(Measure(row, "", [], failed="late") for row in ROWS if row != "kill")]
     Results(entries(ours), asdict(Sizes()), options="--large").write(checkout / "crowd.json")
     assert run(*(f"--{part}=." for part in ("peers", "bench", "faults", "hour", "crowd"))).exception is None
     page, readme = FIGURES.read_text(), README.read_text()
-    assert page.count("| `kill` of leader | 1 | 5 | 5 |  |\n") == 2
+    assert page.count("| `kill` of leader | 1 | 50 | 51 | 51 | 50 |\n") == 2
     assert page.count("| failed: late |") == len(ROWS) - 1
     assert 'make bench-crowd BENCH="--large"' in page
     assert "| First login of a new client | 16 ms | 1 |" in page
-    assert all(f"| {figure} |" in readme for figure in ("1,234", "2.5 s", "0 of 800"))
+    assert all(f"| {figure} |" in readme for figure in ("1,234", "2.5 s", f"0 of {acknowledged}"))
     assert_readme_agrees()
 
 
@@ -103,6 +104,20 @@ def test_a_run_that_broke_a_guarantee_changes_no_page(checkout: Path) -> None:
     assert found.exception is not None
     assert "its figures are invalid" in found.output
     assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
+
+
+@pytest.mark.parametrize(
+    ("part", "sham_ms", "problem"), [("hour", 60, "too busy"), ("example", 0, "warning"), ("evaluation", 0, "warning")]
+)
+@pytest.mark.usefixtures("empty_picture")
+def test_a_run_on_a_busy_machine_changes_no_page(checkout: Path, part: str, sham_ms: int, problem: str) -> None:
+    simulate(checkout, stalls=[(SHAM_NS, sham_ms * MS), (SIGNAL_NS, 50 * MS)], idle_cores=0.1)
+    build(checkout)
+    before = {page: page.read_text() for page in Path("docs").iterdir()}
+    found = run(f"--{part}", ".")
+    assert found.exception is not None
+    assert problem in found.output
+    assert {page: page.read_text() for page in Path("docs").iterdir()} == before
 
 
 def test_a_failed_part_loses_no_other_result(checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:

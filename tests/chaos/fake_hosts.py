@@ -2,12 +2,13 @@
 
 import getpass
 import subprocess
+import time
 from dataclasses import replace
 from pathlib import Path
 
 from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
-from chaos.remotes import RemoteError
+from chaos.remotes import RemoteError, Running
 from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
 
 HOSTS = tuple(
@@ -60,6 +61,8 @@ def cluster(leader: int = 2, term: int = 5, readers: int = 0) -> ClusterView:
 class FakeHosts:
     """Stands for the connections to all hosts. `cgroup`: of the unit, as systemd would say; that of this process."""
 
+    clock_ahead_ns = 0
+
     def __init__(self, main_pid: int = 0, cgroup: str = "", user: str = HOSTS[0].service_user) -> None:
         own = Path("/proc/self/cgroup").read_text().splitlines()
         self.host, self._main_pid = replace(HOSTS[0], service_user=user), main_pid
@@ -73,6 +76,13 @@ class FakeHosts:
         if command.startswith("systemctl show"):
             return f"{self._main_pid}\n{self._cgroup}\n"
         return self.as_root(command, seconds=seconds)
+
+    def start(self, command: str, word: str) -> Running:
+        """Answer as another machine does when the runner reads its clock."""
+        answers = ["another boot id"]
+        return Running(
+            iter(answers.pop, None), lambda _: answers.append(str(time.time_ns() + self.clock_ahead_ns)), int, str, str
+        )
 
     def as_root(self, script: str, *, seconds: float = 60) -> str:
         done = subprocess.run(("sh", "-euc", script), capture_output=True, text=True, timeout=seconds)

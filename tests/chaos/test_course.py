@@ -51,9 +51,9 @@ async def test_a_disconnected_client_continues_at_the_next_router(tmp_path: Path
     history = read_course(tmp_path / "course-1.jsonl")
     assert history.ended
     assert [stay.router for stay in history.timelines] == [first.address, second.address]
-    assert history.timelines[0].typed[:2] == ["r/c/1", "r/c/2"]
+    assert list(history.timelines[0].typed)[:2] == ["r/c/1", "r/c/2"]
     assert history.timelines[0].ended_ns
-    assert history.timelines[1].typed[0] == goes_on
+    assert next(iter(history.timelines[1].typed)) == goes_on
     assert not history.timelines[1].ended_ns
     events = [json.loads(line)["e"] for line in (tmp_path / "course-1.jsonl").read_text().splitlines()]
     assert events[events.index("thrown out") + 1] == "enter", "it types nothing into a timeline that has ended"

@@ -71,7 +71,9 @@ def test_no_reader_may_skip_an_unanswered_post_that_others_received(
     tmp_path: Path, received: Received, word: Word
 ) -> None:
     write_crowd(tmp_path, {0: received}.get)
-    append(tmp_path / "history/author-1.jsonl", [{"t": 400 * MS, "e": "unknown", "n": 2}])  # the last answer counts
+    author = tmp_path / "history/author-1.jsonl"
+    author.write_text(author.read_text().replace('"e": "ok", "n": 2, "p": 2', '"e": "unknown", "n": 2'))
+    assert len(read_histories(tmp_path).crowd_authors[0].acknowledged) == 3
     assert check(tmp_path).word is word
 
 

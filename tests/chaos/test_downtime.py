@@ -1,24 +1,76 @@
-"""Downtime is the longest span between two successes that has anything to do with the fault."""
+"""Downtime runs from a signal to the first post sent after it. A gap is the longest span between two successes."""
 
+import dataclasses
 from itertools import pairwise
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from chaos.checks.downtime import (
-    acknowledged,
-    arrivals_downtime_ms,
-    calm_ms,
-    course_downtime,
-    longest_ns,
-    reads_downtime_ms,
-    timeline_downtime_ms,
-    writes_downtime_ms,
-)
-from chaos.checks.percentiles import Summary, summarise
-from chaos.history import CourseHistory, CourseTimeline, ReaderHistory, VisitorHistory
-from tests.chaos.factories import MS, READERS, WRITERS, S, silent, with_deliveries
+from chaos.checks.costs import measure
+from chaos.checks.coverage import by_window
+from chaos.checks.downtime import NEVER, Wait, added_downtime_ms, downtime_ms, longest_ns
+from chaos.checks.percentiles import Summary, summarise, summarise_many
+from chaos.checks.waits import ByClient, Client, Excerpts, acknowledgements
+from chaos.history import CourseHistory, CourseTimeline, Histories, ReaderHistory, Result, VisitorHistory
+from chaos.streams import Slices
+from tests.chaos.factories import MS, READERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
+
+
+def gaps_ms(begin_ms: int, end_ms: int, **clients: object) -> ByClient:
+    return Excerpts(Histories(**clients)).between(begin_ms * MS, end_ms * MS).gaps_ms(begin_ms * MS, end_ms * MS)
+
+
+def waits(*spans_ms: tuple[int, int]) -> list[Wait]:
+    return [Wait(began * MS, ended * MS) for began, ended in spans_ms]
+
+
+def test_the_downtime_ends_with_the_first_post_that_was_sent_after_the_signal() -> None:
+    posts = waits((0, 4), (5, 9), (10, 14), (15, 40), (41, 45))
+    assert downtime_ms(posts, 12 * MS) == 28, "the answer at 14 ms was on its way, and proves nothing"
+    assert downtime_ms(posts, 9 * MS) == 5
+    assert downtime_ms(posts, 9 * MS, error_ns=2 * MS) == 31, "the post at 10 ms may have come before the signal"
+    assert downtime_ms(posts, 42 * MS) is None
+    assert downtime_ms([Wait(50, NEVER)], 42) is None
+
+
+def test_the_long_waits_of_a_lasting_fault_add_up_and_overlap_only_once() -> None:
+    before = waits((0, 2), (3, 5), (6, 8))
+    during = waits((11, 13), (14, 114), (115, 118), (119, 219), (150, 229), (400, 900))
+    assert added_downtime_ms(before + during, 10 * MS, 0, 300 * MS) == 3 + 100 + 110
+    assert added_downtime_ms([*before, *during[:1], Wait(14 * MS, NEVER)], 10 * MS, 0, 300 * MS) is None
+
+
+def test_a_failed_post_waits_for_the_next_acknowledgement() -> None:
+    writer = spoil_writer(WRITERS[0], 2, result=Result.UNKNOWN)
+    assert list(acknowledgements(writer))[:3] == waits((5, 6), (10, 16), (15, 16))
+
+
+def test_slow_posts_count_even_if_their_answers_come_steadily() -> None:
+    late = (dataclasses.replace(write, answered_ns=write.invoked_ns + 250 * MS) for write in WRITERS[0].writes)
+    seen = Histories((dataclasses.replace(WRITERS[0], writes=tuple(late)),))
+    checked = next(measure(RECORD, seen, {}))
+    assert (checked.gaps_ms[Client.WRITES], checked.longest_ms[Client.WRITES]) == (5, 250)
+
+
+def test_the_control_is_as_long_as_the_recovery_and_has_no_fault() -> None:
+    first = dataclasses.replace(RECORD.faults[0], recovered_ns=400 * MS)
+    second = dataclasses.replace(RECORD.faults[1], recovered_ns=1500 * MS)
+    writer = WRITERS[0]
+    for sent_ms, wait_ms in ((900, 90), (1150, 30), (1295, 100)):
+        writer = spoil_writer(writer, sent_ms // 5, answered_ns=(sent_ms + wait_ms) * MS)
+    seen = Histories((writer,))
+    _, checked = measure(dataclasses.replace(RECORD, faults=(first, second)), seen, {})
+    assert (checked.control_ms[Client.WRITES], checked.longest_ms[Client.WRITES]) == (30, 100)
+    assert [checked.control_ms for checked in measure(RECORD, SEEN, {})] == [{}, {}], "the faults are too close"
+
+
+@given(st.lists(st.integers(0, 1000), max_size=50), st.lists(st.tuples(st.integers(0, 900), st.integers(1, 200))))
+def test_slices_have_the_same_gaps_as_the_whole_history(times: list[int], spans: list[tuple[int, int]]) -> None:
+    slices = Slices(times := sorted(times), lambda at: (at, at))
+    for begin, length in sorted(spans):
+        end = begin + length
+        assert longest_ns(slices.between(begin, end), begin, end) == longest_ns(times, begin, end)
 
 
 def deaf(found: ReaderHistory, begin_ms: int, end_ms: int) -> ReaderHistory:
@@ -45,22 +97,22 @@ def test_the_span_equals_the_longest_gap_between_all_pairs(times: list[int], beg
     assert longest_ns(times, begin, end) == max((b - a for a, b in spans), default=0)
 
 
-def test_the_downtime_of_steady_writes_is_their_interval() -> None:
-    assert writes_downtime_ms(WRITERS, 300 * MS, 1000 * MS) == pytest.approx(5)
+def test_the_gap_of_steady_writes_is_their_interval() -> None:
+    assert gaps_ms(300, 1000, writers=WRITERS)[Client.WRITES] == pytest.approx(5)
 
 
 def test_the_worst_writer_counts() -> None:
     writers = (silent(WRITERS[0], 301, 306), silent(WRITERS[1], 301, 401))
-    assert writes_downtime_ms(writers, 303 * MS, 1000 * MS) == pytest.approx(100)
+    assert gaps_ms(303, 1000, writers=writers)[Client.WRITES] == pytest.approx(100)
 
 
 def test_a_pause_before_the_fault_does_not_count() -> None:
-    assert writes_downtime_ms((silent(WRITERS[0], 101, 201),), 300 * MS, 1000 * MS) == pytest.approx(5)
+    assert gaps_ms(300, 1000, writers=(silent(WRITERS[0], 101, 201),))[Client.WRITES] == pytest.approx(5)
 
 
 def test_a_follower_that_gets_nothing_while_posts_are_acknowledged_is_down() -> None:
     readers = (READERS[0], deaf(READERS[1], 302, 382))
-    assert timeline_downtime_ms(readers, WRITERS, 300 * MS, 1000 * MS) == pytest.approx(80)
+    assert gaps_ms(300, 1000, writers=WRITERS, readers=readers)[Client.TIMELINE] == pytest.approx(80)
 
 
 def test_a_span_in_which_nothing_was_acknowledged_does_not_count() -> None:
@@ -72,36 +124,47 @@ def test_a_span_in_which_nothing_was_acknowledged_does_not_count() -> None:
 def test_reads_and_new_clients_are_down_until_they_get_an_answer() -> None:
     arrivals = ((100 * MS, 120 * MS), (280 * MS, 330 * MS), (950 * MS, 0))
     visitor = VisitorHistory("visitor-1", (290 * MS, 310 * MS, 990 * MS), arrivals, ended=True)
-    assert reads_downtime_ms((visitor,), 300 * MS, 320 * MS) == pytest.approx(680)
-    assert arrivals_downtime_ms((visitor,), 300 * MS, 900 * MS) == pytest.approx(50)
-    assert arrivals_downtime_ms((visitor,), 300 * MS, 1050 * MS) == pytest.approx(100)
+    assert gaps_ms(300, 320, visitors=(visitor,))[Client.READS] == pytest.approx(680)
+    assert gaps_ms(300, 900, visitors=(visitor,))[Client.ARRIVALS] == pytest.approx(50)
+    assert gaps_ms(300, 1050, visitors=(visitor,))[Client.ARRIVALS] == pytest.approx(100)
 
 
 @pytest.mark.parametrize(("ended_ms", "disconnected"), [(0, False), (100, False), (310, True), (1500, False)])
 def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
     ended_ms: int, disconnected: bool
 ) -> None:
-    author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), ended_ms * MS),), ended=True)
-    received_ns = {n: n * 20 * MS for n in range(100) if not 15 < n < 25}
+    typed_ns = [(n, n * 20 * MS) for n in range(100)]
+    author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), ended_ms * MS),), True, typed_ns)
+    received_ns = [(n, n * 20 * MS) for n in range(100) if not 15 < n < 25]
     follower = CourseHistory("course-2", "b", (), ended=True, follows="a", received_ns=received_ns)
     other = CourseHistory("course-3", "c", (CourseTimeline("h2:3010", (), 310 * MS),), ended=True)
-    assert course_downtime((author, follower, other), 305 * MS, S) == (200, disconnected)
-    assert course_downtime((author, other), 305 * MS, S) == (None, False)
+    checked = next(measure(RECORD, Histories(courses=(author, follower, other)), {}))
+    assert (checked.gaps_ms[Client.COURSE], checked.course_disconnected) == (200, disconnected)
+    assert (Client.COURSE in checked.longest_ms) != disconnected
+    checked = next(measure(RECORD, Histories(courses=(author, other)), {}))
+    assert (checked.gaps_ms, checked.course_disconnected) == ({}, False)
+
+
+def test_the_longest_wait_leaves_out_the_pauses_of_a_client() -> None:
+    visitor = VisitorHistory("visitor-1", [ms * MS for ms in (250, 302, 372, *range(424, 2000, 52))], (), ended=True)
+    checked = next(measure(RECORD, Histories(WRITERS, visitors=(visitor,)), {}))
+    assert checked.longest_ms == {Client.WRITES: 1, Client.READS: 20}
 
 
 def test_fresh_reads_have_no_downtime() -> None:
-    assert timeline_downtime_ms(READERS[2:], WRITERS, 300 * MS, 1000 * MS) == 0
+    assert Client.TIMELINE not in gaps_ms(300, 1000, writers=WRITERS, readers=READERS[2:])
 
 
 def test_throughput_counts_all_writers() -> None:
-    assert acknowledged(WRITERS, 0, S) == pytest.approx(400, abs=4)
+    assert by_window(RECORD, (write.answered_ns for write in SEEN.acknowledged))[1] == pytest.approx(400, abs=4)
 
 
 def test_percentiles_are_measured_values() -> None:
     assert summarise([3.0, 1.0, 2.0]) == Summary(3, 1.0, 2.0, 3.0, 3.0)
     assert summarise([float(n) for n in range(1, 201)]) == Summary(200, 1.0, 100.0, 198.0, 200.0)
+    assert summarise_many(n + 0.25 for n in range(1, 201)) == Summary(200, 1.25, 100.0, 198.0, 200.25)
 
 
 def test_the_wait_before_the_fault_leaves_out_later_pauses() -> None:
     writers = (silent(WRITERS[0], 101, 151), silent(WRITERS[1], 299, 901))
-    assert calm_ms(writers, 0, 300 * MS) == pytest.approx(50)
+    assert next(measure(RECORD, Histories(writers), {})).calm_ms == pytest.approx(50)

@@ -8,12 +8,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from chaos.checks import linearizable
 from chaos.checks.follows import check_follows
-from chaos.checks.linearizable import Call, wrong_answer
+from chaos.checks.linearizable import Call
 from chaos.history import Change, Delivery, FollowList, MixerHistory, ReaderHistory, Result
 from tests.chaos.factories import EVERY_NS, POSTS, WRITERS, position
 
 AUTHOR = WRITERS[0].author
+
+
+def wrong_answer(calls: Sequence[Call]) -> Call | None:
+    return linearizable.wrong_answer(sorted(calls, key=lambda one: one.invoked_ns))
 
 
 def call(begin: int, end: int, needs: bool | None, leaves: bool | None) -> Call:

@@ -35,6 +35,7 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
     assert [by_kind[kind]["problem"] for kind in ("kill", "pause", "restart", "minority")] == [""] * 4
     assert all(fault["course_ms"] for fault in report["faults"])
+    assert all(fault["probe_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])
     assert by_kind["restart"]["course_disconnected"]
     assert by_kind["pause"]["host"] == "h6"
     assert by_kind["minority"]["evidence"].count("is down") == 2

@@ -56,13 +56,16 @@ def test_a_post_that_is_lost_when_the_master_beside_its_router_is_killed_fails(
     record = replace(read_record(tmp_path), doors=dict(zip(service.routers, service.names, strict=True)))
     verdict = check_run(Plan(1, 1.0, ()), record, read_histories(tmp_path))
     assert verdict.word is Word.FAIL
-    assert ended.typed[-1] in [finding.text for finding in verdict.course.lost]
+    assert list(ended.typed)[-1] in [finding.text for finding in verdict.course.lost]
 
 
 class IdleBaseline:
     """Replaces the three processes of the baseline."""
 
     kills, clock = 99, staticmethod(time.monotonic)
+
+    def forget_calls(self) -> None:
+        pass
 
     def longest_wait_ms(self, *_: int) -> float:
         return 0.0
@@ -77,11 +80,16 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     playbook.write_text(f"#!/bin/sh -e\n{script}\necho '[ERROR]: a task failed'\nexit 2\n")
     playbook.chmod(0o755)
     plan = Plan(1, 0.0, (Step("rolling", "available", 0, 0),))
-    with pytest.MonkeyPatch.context() as patch, closing(RunRecorder(folder)) as recorder:
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        closing(RunRecorder(folder)) as recorder,
+        Remotes(inventory_of(service)) as remotes,
+        Traffic(folder, "r", service.routers, Load(writers=0, followers=0)) as traffic,
+    ):
         patch.setattr("chaos.faults.signals.beside_python", lambda _: str(playbook))
-        remotes = Remotes(inventory_of(service))
+        traffic.prepare()
         idle = (IdleBaseline(), Activity(folder, len(service.names)))
-        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, *idle, print, print).run()
+        FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, *idle, traffic, print).run()
     return check_run(plan, read_record(folder), read_histories(folder))
 
 

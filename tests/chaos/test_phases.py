@@ -1,14 +1,15 @@
 """What the masters' events add to a wait: when the fault was noticed, and when there was a new leader."""
 
-import dataclasses
 import time
 from pathlib import Path
 
 import pytest
 from msgspec import structs
 
-from chaos.checks.phases import Phases, phases
-from chaos.journal import Journal, JournalEntry, fetch_journals, read_journal
+from chaos.checks.downtime import Wait
+from chaos.checks.phases import Phases, Steps, elections, phases, steps
+from chaos.history import WriterHistory
+from chaos.journal import JournalEntry, fetch_journals, read_journal
 from tests.chaos.factories import MS, WRITERS, silent
 from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event
@@ -17,26 +18,33 @@ HOUR_NS = 3600 * 10**9
 ELECTED = Elected(leader="h3", term=6, at=1.0, here=True, lost="h2", lost_term=5, lost_ms=6.0)
 
 
+def answers_ns(*writers: WriterHistory) -> list[list[int]]:
+    return [[write.answered_ns for write in writer.writes] for writer in writers]
+
+
 def test_a_wait_for_a_new_leader_has_four_phases() -> None:
-    writers = silent(WRITERS[0], 300, 331), silent(WRITERS[1], 300, 316)
+    writers = answers_ns(silent(WRITERS[0], 300, 331), silent(WRITERS[1], 300, 316))
     another = structs.replace(ELECTED, here=False, lost_ms=7.5)
-    journal = Journal([JournalEntry(308 * MS, "h3", "", ELECTED), JournalEntry(309 * MS, "h4", "", another)])
-    assert phases(journal, writers, 300 * MS, 900 * MS) == Phases(5.5, 12.0, 20.0, 35.0)
-    later = dataclasses.replace(journal, lines=[dataclasses.replace(said, at_ns=800 * MS) for said in journal.lines])
-    assert phases(later, writers, 300 * MS, 900 * MS) is None
+    found = elections([JournalEntry(308 * MS, "h3", "", ELECTED), JournalEntry(309 * MS, "h4", "", another)])
+    assert phases(found, writers, 300 * MS, 900 * MS) == Phases(5.5, 12.0, 20.0, 35.0)
+    assert phases(elections([JournalEntry(800 * MS, "h3", "", ELECTED)]), writers, 300 * MS, 900 * MS) is None
+    probe = [Wait(299 * MS, 312 * MS), Wait(313 * MS, 316 * MS)]
+    assert steps(found[0], probe, 300 * MS, 300 * MS) == Steps(1.5, 8.0, 16.0)
 
 
 @pytest.mark.parametrize("event", [None, Ended(kind="master", pid=7), structs.replace(ELECTED, here=False)])
 def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
-    assert phases(Journal([JournalEntry(308 * MS, "h3", "", event)]), WRITERS, 300 * MS, 900 * MS) is None
+    assert (
+        phases(elections([JournalEntry(308 * MS, "h3", "", event)]), answers_ns(*WRITERS), 300 * MS, 900 * MS) is None
+    )
 
 
 class HourAhead(FakeHosts):
     """Hosts with another clock, and with a journal."""
 
+    clock_ahead_ns = HOUR_NS
+
     def as_root(self, script: str, *, seconds: float = 60) -> str:
-        if script.startswith("date"):
-            return str(time.time_ns() + HOUR_NS)
         now = time.time() + 3600
         elected = structs.replace(ELECTED, at=now - 0.1)  # the journal has it later
         return (
@@ -49,7 +57,7 @@ def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
     began_ns = time.monotonic_ns()
     assert list(fetch_journals(HourAhead(), began_ns, tmp_path)) == []
     ended_ns, journal = time.monotonic_ns(), read_journal(tmp_path)
-    found = journal.between(began_ns - HOUR_NS // 2, ended_ns + HOUR_NS // 2)
+    found = [said for said in journal if began_ns - HOUR_NS // 2 <= said.at_ns <= ended_ns + HOUR_NS // 2]
     assert {(said.host, said.text) for said in found if not said.event} == {
         (host.name, said) for host in HOSTS for said in ("master: serving", "ok")
     }
@@ -58,6 +66,6 @@ def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
 
 def test_an_event_has_the_time_at_which_it_happened(tmp_path: Path) -> None:
     list(fetch_journals(HourAhead(), time.monotonic_ns(), tmp_path))
-    lines = [said for said in read_journal(tmp_path).lines if said.host == "h1"]
+    lines = [said for said in read_journal(tmp_path) if said.host == "h1"]
     (elected,) = (said for said in lines if said.event)
     assert elected.at_ns == pytest.approx(lines[-1].at_ns - 100 * MS, abs=MS)

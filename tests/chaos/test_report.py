@@ -12,7 +12,7 @@ from click.testing import CliRunner
 from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import cli
-from chaos.journal import Journal, JournalEntry
+from chaos.journal import JournalEntry
 from chaos.record import Leader, RunRecorder
 from chaos.report import build, publish
 from chaos.report.leadership import Leadership, leaderships
@@ -75,7 +75,7 @@ def test_a_leader_ends_with_its_process_or_when_the_others_give_it_up(kind: str,
         RECORD,
         faults=(dataclasses.replace(RECORD.faults[0], kind=kind),),
         leaders=(Leader(3, 1, 50 * MS, "h1"), Leader(4, 2, 1500 * MS, "h2")),
-        journal=Journal([elected]),
+        journal=[elected],
     )
     assert leaderships(record) == [Leadership("h1", 1, until_ms * MS), Leadership("h2", 700 * MS, 0)]
 
@@ -162,6 +162,6 @@ def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores
     printed = CliRunner().invoke(cli, ["report", str(folder)]).output
     assert f"{idle_cores} of 2 cores stayed idle with --writers 1." in printed
     assert ("waited for CPU time" in printed) == warns
-    first_screen = (folder / "report.html").read_text().partition("<h2>")[0]
+    first_screen = (folder / "report.html").read_text().partition('<div class="scroll">')[0]
     assert ("waited for CPU time" in first_screen) == warns
-    assert "The longest wait was <b>5 ms</b>, for writers" in first_screen
+    assert "the slowest post took <b>1 ms</b>" in first_screen

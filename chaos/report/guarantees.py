@@ -1,0 +1,95 @@
+"""Lists the guarantees that a run checks, with how much data each check had."""
+
+from dataclasses import dataclass
+
+from chaos.report.contents import Run
+from chaos.traffic.suspension import STOPPED_SECONDS
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """One guarantee. `problem`: empty if it was kept."""
+
+    name: str  # in report.json and junit.xml; programs depend on it
+    title: str  # for people
+    looked_at: str  # how much data was checked; empty: none
+    problem: str
+    needs: str  # what a run must have to check it
+
+
+def checks(run: Run) -> list[Check]:
+    """Return all guarantees, kept or broken."""
+    verdict = run.verdict
+    seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
+    changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
+    listings = sum(len(mixer.listings) for mixer in seen.mixers)
+    terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
+    problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
+    with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
+    readers = len(seen.readers) + seen.crowd_size
+    in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
+    met = f"; posts were in flight at {in_flight} of {len(verdict.faults)} faults" if seen.probes else ""
+    return [
+        Check(
+            "every acknowledged post arrives once and in order, at every reader",
+            "every acknowledged post arrives once and in order",
+            f"{delivered.acknowledged:,} posts, {readers:,} readers{met}" if delivered.acknowledged else "",
+            ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
+            "an acknowledged post",
+        ),
+        Check(
+            "what clients of the course type is stored, though they look at no result",
+            "every post of a course client is stored, unless its router fails",
+            _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.readers) else "",
+            f"{len(course.lost)} lost" if course.lost else "",
+            "posts of course clients, and a full read of a master at the end",
+        ),
+        Check(
+            "follows are linearizable, and timelines hold just what they entitle to",
+            "follows are linearizable, and timelines match them",
+            f"{_count(changes, 'change')}, {_count(listings, 'list')}" if changes and listings else "",
+            "; ".join(finding.sentence for finding in verdict.follows[:3]),
+            "a changed follow and a list of follows",
+        ),
+        Check(
+            "no term has two leaders",
+            "each term has at most one leader",
+            _count(len(terms), "term"),
+            "; ".join(verdict.two_leaders),
+            "a master that reports a leader",
+        ),
+        Check(
+            "all masters hold the same",
+            "all masters hold the same data",
+            f"{len(record.digests)} masters at log entry {min(entries)}" if len(entries) == 1 else "",
+            "; ".join(verdict.different_states),
+            "checksums of the masters at one log entry, taken at the end",
+        ),
+        Check(
+            "what is hit comes back, and takes nothing along",
+            "every target recovers, and no other process fails",
+            _count(sum(bool(checked.fault.recovered_ns) for checked in verdict.faults), "fault"),
+            "; ".join(problems),
+            "a fault that was injected",
+        ),
+        Check(
+            "stopped reader",
+            "a course client that was stopped receives every post afterwards",
+            _count(sum(len(reader.received) for reader in seen.stopped_readers if reader.caught_up), "post"),
+            "; ".join(verdict.stopped_readers),
+            _stopped_reader_needs(run),
+        ),
+    ]
+
+
+def _stopped_reader_needs(run: Run) -> str:
+    if not run.seen.stopped_readers:
+        return f"a run of {STOPPED_SECONDS:g} s or more"
+    if not any(reader.opened_ns for reader in run.seen.stopped_readers):
+        return "a cluster without master_single_login"
+    return f"a router without a fault for {STOPPED_SECONDS:g} s"
+
+
+def _count(number: int, noun: str) -> str:
+    """Return a number with its noun; empty for 0."""
+    return f"{number:,} {noun}{'s' if number > 1 else ''}" if number else ""
