@@ -16,6 +16,7 @@ SLOW = (
     "replication",
     "bench/test_crowd.py::test_a_tiny_run_goes_on_after_a_failed_row",
     "bench/test_peers.py::test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results",
+    "chaos/test_first_screen.py",
     "chaos/test_kill.py",
     "chaos/test_local.py",
     "chaos/test_not_excused.py",
@@ -35,6 +36,7 @@ SLOW = (
     "bench/test_scale.py",
     "bench/test_settings.py",
     "chaos/test_bare.py",
+    "chaos/test_calibration.py",
     "chaos/test_crowd.py",
     "chaos/test_inventory.py",
     "chaos/test_lasting.py",
@@ -85,6 +87,7 @@ QUICK_FILES = (  # in slow folders
 
 # `make test` leaves these to `make test-long`, which starts them in this order: keep the longest files first.
 LONG = (
+    "chaos/test_calibration.py::test_ten_times_the_length_takes_ten_times_the_work_and_little_more_memory",
     # They need the lab. `make test` has only lab/test_life.py.
     "lab/test_deploy.py",
     "lab/test_service.py",
