@@ -26,7 +26,7 @@ from chaos.streams import Slices
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_FIGURE = re.compile(r"(?<=waited )[\d,.]+ m?s|(?<=clients )[\d,.]+ m?s|(?<=took )[\d,.]+ m?s")
+_FIGURE = re.compile(r"(waited |clients |took )?([\d,.]+ m?s)\b")  # bold after one of these words
 
 
 def write_html(run: Run) -> None:
@@ -58,7 +58,10 @@ def write_html(run: Run) -> None:
 
 
 def _bold_figures(sentence: str) -> Markup:
-    return Markup(_FIGURE.sub(r"<b>\g<0></b>", str(escape(sentence))))
+    def mark(found: re.Match[str]) -> str:
+        return f"{found[1]}<b>{found[2]}</b>" if found[1] else f"<span>{found[2]}</span>"
+
+    return Markup(_FIGURE.sub(mark, str(escape(sentence))))
 
 
 def _why(run: Run, checked: CheckedFault) -> str:

@@ -9,7 +9,7 @@ from chaos.checks.waits import Client
 from chaos.report.contents import LEADER_KILLS, Downtime, Run, duration
 
 _CALLS = {
-    Client.WRITES: "post",
+    Client.WRITES: "single post",
     Client.COURSE: "delivery to a course client",
     Client.TIMELINE: "delivery to a follower",
     Client.READS: "list call",
@@ -90,7 +90,14 @@ def _longest(run: Run) -> str:
     if longest[0] > of_writers[0]:
         other = _wait(run, *longest)
         sentence += f" {other[0].upper()}{other[1:]}"
-    return sentence
+    return sentence + _disconnects(run)
+
+
+def _disconnects(run: Run) -> str:
+    """Name the faults that have no wait of course clients, because they ended their timelines."""
+    rows = [row for row in run.downtimes.values() if row.disconnects]
+    names = ", ".join(row.name for row in rows)
+    return f" Course clients were disconnected {_times(sum(r.disconnects for r in rows))} ({names})." if rows else ""
 
 
 def _wait(run: Run, ms: float, client: Client, checked: CheckedFault) -> str:

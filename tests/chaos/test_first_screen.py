@@ -90,7 +90,9 @@ def test_each_sentence_says_what_happened(run: tuple[Raw, str], page: Page) -> N
     assert len(elected) >= 2, "a busy machine can add elections"
     assert elections.startswith(f"{len(elected)} elections took place")
 
-    ms, target, host = re.search(r"slowest post took ([\d,]+) ms \(kill of (\w+) on (\w+)", slowest).groups()
+    ms, target, host = re.search(r"slowest single post took ([\d,]+) ms \(kill of (\w+) on (\w+)", slowest).groups()
+    assert raw.lines("course-1", "thrown out")
+    assert slowest.endswith("Course clients were disconnected once (kill of router).")
     report = json.loads((raw.folder / "report.json").read_text())
     worst = max(report["faults"], key=lambda fault: fault["longest_ms"]["writes"])
     assert (target, host) == (worst["target"].replace("available", "leader"), worst["host"])
