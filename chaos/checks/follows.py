@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from chaos.checks.delivery import Finding
 from chaos.checks.linearizable import Call, wrong_answer
-from chaos.history import Change, MixerHistory, Result, Write, WriterHistory
+from chaos.history import Change, MixerHistory, Result, Write, WriterHistory, number_of
 
 _NEVER_NS = 1 << 62
 
@@ -19,6 +19,7 @@ def check_follows(mixers: Sequence[MixerHistory], writers: Sequence[WriterHistor
     found: list[Finding] = []
     for mixer in mixers:
         found += _answers(mixer)
+        found += _disordered(mixer)
         for writer in writers if mixer.timeline.ended else ():  # the verdict reports an incomplete timeline
             found += _wrong_timeline_posts(mixer, writer)
     return tuple(found)
@@ -54,15 +55,25 @@ def _lists(mixer: MixerHistory, author: str) -> Iterator[Call]:
         yield Call(name, listing.invoked_ns, listing.answered_ns, follows, None)
 
 
+def _disordered(mixer: MixerHistory) -> Iterator[Finding]:
+    """Find posts that are repeated or late in the timeline. `_wrong_timeline_posts` would skip them."""
+    newest: dict[str, int] = {}  # by author
+    for delivery in mixer.timeline.deliveries:
+        if (number := number_of(delivery.text)) > (before := newest.get(delivery.author, 0)):
+            newest[delivery.author] = number
+        else:
+            yield Finding(delivery.text, f"{mixer.user} received it after post {before} of {delivery.author}")
+
+
 def _wrong_timeline_posts(mixer: MixerHistory, writer: WriterHistory) -> Iterator[Finding]:
-    """Walk through the posts of one author, the changes of its follow, and the timeline, all by position."""
+    """Walk through the posts of one author, the changes of its follow, and the timeline, all in order."""
     changes = _by_position(mixer, writer.author)
     timeline = (delivery for delivery in mixer.timeline.deliveries if delivery.author == writer.author)
     last, change, delivery = None, next(changes, None), next(timeline, None)
     for write in _certain(mixer, writer):
         while change and change.position < write.position:
             last, change = change, next(changes, None)
-        while delivery and delivery.position < write.position:
+        while delivery and number_of(delivery.text) < write.number:
             delivery = next(timeline, None)
         entitled = last is not None and last.follows
         if entitled != (delivery is not None and delivery.text == write.text):

@@ -141,6 +141,15 @@ def test_a_post_too_few_or_too_many_is_found(first: int, last: int, post: int, s
     assert [(f.text, f.sentence) for f in check_follows([mixer(first, last)], WRITERS)] == [(f"r/w0/{post}", sentence)]
 
 
+@pytest.mark.parametrize("post", [50, 350])
+def test_a_post_too_many_is_found_at_a_wrong_place_in_the_timeline(post: int) -> None:
+    right = mixer(100, 299)
+    extra = Delivery(1, position(0, 299) + 1, AUTHOR, f"r/w0/{post}")
+    timeline = dataclasses.replace(right.timeline, deliveries=(*right.timeline.deliveries, extra))
+    found = check_follows([dataclasses.replace(right, timeline=timeline)], WRITERS)
+    assert [finding.text for finding in found] == [extra.text]
+
+
 def test_posts_after_a_follow_with_an_unknown_outcome_are_not_checked() -> None:
     lost = Change(AUTHOR, False, 200 * EVERY_NS, 0)
     assert check_follows([mixer(100, 250, (*CHANGES, lost))], WRITERS) == ()
