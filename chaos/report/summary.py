@@ -1,5 +1,6 @@
 """The first lines of a report, on page and console. Each is true of the whole run, or names its fault."""
 
+import math
 from collections.abc import Mapping
 
 from chaos.checks.costs import CheckedFault
@@ -15,6 +16,8 @@ _CALLS = {
     Client.READS: "list call",
     Client.ARRIVALS: "login",
 }
+# Keys of `Run.downtimes`. These faults kill the leader as well, but their downtime is not that of one kill.
+_OTHER_LEADER_KILLS = ("kill-again available", "minority available", "power available", "blackout available")
 
 
 def summary(run: Run) -> list[str]:
@@ -38,13 +41,21 @@ def _result(run: Run) -> str:
 
 
 def _faults(run: Run) -> str:
+    others = " and ".join(row.name for key, row in run.downtimes.items() if key in _OTHER_LEADER_KILLS)
     if kills := run.downtimes.get(LEADER_KILLS):
-        return f"The leader was killed {_times(kills.times)}.{_cost(run, kills)}"
-    measured = [row for row in run.downtimes.values() if Client.WRITES in row.downtime]
-    if not measured:
-        return "The run did not kill the leader."
-    row = max(measured, key=lambda row: row.downtime[Client.WRITES].p50)
-    return f"The run did not kill the leader. Its worst fault was {row.name}, {_times(row.times)}.{_cost(run, row)}"
+        without = f", not counting {others}" if others else ""
+        return f"The leader was killed {_times(kills.times)}{without}.{_cost(run, kills)}"
+    killed = f"The leader was killed only by {others}." if others else "The run did not kill the leader."
+    if not run.seen.probes:
+        return killed
+    row = max(run.downtimes.values(), key=_severity)
+    return f"{killed} The worst fault was {row.name}, {_times(row.times)}.{_cost(run, row)}"
+
+
+def _severity(row: Downtime) -> float:
+    """Return the median downtime of writers, which is infinite if they did not continue after a fault."""
+    writes = row.downtime.get(Client.WRITES)
+    return writes.p50 if writes and writes.runs == row.times else math.inf
 
 
 def _cost(run: Run, row: Downtime) -> str:

@@ -9,8 +9,9 @@ import pytest
 
 from chaos.capacity import LIGHTEST
 from chaos.report import build
+from chaos.report.summary import summary
 from tests.chaos.factories import MS, S
-from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
+from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, WINDOW_NS, simulate
 
 
 def report_of(folder: Path, **options: object) -> dict:
@@ -36,6 +37,30 @@ def test_a_stall_one_second_after_the_kill_is_in_the_summary(tmp_path: Path) -> 
     assert 280 <= fault["longest_ms"]["writes"] <= 303
     slowest = f"post took {fault['longest_ms']['writes']:.0f} ms (kill of leader on h1; 3 ms without a fault)"
     assert slowest in report["summary"][-1]
+
+
+@pytest.mark.parametrize(
+    ("targets", "sentence"),
+    [
+        (["available"], "The leader was killed only by kill-again of leader."),
+        (["available", "available"], "The leader was killed once, not counting kill-again of leader."),
+    ],
+)
+@pytest.mark.usefixtures("empty_picture")
+def test_the_summary_names_other_faults_that_kill_the_leader(tmp_path: Path, targets: list[str], sentence: str) -> None:
+    simulate(tmp_path, targets)
+    record = tmp_path / "run.jsonl"
+    record.write_text(record.read_text().replace('"kind": "kill"', '"kind": "kill-again"', 1))
+    assert summary(build(tmp_path))[1].startswith(sentence)
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_the_worst_fault_is_one_after_which_writers_never_continued(tmp_path: Path) -> None:
+    simulate(tmp_path, ["slave", "router"])
+    probe = tmp_path / "history/probe-1.jsonl"
+    lines = probe.read_text().splitlines(keepends=True)
+    probe.write_text("".join(line for line in lines if json.loads(line)["t"] < WINDOW_NS + SIGNAL_NS))
+    assert summary(build(tmp_path))[1].endswith("worst fault was kill of router, once. Writers never continued.")
 
 
 @pytest.mark.parametrize(
