@@ -2,6 +2,9 @@
 
 import os
 import sys
+from importlib.util import find_spec
 
 if __name__ == "__main__":
+    if not find_spec("bench"):
+        sys.exit("the benchmarks are not installed; run this in a checkout of Tiny SNS")
     os.execv(sys.executable, [sys.executable, "-m", "bench", "cluster", *sys.argv[1:]])

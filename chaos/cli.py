@@ -89,7 +89,7 @@ def cli() -> None:
     "budgets",
     multiple=True,
     metavar="KIND=MS",
-    help="End the run if clients wait longer than MS during this kind of fault. Repeatable.",
+    help="End the run if a client has no success for over MS during this kind of fault. Repeatable.",
 )
 @click.option(
     "--recover-seconds",

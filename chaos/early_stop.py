@@ -29,7 +29,7 @@ class EarlyStop:
                 return f"{follower.name} skipped the acknowledged post at position {min(lost)}"
         budget_ms = self._budgets_ms.get(fault.kind, 0)
         if budget_ms and fault.asked_ns and (waited_ms := self._longest_ms(fault)) - fault.bare_ms > budget_ms:
-            return f"clients waited for {waited_ms:.0f} ms, and the budget of {fault.kind} is {budget_ms:.0f} ms"
+            return f"a client had a gap of {waited_ms:.0f} ms, and the budget of {fault.kind} is {budget_ms:.0f} ms"
         return ""
 
     def _longest_ms(self, fault: FaultRecord) -> float:

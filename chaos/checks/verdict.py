@@ -94,7 +94,7 @@ def _not_recovered(record: RunRecord) -> list[str]:
 def _over_budget(plan: Plan, faults: Sequence[CheckedFault]) -> list[str]:
     """Return a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
     return [
-        f"window {checked.fault.window}, {checked.fault.label}: clients waited for"
+        f"window {checked.fault.window}, {checked.fault.label}: a client had a gap of"
         f" {checked.budgeted_ms:.0f} ms, the budget is {budget_ms:.0f} ms"
         for checked in faults
         if (budget_ms := plan.budgets_ms.get(checked.fault.kind, 0))

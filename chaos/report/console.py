@@ -30,7 +30,7 @@ def show(console: Console, run: Run) -> None:
         console.print(_crowd_table(run, only_kills))
     console.print(run.load_note, soft_wrap=True)
     if run.clock_error_ms:
-        console.print(f"The instants of the signals are exact to {run.clock_error_ms:.1f} ms.")
+        console.print(f"The instants of the kills are exact to {run.clock_error_ms:.1f} ms.")
     for check in checks(run):
         if check.problem:
             console.print(f"broken  {check.title}: {check.problem}", style="red", markup=False, soft_wrap=True)

@@ -144,8 +144,8 @@ class Run:
 
     @property
     def clock_error_ms(self) -> float:
-        """The most by which the instant of a signal, and so a downtime, is wrong."""
-        return max((fault.clock_error_ns for fault in self.record.faults), default=0) / NS_PER_MS
+        """The most by which the instant of a kill, and so its downtime, is wrong."""
+        return max((fault.clock_error_ns for fault in self.record.faults if fault.is_instant), default=0) / NS_PER_MS
 
     @property
     def load_note(self) -> str:
@@ -168,7 +168,7 @@ class Run:
         if not lacks_cpu:
             advice = "This machine had idle CPU time, so check the load, the disks and the network of the hosts."
         elif self.record.load == str(LIGHTEST):
-            advice = "Stop other programs, or use a machine with more cores."
+            advice = "Stop other programs, choose longer windows with --window-seconds, or use more cores."
         else:
             advice = f"Stop other programs, or repeat the run with only these options for its load: {LIGHTEST}."
         if self.is_too_busy:

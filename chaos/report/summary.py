@@ -97,7 +97,8 @@ def _longest(run: Run) -> str:
         return "No client was measured."
     longest = max(waits, key=lambda wait: wait[0])
     of_writers = max((wait for wait in waits if wait[1] is Client.WRITES), key=lambda wait: wait[0], default=longest)
-    sentence = f"Until the cluster was healthy again, {_wait(run, *of_writers)}"
+    is_healthy = all(checked.fault.recovered_ns for checked in run.verdict.faults)
+    sentence = f"Until {'the cluster was healthy again' if is_healthy else 'the run ended'}, {_wait(run, *of_writers)}"
     if longest[0] > of_writers[0]:
         other = _wait(run, *longest)
         sentence += f" {other[0].upper()}{other[1:]}"

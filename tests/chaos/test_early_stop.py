@@ -60,7 +60,7 @@ def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
         posts(folder, number, at_ms * MS)
     assert EarlyStop(folder, {"kill": 600, "pause": 1}).why_stop(FAULT) == ""
     said = EarlyStop(folder, {"kill": 100}).why_stop(FAULT)
-    assert said == "clients waited for 545 ms, and the budget of kill is 100 ms"
+    assert said == "a client had a gap of 545 ms, and the budget of kill is 100 ms"
 
 
 def test_a_fault_that_was_not_injected_causes_no_wait(calm: Path) -> None:
