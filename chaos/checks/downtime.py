@@ -33,16 +33,19 @@ def downtime_ms(waits: Iterable[tuple[int, int]], signal_ns: int, error_ns: int 
     return None if ended_ns == NEVER else (ended_ns - signal_ns) / NS_PER_MS
 
 
-def added_downtime_ms(waits: Sequence[Wait], signal_ns: int, error_ns: int, end_ns: int) -> float | None:
+def added_downtime_ms(
+    waits: Sequence[Wait], signal_ns: int, error_ns: int, end_ns: int, of_author: Sequence[Wait] = ()
+) -> float | None:
     """Return `downtime_ms`, plus the later time until `end_ns` in which a post waited long.
 
-    The waits before the signal show what is long.
+    The waits before the signal show what is long. `of_author`: they also count for a follower, because an author that
+    waits for an acknowledgement sends nothing.
     """
     if (total_ms := downtime_ms(waits, signal_ns, error_ns)) is None:
         return None
     usual_ns = median([ended_ns - began_ns for began_ns, ended_ns in waits if ended_ns < signal_ns] or [0])
     counted_ns = signal_ns + round(total_ms * NS_PER_MS)  # until here
-    for began_ns, ended_ns in waits:
+    for began_ns, ended_ns in sorted((*waits, *of_author)):
         if began_ns < end_ns and ended_ns > counted_ns and ended_ns - began_ns > LONG_WAIT_FACTOR * usual_ns:
             if ended_ns == NEVER:
                 return None

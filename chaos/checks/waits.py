@@ -64,10 +64,10 @@ class Excerpt:
 
     def downtimes_ms(self, signal_ns: int, error_ns: int, end_ns: int | None = None) -> ByClient:
         """Return the downtime of the slowest client of each kind. With `end_ns`, the fault lasts until then."""
-        found = {}
+        found, of_probe = {}, [wait for waits in self.probe[Client.WRITES] for wait in waits]
         for client, several in self.probe.items():
             each_ms = [
-                added_downtime_ms(waits, signal_ns, error_ns, end_ns)
+                added_downtime_ms(waits, signal_ns, error_ns, end_ns, of_probe)
                 if end_ns
                 else downtime_ms(waits, signal_ns, error_ns)
                 for waits in several

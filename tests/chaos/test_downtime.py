@@ -41,6 +41,11 @@ def test_the_long_waits_of_a_lasting_fault_add_up_and_overlap_only_once() -> Non
     assert added_downtime_ms([*before, *during[:1], Wait(14 * MS, NEVER)], 10 * MS, 0, 300 * MS) is None
 
 
+def test_a_follower_is_down_while_its_author_waits_for_a_post_that_has_arrived() -> None:
+    follower, author = waits((0, 2), (11, 13), (14, 16), (7001, 7003)), waits((0, 2), (11, 13), (14, 7000))
+    assert added_downtime_ms(follower, 10 * MS, 0, 8000 * MS, author) == 3 + 6986
+
+
 def test_a_failed_post_waits_for_the_next_acknowledgement() -> None:
     writer = spoil_writer(WRITERS[0], 2, result=Result.UNKNOWN)
     assert list(acknowledgements(writer))[:3] == waits((5, 6), (10, 16), (15, 16))
