@@ -1,6 +1,5 @@
 """Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
 
-import os
 from pathlib import Path
 
 import click
@@ -31,7 +30,7 @@ _WINDOW_SECONDS = 4.0
 def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     """Evaluate a running cluster as the assignment asks, and write evaluation.md."""
     output.mkdir(parents=True, exist_ok=True)
-    machine_load, effort, sink = os.getloadavg()[0], Effort(kills=kills, posting_seconds=5.0), Sink(click.echo)
+    effort, sink = Effort(kills=kills, posting_seconds=5.0), Sink(click.echo)
     with take_cluster(read_playground() if local else read_inventory(inventory)) as cluster:
         session = BenchContext(cluster, effort, RECORDS, sink)
         for baseline in (floor_echo, floor_fsync):
@@ -42,4 +41,4 @@ def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     build(found.folder)
     publish(found.folder)
     make = f'make evaluation EVALUATION="{options()}"' if options() else "make evaluation"
-    click.echo(f"written: {write_page(output, sink.measures(), found, make, machine_load)}")
+    click.echo(f"written: {write_page(output, sink.measures(), found, make)}")

@@ -25,13 +25,12 @@ LOAD = Load(
 )
 
 
-def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: str, machine_load: float) -> Path:
+def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: str) -> Path:
     """Write the page and its picture, and return its path. If this fails, the old files stay."""
     page = render_page(
         "bench.evaluation",
         "evaluation.md.j2",
         command=command,
-        machine_load=machine_load,
         measures={measure.name: summarise(measure.values) for measure in measures},
         run=kills,
         Client=Client,

@@ -21,7 +21,7 @@ def test_the_page_shows_the_downtime_of_each_target_beside_the_sham(
     simulate(tmp_path / "run", [str(target) for target in TARGETS], idle_cores=idle_cores)
     measures = [Measure(name, "ms", [2.0, 3.0]) for name in (*TIMES, "floor_echo", "floor_fsync")]
     measures += [Measure(name, "posts/s", [1234.0]) for name in RATES]
-    page = write_page(tmp_path, measures, build(tmp_path / "run"), "make evaluation", 0.5).read_text()
+    page = write_page(tmp_path, measures, build(tmp_path / "run"), "make evaluation").read_text()
     assert "| leader | 1 | 51 | 51 | 50 |" in page
     assert "| nothing (signal 0) | 3 | " in page
     assert "| 1 | | | 7.0 |" in page
