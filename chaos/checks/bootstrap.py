@@ -8,6 +8,7 @@ import numpy
 
 _MIN_FOR_INTERVAL = 10  # fewer give no useful interval
 _DRAWS = 10_000
+_DRAWS_AT_ONCE = 100  # all at once would take 450 MiB for the faults of a day
 
 Array = numpy.ndarray[tuple[int, ...], numpy.dtype[numpy.float64]]
 _MIN_FOR_TREND = 5  # on each side
@@ -16,7 +17,8 @@ _CONFIDENCE = 0.99  # high, because a table has many comparisons; about one in f
 
 def medians(values: Sequence[float], random: numpy.random.Generator) -> Array:
     """Return the median of each random sample."""
-    found: Array = numpy.median(random.choice(values, (_DRAWS, len(values))), axis=1)
+    draws = (random.choice(values, (_DRAWS_AT_ONCE, len(values))) for _ in range(_DRAWS // _DRAWS_AT_ONCE))
+    found: Array = numpy.concatenate([numpy.median(drawn, axis=1) for drawn in draws])
     return found
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from chaos.capacity import LIGHTEST
+from chaos.checks.bootstrap import interval
 from chaos.report import build
 from chaos.report.summary import summary
 from tests.chaos.factories import MS, S
@@ -104,3 +105,12 @@ def test_ten_times_the_length_takes_ten_times_the_work_and_little_more_memory(tm
     long_calls, long_bytes = cost_of_checks(tmp_path / "long", 20)
     assert long_calls <= 10 * short_calls
     assert long_bytes <= 1.5 * short_bytes
+
+
+def test_the_interval_for_the_faults_of_a_day_needs_little_memory() -> None:
+    tracemalloc.start()
+    try:
+        assert interval([float(n % 100) for n in range(2880)]) == pytest.approx((48, 51), abs=1)
+        assert tracemalloc.get_traced_memory()[1] < 20 * 2**20
+    finally:
+        tracemalloc.stop()
