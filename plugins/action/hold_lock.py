@@ -34,7 +34,7 @@ class ActionModule(ActionBase):
         except AnsibleError as error:
             return result | {"problem": f"{host}: cannot become root ({error}): {REMEDY}"}
 
-    def _take(self, host: str, path: str) -> dict[str, str]:
+    def _take(self, host: str, path: str, is_first_try: bool = True) -> dict[str, str]:
         """Returns `holder` or `problem` if the lock was not taken. Raises AnsibleError without root access."""
         playbook = os.getppid()  # this process is a worker, which ends with its task
         who = f"{self._task.args['who']} (pid {playbook})"
@@ -44,7 +44,10 @@ class ActionModule(ActionBase):
             ended = bool(select.select([exit_status], [], [], 0)[0])  # checked first: the file then names the holder
             holder = self._read_holder(path)
             if ended:
-                return _refusal(os.read(exit_status, 1), holder, host, path)
+                status = os.read(exit_status, 1)
+                if not status and is_first_try:  # SSH may have used a shared connection from before a reboot
+                    return self._take(host, path, is_first_try=False)
+                return _refusal(status, holder, host, path)
             if holder == who:
                 return {}
         return {"problem": f"{host}: cannot take the lock {path} within {_TAKE_SECONDS} s: check that host's load."}

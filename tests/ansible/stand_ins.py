@@ -50,6 +50,7 @@ class StandIns:
     facts: dict[str, object] = field(default_factory=dict)  # of all machines, instead of the usual ones
     levels: dict[str, int] = field(default_factory=dict)  # in the status of all masters
     locked: tuple[str, ...] = ()  # the machines that ann's playbook has locked
+    rebooted: tuple[str, ...] = ()  # the machines that reset the first connection for the lock
     loses_leader: bool = False  # after the first removal of a member
     is_outdated: bool = False  # all processes need a restart
     settings: dict[str, object] = field(default_factory=dict)
@@ -61,6 +62,8 @@ class StandIns:
         (folder / "commands").touch()
         for machine in self.locked:
             (folder / f"{machine}.who").write_text("ann")
+        for machine in self.rebooted:
+            (folder / f"{machine}.stale").touch()
         (self.folder / "hosts.yml").write_text(yaml.safe_dump(self._inventory(), sort_keys=False))
         builder = json.dumps({"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)]})
         words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)

@@ -87,3 +87,8 @@ def test_a_host_whose_sudo_is_broken_is_removed_and_keeps_its_data(tmp_path: Pat
     assert run.machines("--dismiss 4")
     assert "h4: cannot become root" in run.outcome.prose
     assert "h4 keeps its files" in run.outcome.prose
+
+
+def test_the_lock_is_taken_although_a_reboot_has_ended_the_shared_connection(tmp_path: Path) -> None:
+    StandIns(tmp_path, voters=3, masters="123", rebooted=("m2",)).run("playbooks/stop.yml").outcome.succeeded()
+    assert (tmp_path / "run/m2.who").exists()

@@ -58,6 +58,9 @@ class Connection(ConnectionBase):
     def _answer_script(self, command: str) -> tuple[int, str]:
         holder = self._folder / f"{self._machine}.who"
         if "flock" in command:
+            if (stale := holder.with_suffix(".stale")).exists():
+                stale.unlink()
+                raise AnsibleConnectionFailure(f"{self._machine} has reset the connection")
             if holder.exists():
                 return 75, ""
             holder.write_text(re.findall(r"[\w.-]+@.*?\(pid \d+\)", command)[0])
