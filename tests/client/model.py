@@ -96,12 +96,7 @@ class Model:
         ][:most]
 
     def newest(self, user: str, most: int) -> list[sns_pb2.TimelinePost]:
-        """Return the newest posts of the users that this user follows now."""
-        return [
-            post
-            for post in self.posts
-            if self.follows_now(user, post.author) and post.position > self.follows[user, post.author][-1][0]
-        ][-most:]
+        return self.timeline(user, 0, len(self.posts))[-most:]
 
     @property
     def cursor(self) -> int:

@@ -217,7 +217,7 @@ async def test_a_timeline_resumes_after_its_backlog_if_nothing_was_read_since(
     cluster.write(Login("left"), Follow("reader", "left"), Post("ann", ("old\n",)))
     cluster.write(Post("left", ("unfollowed later\n",)), Unfollow("reader", "left"))
     async with client.timeline("reader") as reader:
-        assert await reader.read(1) == ["old\n"]
+        assert await reader.read(2) == ["unfollowed later\n", "old\n"]
         await cluster.masters[0].kill()
         cluster.write(Post("ann", ("new\n",)))
         assert await reader.read(1) == ["new\n"]

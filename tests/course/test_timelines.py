@@ -38,18 +38,19 @@ async def refusal(master: Member, port: Port, user: str, method: str, code: str,
 
 
 @both_kinds
-async def test_the_backlog_has_the_newest_20_posts_of_current_follows(
+async def test_the_backlog_has_the_newest_20_posts_of_the_timeline(
     master: Member, port: Port, method: str, end: str
 ) -> None:
     await master.follow("reader", "bob")
     await master.post("ann", *(f"p{i}\n" for i in range(25)))
-    await master.post("bob", "unfollowed later\n")
+    await master.post("bob", "p-bob\n")
     await master.unfollow("reader", "bob")
+    await master.post("bob", "after the unfollow\n")
     await master.follow("bob", "ann")
     await master.post("ann", "p25\n", "p26\n")
     async with port.timeline("reader", method) as early, port.timeline("bob", method) as late:
         await master.post("ann", "p27\n", "p28\n")
-        assert await early.read(22) == [f"p{i}{end}" for i in (*range(26, 6, -1), 27, 28)]
+        assert await early.read(22) == [f"p{i}{end}" for i in (26, 25, "-bob", *range(24, 7, -1), 27, 28)]
         assert await late.read(4) == [f"p{i}{end}" for i in (26, 25, 27, 28)]
 
 

@@ -63,16 +63,14 @@ async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
         assert await nothing.rest() == []
 
 
-async def test_a_backlog_has_the_posts_of_current_follows_and_the_newest_cursor(
-    master: Member,
-) -> None:
-    await master.post("bob", "not followed any more")
+async def test_a_backlog_has_the_end_of_the_timeline_and_the_newest_cursor(master: Member) -> None:
     await master.post("ann", *(f"p{i}" for i in range(5)))
-    await master.post("bob", "newest, and not followed any more")
+    await master.post("bob", "before the unfollow")
     await master.unfollow("reader", "bob")
+    await master.post("bob", "after the unfollow")
     async with NativeTimeline(master, "reader", newest=3, backlog=True) as timeline:
         first = await asyncio.wait_for(timeline.call.read(), 60)
-        assert [post.text for post in first.posts] == ["p2", "p3", "p4"]
+        assert [post.text for post in first.posts] == ["p3", "p4", "before the unfollow"]
         assert first.cursor > first.posts[-1].position
         await master.post("ann", "live")
         assert await timeline.read(1) == ["live"]
@@ -106,16 +104,16 @@ async def test_newest_begins_with_the_last_posts_of_those_followed(master: Membe
         assert await live.read(1) == ["a31"]
 
 
-async def test_newest_counts_only_authors_followed_now(master: Member) -> None:
+async def test_an_unfollow_leaves_the_newest_posts_in_the_timeline(master: Member) -> None:
     await master.post("ann", "a0", "a1")
     await master.post("bob", "b0")
     await master.post("ann", "a2")
     await master.unfollow("reader", "bob")
     async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
-        assert await timeline.rest() == ["a1", "b0", "a2"]  # what lies between comes along
+        assert await timeline.rest() == ["b0", "a2"]
     await master.unfollow("reader", "ann")
     async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
-        assert await timeline.rest() == []
+        assert await timeline.rest() == ["b0", "a2"]
 
 
 async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Member) -> None:

@@ -65,7 +65,7 @@ def test_an_unfollow_leaves_no_gap_for_an_earlier_cursor(users: Log, reader: Rea
     users.post("bob", "posted while followed")
     users.unfollow("ann", "bob")
     assert texts(reader.timeline("ann", cursor, 10)) == ["posted while followed"]
-    assert texts(reader.newest("ann", 10)) == []
+    assert texts(reader.newest("ann", 10)) == ["read", "posted while followed"]
 
 
 def test_an_unfollow_in_the_entry_of_the_post_counts_by_position(
@@ -220,9 +220,11 @@ def test_follows_that_ended_cost_the_reader_nothing(users: Log, reader: Reader) 
         users.unfollow("cid", "bob")
     end = users.post("ann", "300")
     steps = Steps(reader)
-    assert texts(reader.timeline("cid", end - 1, 10)) == texts(reader.newest("cid", 10)) == ["300"]
+    assert texts(reader.timeline("cid", end - 1, 10)) == ["300"]
     assert reader.following("cid")[1] == {"ann"}
     assert steps.taken() < 10
+    assert texts(reader.newest("cid", 10)) == list(map(str, range(291, 301)))
+    assert steps.taken() < 40, "it reads the intervals that it shows"
     cursor, pages = 0, list[str]()
     while page := texts(found := reader.timeline("cid", cursor, 10)):
         pages += page

@@ -68,8 +68,7 @@ class Reads(Pages):
     ) -> list[TimelinePost]:
         """Return all posts of the timeline up to now.
 
-        `newest`: start this many posts before the end. This counts only authors that `user` follows now. Posts of
-        authors that it has unfollowed come in addition.
+        `newest`: start this many posts before the end.
         Raise Unreachable, and the errors of `timeline`.
         """
         batches = self.history_batches(user, after_position, newest=newest, only=only)

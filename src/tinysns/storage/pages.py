@@ -9,7 +9,7 @@ follow that overlaps it. No page costs more because there are more posts, users 
 
 from contextlib import closing
 from enum import Enum
-from sqlite3 import Cursor
+from sqlite3 import Cursor, sqlite_version
 from typing import NamedTuple
 
 from tinysns.storage.schema import FOREVER
@@ -22,9 +22,9 @@ PostRow = tuple[int, str, int, str]
 PAGE_CHARACTERS = 256 * 1024
 
 # In all queries for posts, ?1 is the user and ?4 the limit. The page lies between the positions ?2 and ?3, which are
-# not part of it. Only follows that last beyond ?5 count.
+# not part of it.
 _FOLLOWS = "follows INDEXED BY followed"
-_OVERLAPS = "user = ?1 AND until > ?5 AND since < ?3"
+_OVERLAPS = "user = ?1 AND until > ?2 AND since < ?3"
 _VISIBLE = "posts.author = target AND posts.position > max(since, ?2) AND posts.position < min(until, ?3)"
 # The visible post of a follow that is nearest to the cursor, or NULL.
 _NEAREST = f"(SELECT position FROM posts WHERE {_VISIBLE} ORDER BY position {{order}} LIMIT 1) AS nearest"
@@ -37,7 +37,8 @@ SELECT author, position FROM (
   ORDER BY nearest {{order}} NULLS LAST LIMIT ?4
 ) CROSS JOIN posts WHERE nearest IS NOT NULL AND {_VISIBLE} ORDER BY position {{order}} LIMIT ?4
 """
-# Texts can be long, so they are not sorted, but read one by one. CROSS JOIN keeps the order of its left side.
+# Texts can be long, so they are read one by one: an outer ORDER BY would copy all of them into a sorter first. SQLite
+# runs the left side of a CROSS JOIN as the outer loop, but SQL promises no order here. `_in_order` checks it.
 _TIMELINE = f"SELECT position, author, time_unix_ns, text FROM ({_POSITIONS}) CROSS JOIN posts USING (author, position)"
 _AUTHOR = """
 SELECT position, author, time_unix_ns, text FROM posts WHERE author = ?1 AND position > ?2 AND position < ?3
@@ -97,12 +98,9 @@ def timeline(view: ReadView, user: str, cursor: int, limit: int, *, forwards: bo
 
     They include posts from follows that have ended. The cursor 0 is the start in either direction.
     """
-    queries = _FORWARDS if forwards else _BACKWARDS
-    low, high = _window(view, cursor, forwards)
-    count, farthest = view.database.execute(queries.reach, (user, low, high, limit + 1, low)).fetchone()
-    if count > limit:
-        low, high = (low, farthest + 1) if forwards else (farthest - 1, high)
-    return _page(view.database.execute(queries.timeline, (user, low, high, limit + 1, low)), limit)
+    query = (_FORWARDS if forwards else _BACKWARDS).timeline
+    page, more = _page(view.database.execute(query, _parameters(view, user, cursor, limit + 1, forwards)), limit)
+    return _in_order(page, forwards), more
 
 
 def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
@@ -112,14 +110,15 @@ def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards:
 
 
 def newest(view: ReadView, user: str, limit: int) -> list[PostRow]:
-    """Return the newest posts of the user's follows in force, newest first, however long they are."""
-    return view.database.execute(_BACKWARDS.timeline, _in_force(view, user, limit)).fetchall()
+    """Return the last posts of the user's timeline, newest first, however long they are."""
+    rows = view.database.execute(_BACKWARDS.timeline, _parameters(view, user, 0, limit, False))
+    return _in_order(rows.fetchall(), False)
 
 
 def start_of_newest(view: ReadView, user: str, limit: int) -> int:
     """Return the position of the oldest post that `newest` finds; 0 if there is none."""
     query = f"SELECT coalesce(min(position), 0) FROM ({_BACKWARDS.positions})"
-    return int(view.database.execute(query, _in_force(view, user, limit)).fetchone()[0])
+    return int(view.database.execute(query, _parameters(view, user, 0, limit, False)).fetchone()[0])
 
 
 def names(view: ReadView, of: Names, user: str, prefix: str, cursor: str, limit: int) -> tuple[list[str], bool]:
@@ -144,8 +143,21 @@ def _window(view: ReadView, cursor: int, forwards: bool) -> tuple[int, int]:
     return (max(cursor, gone_position), FOREVER) if forwards else (gone_position, cursor or FOREVER)
 
 
-def _in_force(view: ReadView, user: str, limit: int) -> tuple[str, int, int, int, int]:
-    return user, view.gone_position(), FOREVER, limit, FOREVER - 1
+def _parameters(view: ReadView, user: str, cursor: int, posts: int, forwards: bool) -> tuple[str, int, int, int]:
+    """Return the parameters of a query for the next `posts` posts of a timeline, with the smallest known window."""
+    low, high = _window(view, cursor, forwards)
+    reach = (_FORWARDS if forwards else _BACKWARDS).reach
+    count, farthest = view.database.execute(reach, (user, low, high, posts)).fetchone()
+    if count and count == posts:
+        low, high = (low, farthest + 1) if forwards else (farthest - 1, high)
+    return user, low, high, posts
+
+
+def _in_order(rows: list[PostRow], forwards: bool) -> list[PostRow]:
+    """Return the rows. Raise RuntimeError if they are not sorted, because a timeline would skip posts (G4)."""
+    if rows != sorted(rows, reverse=not forwards):
+        raise RuntimeError(f"SQLite {sqlite_version} has returned posts in a wrong order; please report this")
+    return rows
 
 
 def _page(rows: Cursor, limit: int) -> tuple[list[PostRow], bool]:

@@ -86,7 +86,7 @@ class Reader:
             return Page(view.applied_index, tuple(map(StoredPost._make, rows)), complete=not more)
 
     def newest(self, user: str, limit: int) -> Page:
-        """Return the newest posts of the authors that the user follows now, without those from before the follow."""
+        """Return the last `limit` posts of the user's timeline."""
         with self._views.view() as view:
             rows = pages.newest(view, user, limit)
             return Page(view.applied_index, tuple(map(StoredPost._make, reversed(rows))), complete=len(rows) < limit)
