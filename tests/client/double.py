@@ -225,7 +225,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             elif is_quiet:
                 if not has_caught_up:
                     has_caught_up = True
-                    yield sns_pb2.Posts(caught_up=True)
+                    yield sns_pb2.Posts(caught_up=True, cursor=self.model.cursor if request.newest else 0)
                 await grown.wait()
             else:
                 try:

@@ -104,6 +104,20 @@ async def test_newest_begins_with_the_last_posts_of_those_followed(master: Membe
         assert await live.read(1) == ["a31"]
 
 
+@pytest.mark.parametrize("quiet", [False, True])
+@pytest.mark.parametrize("stored", [[], ["old"]])
+async def test_a_start_at_the_newest_posts_always_gives_a_cursor(master: Member, quiet: bool, stored: list) -> None:
+    for text in stored:
+        await master.post("ann", text)
+    async with NativeTimeline(master, "reader", newest=1, quiet=quiet) as timeline:
+        first = await asyncio.wait_for(timeline.call.read(), 60)
+    assert ([post.text for post in first.posts], first.caught_up) == (stored, quiet)
+    await master.post("ann", "1", "2")
+    async with NativeTimeline(master, "reader", first.cursor, until_now=True) as resumed:
+        assert first.cursor
+        assert await resumed.rest() == ["1", "2"]
+
+
 async def test_an_unfollow_leaves_the_newest_posts_in_the_timeline(master: Member) -> None:
     await master.post("ann", "a0", "a1")
     await master.post("bob", "b0")

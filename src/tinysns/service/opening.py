@@ -33,7 +33,7 @@ def read_opening(reader: Reader, user: str, start: Start, with_authors: bool) ->
         index, token = reader.token_of(user)
         authors = reader.following(user)[1] if with_authors else set()
         if start.backlog and start.newest:
-            backlog = reader.newest(user, start.newest).posts
+            backlog = tuple(post for post in reader.newest(user, start.newest).posts if post.position > start.cursor)
             return Opening(token, authors, backlog, max(start.cursor, end_of(index)), Page(index, ()))
         cursor = start.cursor
         if start.newest:

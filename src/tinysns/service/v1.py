@@ -27,7 +27,6 @@ from tinysns.wire.v1 import sns_pb2
 _MIN_HEARTBEAT_MS = 20
 # A backlog is one message, however long its posts are.
 MAX_BACKLOG_POSTS = 50
-_CAUGHT_UP = sns_pb2.Posts(caught_up=True).SerializeToString()
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
 
@@ -83,7 +82,7 @@ class SnsService:
                 await context.send_initial_metadata(())
                 if request.backlog:
                     await self._send_backlog(timeline, backlog, context)
-                await self._catch_up(timeline, _CAUGHT_UP if request.quiet and not request.until_now else b"", context)
+                await self._catch_up(timeline, request, context)
                 if not request.until_now:
                     async for group in timeline.groups(_heartbeat_seconds(request)):
                         await self._send(group, context)
@@ -92,12 +91,13 @@ class SnsService:
         async with errors_answered(context, definite=True):
             await SharedStream(context, self.timeline, self._beating).carry()
 
-    async def _catch_up(self, timeline: Timeline, ending: bytes, context: Context) -> None:
-        """Send the stored posts, and then `ending`: in their last message if possible, because messages are costly."""
+    async def _catch_up(self, timeline: Timeline, request: sns_pb2.TimelineRequest, context: Context) -> None:
+        """Send the stored posts, and then their ending: in their last message if possible. Messages are costly."""
         async for group in timeline.history():
-            last, ending = (ending, b"") if timeline.has_caught_up else (b"", ending)
-            await self._send(group, context, last)
-        if ending:
+            if timeline.has_caught_up:
+                return await self._send(group, context, _ending(timeline, request))
+            await self._send(group, context)
+        if ending := _ending(timeline, request):
             await context.write(ending)
 
     async def _send(self, group: Sequence[Batch], context: Context, ending: bytes = b"") -> None:
@@ -132,6 +132,18 @@ def _start_of(request: sns_pb2.TimelineRequest) -> Start:
         sentence = f"a backlog has {MAX_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)
     return Start(request.after_position, request.newest, request.backlog)
+
+
+def _ending(timeline: Timeline, request: sns_pb2.TimelineRequest) -> bytes:
+    """Return the fields that follow the stored posts of a live timeline.
+
+    With `newest`, a client needs the cursor even if it has no post. Otherwise, it would ask the next master for the
+    newest posts again, and miss those in between (G4).
+    """
+    if request.until_now:
+        return b""
+    cursor = timeline.cursor if request.newest and not request.backlog else 0
+    return sns_pb2.Posts(caught_up=request.quiet, cursor=cursor).SerializeToString()
 
 
 def _heartbeat_seconds(request: sns_pb2.TimelineRequest) -> float | None:

@@ -106,6 +106,10 @@ class SnsServicer:
         """Sends all posts of the users that this one follows, from the cursor on, in log order and without a gap. Then sends
         new posts as they arrive, unless `until_now` is set. No cursor is too old, but posts that the service has removed
         are left out. A cursor ahead of all posts is from another cluster, and fails with OUT_OF_RANGE, CURSOR_AHEAD.
+
+        To survive a failure, update your request after each message that has a `cursor` or posts. Set `after_position` to
+        the `cursor`, or else to the position of the last post. Clear `newest` and `backlog`. If the stream breaks, send
+        that request to any master.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -1,0 +1,220 @@
+"""G3 and G4: every way to read a timeline agrees with a plain model, from empty data on, through kills and hangs.
+
+Each round opens readers with all kinds of start, and then writes at random while one master is killed or hangs. It ends
+with a post of BELL, whom all users follow. So a reader that misses a post fails at once, and not by a timeout.
+READ_SEEDS=20 runs twenty clusters instead of one.
+"""
+
+import asyncio
+import itertools
+import os
+import random
+import signal
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+
+import pytest
+
+from tests.integration.forgiving_slave import FORGIVING
+from tests.integration.readers import SECONDS, CourseReader, GrpcReader, LibraryReader, Model, Reader, plain
+from tinysns.client import Client, Definite
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+
+BELL = "bell"
+ROUND_WRITES = 25
+MAX_BATCH_POSTS = 4
+KEEP_POSTS = ROUND_WRITES * MAX_BATCH_POSTS + 1  # no post expires in its own round, before a live reader has it
+FAULTS = list(itertools.product((signal.SIGKILL, signal.SIGSTOP), ("leader", "standby", "reader")))
+
+
+async def at_once(coroutines) -> None:
+    async with asyncio.TaskGroup() as group:
+        for coroutine in coroutines:
+            group.create_task(coroutine)
+
+
+class Run:
+    """One cluster, its model, and the readers that are open."""
+
+    def __init__(self, service: LocalCluster, stack: AsyncExitStack, seed: int) -> None:
+        self.service, self.stack, self.random = service, stack, random.Random(seed)
+        self.model, self.readers = Model(), list[Reader]()
+        self.healthy = list(service.names)
+        self._clients: dict[str, Client] = {}  # by token
+
+    async def client_of(self, user: str) -> Client:
+        token = self.model.tokens.get(user, "")
+        if token not in self._clients:
+            client = Client(self.service.client_routers, ca=self.service.ca, token=token, limits=HOWEVER_SLOW)
+            self._clients[token] = await self.stack.enter_async_context(client)
+        return self._clients[token]
+
+    async def user(self, name: str):
+        return (await self.client_of(name)).user(name)
+
+    @property
+    def users(self) -> list[str]:
+        return sorted(self.model.tokens.keys() - {BELL})
+
+    def cursor(self) -> int:
+        """Return the position of any post, even one that is gone, or a position next to it."""
+        return self.random.choice(self.model.posts)[0].position - self.random.randrange(2) if self.model.posts else 0
+
+    # -- writes --------------------------------------------------------------------------------------------------------
+
+    async def add_user(self, name: str) -> None:
+        await (await self.user(name)).login()
+        self.model.tokens[name] = ""
+        for target in (BELL, "ann"):
+            if name not in (BELL, target):
+                await self.toggle_follow(name, target)
+
+    async def toggle_follow(self, name: str, target: str) -> None:
+        user = await self.user(name)
+        await (user.unfollow if (name, target) in self.model.follows else user.follow)(target)
+        self.model.follows ^= {(name, target)}
+
+    async def post(self, author: str, count: int, characters: int = 0) -> None:
+        texts = [f"{len(self.model.posts) + n}".ljust(characters, "x") + "\n" for n in range(count)]
+        self.model.post(await (await self.user(author)).post(texts), author, texts)
+
+    async def write(self) -> None:
+        name, other = self.random.sample(self.users, 2)
+        if self.random.random() < 0.3:
+            await self.toggle_follow(name, other)
+        else:  # long posts end a page early
+            await self.post(name, self.random.randint(2, MAX_BATCH_POSTS), self.random.choice((0,) * 9 + (60_000,)))
+
+    async def delete_posts(self) -> None:
+        for name in self.users:
+            for post in self.model.by(name)[-3:][: self.random.randrange(3)]:
+                assert await (await self.user(name)).delete_post(post.position)
+                self.model.deleted.add(post.position)
+
+    async def change_token(self, name: str) -> None:
+        """Register or free the name. A new token ends its open timelines."""
+        earlier, token = await self.client_of(name), self.random.choice(("", f"token-{len(self.model.posts)}"))
+        await earlier.user(name).register(token)
+        self.model.tokens[name] = token
+        if not token:
+            return
+        with pytest.raises(Definite, match="registered"):
+            await earlier.history(name)
+        for reader in [reader for reader in self.readers if reader.user == name]:
+            if isinstance(reader, LibraryReader):
+                with pytest.raises(Definite, match="registered"):
+                    await asyncio.wait_for(reader.task, SECONDS)
+            self.readers.remove(reader)
+
+    @asynccontextmanager
+    async def fault(self, number: signal.Signals, role: str) -> AsyncIterator[None]:
+        leader = await self.service.leader()
+        standby = self.random.choice([name for name in self.service.voters if name != leader])
+        host = {"leader": leader, "standby": standby, "reader": self.service.readers[0]}[role]
+        pid = self.service.master_pid(host)
+        self.healthy.remove(host)
+        os.kill(pid, number)
+        try:
+            yield
+        finally:
+            if number == signal.SIGSTOP:
+                with suppress(ProcessLookupError):  # its slave has killed it
+                    os.kill(pid, signal.SIGCONT)
+        await self.service.leader()
+        self.healthy.append(host)
+
+    # -- reads ---------------------------------------------------------------------------------------------------------
+
+    async def open_readers(self, name: str) -> None:
+        """Open one reader of each kind for each kind of start."""
+
+        def choose() -> str:
+            return self.random.choice(self.healthy)
+
+        openings = []
+        for after, newest in ((0, 0), (self.cursor(), 0), (0, 1), (0, 7), (self.cursor(), 30)):
+            library = LibraryReader(self.model, name, after, newest)
+            openings.append((library, library.open(await self.client_of(name))))
+            for quiet, backlog in ((False, False), (True, False), (self.random.random() < 0.5, True)):
+                if newest or not backlog:
+                    raw = GrpcReader(self.model, name, after, newest)
+                    openings.append((raw, raw.open(self.service, choose, quiet=quiet, backlog=backlog)))
+        if not self.model.tokens[name]:  # a course client has no token
+            course = CourseReader(self.model, name)
+            openings.append((course, course.open(self.service.router)))
+        for reader, _ in openings:
+            self.readers.append(reader)
+            self.stack.push_async_callback(reader.close)
+        await at_once(opening for _, opening in openings)
+
+    async def check_live_readers(self) -> None:
+        await at_once(reader.check() for reader in self.readers)
+        for reader in [reader for reader in self.readers if isinstance(reader, GrpcReader)]:
+            if self.random.random() < 0.7:  # each check of such a reader costs a TLS handshake
+                self.readers.remove(reader)
+
+    async def learn_retention(self) -> None:
+        """Let the model drop the posts before the oldest one of the service, which must obey the documented limits."""
+        client, model = await self.client_of(BELL), self.model
+        pages = [await client.author_page(name, limit=1, forwards=True) for name in model.tokens]
+        first_kept = min(page.posts[0].position for page in pages if page.posts)
+        assert first_kept >= model.first_kept
+        model.first_kept = first_kept
+        assert sum(post.position >= first_kept for post, _ in model.posts) < 2 * (KEEP_POSTS + MAX_BATCH_POSTS)
+        assert all(model.is_kept(post) or post.position in model.deleted for post, _ in model.posts[-KEEP_POSTS:])
+
+    async def check_stored_posts(self, name: str) -> None:
+        client, model = await self.client_of(name), self.model
+        for host in self.healthy:
+            only = [self.service.client_masters[host]]
+            for after, newest in ((0, 0), (self.cursor(), 0), (0, self.random.randint(1, 30)), (self.cursor(), 500)):
+                history = await client.history(name, after, newest=newest, only=only)
+                assert plain(history) == model.timeline(name, after, newest), f"{name} on {host}: {after}, {newest}"
+        for read, posts in ((client.timeline_page, model.timeline(name)), (client.author_page, model.by(name))):
+            for cursor, forwards in itertools.product((0, self.cursor()), (False, True)):
+                later = [post for post in posts if post.position > cursor]
+                earlier = [post for post in reversed(posts) if post.position < cursor or not cursor]
+                assert await self._all_pages(read, name, cursor, forwards) == (later if forwards else earlier)
+
+    async def _all_pages(self, read, name: str, cursor: int, forwards: bool) -> list:
+        posts, more = [], True
+        while more:
+            page = await read(name, cursor, limit=self.random.choice((1, 7, 20, 1000)), forwards=forwards)
+            assert page.posts or not posts, "`more` has announced a post"
+            posts, cursor, more = posts + plain(page.posts), page.cursor, page.more
+        return posts
+
+    async def check_course_client_of_a_master(self, name: str) -> None:
+        reader = CourseReader(self.model, name)
+        await reader.open(self.service.masters[self.random.choice(self.healthy)])
+        self.stack.push_async_callback(reader.close)
+        await self.post(BELL, 1)
+        await reader.check()
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("READ_SEEDS", "1"))))
+async def test_every_way_to_read_agrees_with_a_model(make_service: Callable[..., LocalCluster], seed: int) -> None:
+    service = make_service(3, readers=1, settings={"master": {"retention_posts": KEEP_POSTS}}, run_slave=FORGIVING)
+    service.start()
+    await service.ready()
+    async with AsyncExitStack() as stack:
+        run = Run(service, stack, seed)
+        for name in (BELL, "ann", "bob"):
+            await run.add_user(name)
+        for number, fault in enumerate(run.random.sample(FAULTS, len(FAULTS))):
+            await run.add_user(newcomer := f"user{number}")
+            for name in (newcomer, run.random.choice(run.users)):
+                await run.open_readers(name)
+            async with run.fault(*fault):
+                for _ in range(ROUND_WRITES):
+                    await run.write()
+                await run.post(BELL, 1)
+                await run.check_live_readers()
+                await run.learn_retention()
+                await run.delete_posts()
+            await run.change_token(run.random.choice(run.users))
+            await run.check_course_client_of_a_master([name for name in run.users if not run.model.tokens[name]][-1])
+            await run.check_live_readers()
+            await run.learn_retention()
+            await at_once(map(run.check_stored_posts, run.users))
+        assert run.model.first_kept > run.model.posts[KEEP_POSTS][0].position, "posts have expired"
