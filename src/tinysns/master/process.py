@@ -97,7 +97,7 @@ class Master:
         members, levels = Members(node, replica), Levels(replica, state)
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
-        reader = Reader(state)
+        reader = Reader(state, on_bad_disk=self._crash)
         services = self._services = Services(server.handlers, replica, reader, self._tasks, settings)
         service = MasterService(
             settings,

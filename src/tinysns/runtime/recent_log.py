@@ -97,7 +97,9 @@ class _Handler(RotatingFileHandler):
         return stream
 
     def format(self, record: logging.LogRecord) -> str:
-        text = record.getMessage().partition("\n")[0][:_TEXT_CHARACTERS]
+        text = record.getMessage().partition("\n")[0]
+        if not isinstance(record.msg, events.Event):  # the fields of an event stand at the end, and must stay whole
+            text = text[:_TEXT_CHARACTERS]
         leader, term = (record.msg.leader, record.msg.term) if isinstance(record.msg, events.Elected) else ("", 0)
         return _line(Entry(record.created, self._kind, record.process or 0, record.levelname, text, leader, term))
 

@@ -14,11 +14,11 @@ from tinysns.storage.ledger import Changes, Ledger
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
-    StateError,
     StateLocked,
     check_belongs,
     complete_schema,
     connect,
+    damage_of,
     read_applied_index,
     read_meta,
     read_retention,
@@ -184,9 +184,9 @@ def translate_damage(path: Path) -> Iterator[None]:
     try:
         yield
     except sqlite3.DatabaseError as e:
-        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
-            raise
-        raise StateError(f"{path} is damaged ({e}); rebuild this member from the others") from e
+        if damage := damage_of(e, path):
+            raise damage from e
+        raise
 
 
 @contextlib.contextmanager

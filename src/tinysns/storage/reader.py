@@ -2,7 +2,7 @@
 
 import hashlib
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from sqlite3 import Connection
@@ -63,10 +63,13 @@ _POLITE_ROWS = 100
 
 
 class Reader:
-    """The queries on the state. All methods are thread-safe, block, and can raise sqlite3.Error."""
+    """The queries on the state. All methods are thread-safe, block, and can raise sqlite3.Error.
 
-    def __init__(self, source: Source) -> None:
-        self._views = Views(source)
+    Views describes `on_bad_disk`.
+    """
+
+    def __init__(self, source: Source, on_bad_disk: Callable[[Exception], None] = lambda _: None) -> None:
+        self._views = Views(source, on_bad_disk)
 
     def close(self) -> None:
         """Close the idle connections."""

@@ -140,6 +140,17 @@ def write_empty(path: Path, cluster_id: str) -> None:
         database.close()
 
 
+def damage_of(error: sqlite3.Error, path: Path) -> StateError | None:
+    """Return an error for people if this error of SQLite proves that the file is damaged."""
+    if str(error).startswith("Could not decode to UTF-8"):  # it comes from Python, has no code, and quotes the text
+        found = "a text is not UTF-8"
+    elif getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
+        found = str(error)
+    else:
+        return None
+    return StateError(f"{path} is damaged ({found}); rebuild this member from the others")
+
+
 def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite3.Connection:
     """Open an existing file. The connection starts no implicit transactions, and serves one thread at a time."""
     mode = "ro" if read_only else "rw"

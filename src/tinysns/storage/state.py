@@ -14,6 +14,7 @@ import logging
 import shutil
 import sqlite3
 import threading
+from collections import deque
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
@@ -121,6 +122,8 @@ class StateMachine:
         database = self._opened.path
         with translate_damage(database):
             (verdict,) = self._opened.writer.execute("PRAGMA quick_check(1)").fetchone()
+            for table in ("users", "follows", "posts") if verdict == "ok" else ():  # SQLite does not check texts
+                deque(self._opened.writer.execute(f"SELECT * FROM {table}"), maxlen=0)
         if verdict != "ok":
             raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
 

@@ -2,14 +2,14 @@
 
 import sqlite3
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import Protocol
 
-from tinysns.storage.schema import connect, read_applied_index, read_retention
+from tinysns.storage.schema import connect, damage_of, read_applied_index, read_retention
 
 
 class Source(Protocol):
@@ -40,10 +40,13 @@ class _Connection:
 
 
 class Views:
-    """A thread-safe pool of read-only connections. It grows to as many as are used at once."""
+    """A thread-safe pool of read-only connections. It grows to as many as are used at once.
 
-    def __init__(self, source: Source) -> None:
-        self._source = source
+    `on_bad_disk`: called in the reading thread if the file is damaged, or if the operating system cannot read it.
+    """
+
+    def __init__(self, source: Source, on_bad_disk: Callable[[Exception], None] = lambda _: None) -> None:
+        self._source, self._on_bad_disk = source, on_bad_disk
         self._idle: LifoQueue[_Connection] = LifoQueue()
         self._shared: dict[int, ReadView] = {}  # by thread
 
@@ -65,8 +68,10 @@ class Views:
                 self._shared[thread] = view
             yield view
             connection.database.execute("COMMIT")
-        except BaseException:  # after any error: a connection in a transaction must not return to the pool
+        except BaseException as e:  # after any error: a connection in a transaction must not return to the pool
             connection.database.close()
+            if isinstance(e, sqlite3.Error):
+                self._check_disk(e, connection.path)
             raise
         finally:
             if shared:
@@ -94,11 +99,21 @@ class Views:
                 # this transaction only if the file is still in force.
                 if self._source.database() == path:
                     return connection, applied_index
-            except sqlite3.Error:
+            except sqlite3.Error as e:
                 if self._source.database() == path:
+                    self._check_disk(e, path)
                     raise
             if connection is not None:
                 connection.database.close()
+
+    def _check_disk(self, error: sqlite3.Error, path: Path) -> None:
+        """Report a bad disk. Other errors, such as a lack of descriptors, fail only their query."""
+        if path != self._source.database():  # a snapshot has replaced the file
+            return
+        if damage := damage_of(error, path):
+            self._on_bad_disk(damage)
+        elif getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_IOERR_READ:
+            self._on_bad_disk(OSError(f"cannot read {path} ({error}); check its disk"))
 
     def _take(self, path: Path) -> _Connection:
         with suppress(Empty):

@@ -1,0 +1,104 @@
+"""G7: a stored post is damaged. Its master does not serve or vote, and its operator learns why and what to run."""
+
+import asyncio
+import re
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+
+import grpc
+import pytest
+
+from tinysns.cli import why
+from tinysns.client import status
+from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
+
+TEXT = "a post that rots"
+PAGE_BYTES = 4096
+
+
+async def until_explained(service: LocalCluster, host: str, cause: str) -> None:
+    command = f"run ansible-playbook playbooks/replace.yml -e replace_host={host} -e replace_discard=yes"
+
+    async def explained() -> bool:
+        """Not while the next try is under way."""
+        problems = (await status.cluster_status(service.routers)).problems()
+        known = await asyncio.to_thread(why.look, service.folder / host)
+        told = [name for name, sentence in why.lines(known) if command in sentence]
+        return told == ["next"] and any(cause in s and command in s for s in problems)
+
+    await until(explained, "`sns status` and `sns why` say what to do")
+
+
+async def test_a_damaged_entry_is_explained_by_status_and_why_and_tried_again_slowly(
+    make_service: Callable[..., LocalCluster],
+) -> None:
+    service = make_service(3)
+    service.start()
+    await service.ready()
+    leader = await service.leader()
+    host = next(name for name in service.names if name != leader)
+    async with service.client() as client:
+        session = client.session()
+        await session.login("ann")
+        for text in ("before", TEXT, "behind"):
+            await session.post("ann", [text])
+        assert await asyncio.to_thread(service.stop_slave, host) == 0
+        (log,) = (service.folder / host / "data/log").glob("*.raftlog")
+        log.write_bytes(log.read_bytes().replace(TEXT.encode(), TEXT.replace("rots", "rotz").encode()))
+        service.revive(host)
+
+        async def waits_long() -> bool:
+            return (await status.slave_state(service.slaves[host])).next_start_in_seconds > 3
+
+        await until_explained(service, host, "the log is damaged")
+        await until(waits_long, "it is not tried again and again")
+        await session.post("ann", ["the others go on"])
+
+
+def zero_the_page(data: bytearray, offset: int) -> None:
+    start = offset - offset % PAGE_BYTES
+    data[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
+
+
+def flip_a_bit(data: bytearray, offset: int) -> None:
+    data[offset] |= 0x80
+
+
+async def read_a_page(channel: grpc.aio.Channel) -> None:
+    await sns_pb2_grpc.SnsStub(channel).GetPosts(sns_pb2.PostsRequest(author="ann", limit=1000), timeout=60)
+
+
+async def read_the_digest(channel: grpc.aio.Channel) -> None:
+    await master_pb2_grpc.MasterStub(channel).GetDigest(master_pb2.DigestRequest(), timeout=60)
+
+
+@pytest.mark.parametrize(("damage", "read"), [(zero_the_page, read_a_page), (flip_a_bit, read_the_digest)])
+async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
+    make_service: Callable[..., LocalCluster], damage, read
+) -> None:
+    service = make_service(3)
+    service.start()
+    await service.ready()
+    texts = [f"post {number:03}".ljust(200, "x") for number in range(300)]
+    async with service.client() as client:
+        ann, bob = client.user("ann"), client.user("bob")
+        await ann.login(), await bob.login(), await bob.follow("ann"), await ann.post(texts)
+        await client.history("bob", only=[service.client_masters["h2"]])
+        assert await asyncio.to_thread(service.stop_slave, "h2") == 0
+        (file,) = (service.folder / "h2/data/state").rglob("sns.db")
+        with closing(sqlite3.connect(file)) as database:
+            database.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        data = bytearray(file.read_bytes())
+        for offset in [found.start() for found in re.finditer(b"post 15[05]", data)]:  # with copies in free space
+            damage(data, offset)
+        file.write_bytes(data)
+        service.revive("h2")
+        await service.ready()
+
+        async with grpc.aio.insecure_channel(service.masters["h2"]) as channel:
+            with pytest.raises(grpc.aio.AioRpcError):
+                await read(channel)
+        await until_explained(service, "h2", "sns.db is damaged")
+        assert [post.text for post in await bob.history()] == texts
