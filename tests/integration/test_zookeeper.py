@@ -146,16 +146,17 @@ async def test_a_router_keeps_its_session_when_its_connection_breaks(shared: tup
         assert owner(client, "1_1") == owner(client, "3_1") == session
 
 
+@pytest.mark.parametrize(("data", "named"), [(THEIRS.encode(), THEIRS), (None, "another program")])
 async def test_a_router_waits_for_the_nodes_of_another_cluster_to_vanish(
-    shared: tuple[KazooClient, int], caplog: pytest.LogCaptureFixture
+    shared: tuple[KazooClient, int], caplog: pytest.LogCaptureFixture, data: bytes | None, named: str
 ) -> None:
     client, port = shared
     await unregistered(client)
-    client.create(f"{PARENT}/1_1", THEIRS.encode(), ephemeral=True)
+    client.create(f"{PARENT}/1_1", data, ephemeral=True)
     async with router(port, OURS):
         await until(lambda: asyncio.to_thread(client.exists, f"{PARENT}/3_1"), "the router has tried all nodes")
-        assert client.get(f"{PARENT}/1_1")[0].decode() == THEIRS
-        await until(lambda: asyncio.to_thread(lambda: THEIRS in caplog.text), "a warning names the other router")
+        assert client.get(f"{PARENT}/1_1")[0] == data
+        await until(lambda: asyncio.to_thread(lambda: named in caplog.text), "a warning names the other router")
         client.delete(f"{PARENT}/1_1")
         await registered(client, {1: OURS})
 

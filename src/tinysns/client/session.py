@@ -96,6 +96,8 @@ class Session:
     async def register(self, user: str, token: str) -> Answer:
         """Register a name. From then on, only calls with this token (`Client.user`) can use it.
 
+        Only the token's hash is sent, so this works without TLS. But a client needs TLS to use the name afterwards.
+
         Use a random token: secrets.token_urlsafe(32). An empty token makes the name free for everyone. Raise Refusal
         with DENIED if the name has another token, and ValueError for a token that no call could send.
         """

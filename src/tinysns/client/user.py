@@ -63,7 +63,7 @@ class User:
         return self._reads.timeline(self.name, after_position, newest=newest)
 
     def timeline_batches(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[list[TimelinePost]]:
-        """Yield the posts of `timeline` in batches. An empty batch means that there are no more at the moment."""
+        """Yield the posts of `timeline` in batches. No batch is empty: for heartbeats, use the method of Client."""
         return self._reads.timeline_batches(self.name, after_position, newest=newest, heartbeat_ms=0)
 
     async def history(self, after_position: int = 0, *, newest: int = 0) -> list[TimelinePost]:

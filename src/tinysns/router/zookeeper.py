@@ -87,7 +87,8 @@ class ZooKeeperNodes:
             return ""
         address, node = client.get(path)
         if address != self._address:
-            return f"{path} belongs to {address.decode(errors='replace')}; give each cluster its own ZooKeeper"
+            owner = address.decode(errors="replace") if address else "another program"  # kazoo: None without data
+            return f"{path} belongs to {owner}; give each cluster its own ZooKeeper"
         if not wanted:
             client.delete(path)
             log.info("deleted %s in ZooKeeper at %s: the router is registered", path, self._servers)
