@@ -57,6 +57,7 @@ SLOW = (
     "course/test_on_routers.py::test_a_client_that_does_not_read_blocks_only_its_own_stream",
     "course/test_on_routers.py::test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost",
     "course/test_timelines.py::test_a_client_that_ends_its_side_without_a_post_reads_on",
+    "rpc/test_server.py::test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it",
     "service/test_crowd.py::test_after_a_kill_the_openings_are_at_most_twice_the_readers",
     "service/test_timelines.py::test_random_reconnects_on_random_members_while_posting_and_following",
     "service/test_timelines.py::test_a_slow_reader_is_bounded_and_catches_up",

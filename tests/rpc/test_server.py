@@ -4,6 +4,7 @@ import asyncio
 import resource
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -151,6 +152,33 @@ async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch:
         calls.append(asyncio.ensure_future(other.unary_unary("/test.Test/Wait")(b"", timeout=60)))  # has room
         go_on.set()
         assert [await call for call in calls if call is not refused] == [b"done"] * 3
+
+
+async def test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """All calls start in one turn of the event loop, so they wait in gRPC's core until the server accepts them."""
+    served, refused, ended = 1500, 500, list[object]()
+    monkeypatch.setattr(rpc_server, "MAX_CALLS", served)
+    go_on = asyncio.Event()
+
+    async def wait(_: bytes, __: grpc.aio.ServicerContext) -> bytes:
+        await go_on.wait()
+        return b"done"
+
+    async with (
+        serving("Wait", grpc.unary_unary_rpc_method_handler(wait)) as (port,),
+        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+    ):
+        await channel.channel_ready()
+        start = channel.unary_unary("/test.Test/Wait")
+        calls = [start(b"", timeout=120) for _ in range(served + refused)]
+        for call in calls:
+            call.add_done_callback(ended.append)
+        await waiting.until(lambda: len(ended) >= refused, 120)
+        go_on.set()
+        codes = Counter([(await call.code()).name for call in calls])
+    assert codes == {"OK": served, "RESOURCE_EXHAUSTED": refused}
 
 
 async def test_an_oversized_message_ends_its_call() -> None:

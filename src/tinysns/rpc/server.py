@@ -21,6 +21,8 @@ from tinysns.runtime.tasks import Tasks
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
 # one while it writes. An idle call takes 30 KiB.
 MAX_CALLS = 30_000
+# Calls on one port that Python has yet to accept or refuse. Only a flood reaches this.
+MAX_WAITING_CALLS = 100_000
 # Fits the largest batch of posts (domain/names.py) in its encoded form. Longer messages would block the event loop
 # while they are parsed.
 MAX_RECEIVED_BYTES = 1024 * 1024
@@ -31,6 +33,7 @@ MIN_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long.
 VANISHED_SECONDS = 20.0
 _KEEPALIVE_SECONDS = 10.0
+_MAX_WAITING_SECONDS = 600
 
 _HealthContext: TypeAlias = "grpc.aio.ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]"
 
@@ -40,6 +43,11 @@ _OPTIONS = (
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
     ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * MIN_PING_SECONDS)),
     ("grpc.keepalive_permit_without_calls", 1),
+    # New calls wait in gRPC's core until Python accepts or refuses them. By default, the core cancels some of them if
+    # more than 1,000 wait, and all that have waited for 30 s.
+    ("grpc.server.max_pending_requests", MAX_WAITING_CALLS),
+    ("grpc.server.max_pending_requests_hard_limit", MAX_WAITING_CALLS),
+    ("grpc.server_max_unrequested_time_in_server", _MAX_WAITING_SECONDS),
     # Limits the data that clients can send before we read it. With gRPC's default, sixty streams of long posts can take
     # 1.2 GB of a master's memory.
     *SMALL_WINDOWS,
