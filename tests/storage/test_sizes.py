@@ -1,0 +1,33 @@
+"""Posts take as much disk space as docs/operations.md says."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.storage.logs import Log
+
+PAGE = Path(__file__).parents[2] / "docs/operations.md"
+AUTHORS = [f"user{n}" for n in range(10)]
+
+
+def stated() -> dict[int, int]:
+    """Return the bytes on disk, by the bytes of the text."""
+    section = PAGE.read_text().partition("### Disk space")[2].partition("\n#")[0]
+    rows = re.findall(r"^\| (\d+) \| (\d+) \|$", section.replace(",", ""), re.MULTILINE)
+    return {int(text): int(disk) for text, disk in rows}
+
+
+def file_bytes(log: Log) -> int:
+    log.machine.checkpoint()
+    return log.machine.database().stat().st_size
+
+
+@pytest.mark.parametrize("text_bytes", [100, 280, 900, 1100, 4000, 5500, 65536])
+def test_a_post_takes_the_stated_disk_space(log: Log, text_bytes: int) -> None:
+    log.login(*AUTHORS)
+    before, batch = file_bytes(log), ["x" * text_bytes] * max(1, 5000 // text_bytes)
+    for author in AUTHORS * 10:
+        log.post(author, *batch)
+    measured = (file_bytes(log) - before) / (10 * len(AUTHORS) * len(batch))
+    assert stated().get(text_bytes) == pytest.approx(measured, rel=0.1)
