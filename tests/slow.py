@@ -112,6 +112,8 @@ LONG = (
     "ansible/test_collection.py::test_the_oldest_and_the_newest_control_machine_install_a_release_file",
     # It runs the masters of an earlier release.
     "integration/test_upgrade.py",
+    # It has thousands of clients.
+    "integration/test_limits.py",
     # They test the tools that measure.
     "bench/test_crowd.py",
     "bench/test_peers.py",

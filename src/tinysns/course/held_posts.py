@@ -1,13 +1,16 @@
 """Store the posts that timeline streams receive, and limit how many can wait.
 
-If a stream has no room for another post, it is not read, and flow control stops its client. A stream without held posts
-always has room for one, whatever the other streams hold. So no stream waits for another, and each continues when its
-own posts are stored.
+If a stream has no room for another post, it is not read, and flow control stops its client. Streams that already hold
+posts fill only half of the total. So they do not delay the others, and each continues when its own posts are stored.
+The other half is for first posts, and for the last post of a client that hangs up. If that half is full as well, first
+posts wait in order, and last posts are dropped.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from functools import partial
+from typing import Any
 
 from tinysns.course.backend import WriteSession
 from tinysns.domain.names import MAX_BATCH_BYTES
@@ -22,6 +25,9 @@ MAX_HELD_POSTS = 256
 MAX_HELD_BYTES = MAX_BATCH_BYTES  # held posts become one write
 MAX_TOTAL_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
 NO_SPACE_PAUSE_SECONDS = 5.0
+# Approximate memory besides the texts. It counts for the total, which would otherwise admit millions of short posts.
+_POST_OVERHEAD_BYTES = 64
+_WRITER_OVERHEAD_BYTES = 8 * 1024
 
 
 class PostPool:
@@ -29,10 +35,60 @@ class PostPool:
 
     def __init__(self, new_session: Callable[[], WriteSession], tasks: Tasks) -> None:
         self.new_session, self.tasks = new_session, tasks
-        self.held_bytes = 0
+        self._held_posts = self.held_bytes = 0
         self.writers = set[asyncio.Task[None]]()
         """one for each stream with held posts, even if its client has disconnected"""
         self.lost = LogLimit(log)
+        self._queue = asyncio.Lock()  # serves the callers of `room` in order
+        self._freed = asyncio.Event()
+        self._disks_are_full = False
+        self._probing = asyncio.Lock()
+
+    def has_room(self, size_bytes: int, share: float = 1.0) -> bool:
+        """Return whether one more post fits into this share of the total."""
+        overhead_bytes = self._held_posts * _POST_OVERHEAD_BYTES + len(self.writers) * _WRITER_OVERHEAD_BYTES
+        return self.held_bytes + overhead_bytes + size_bytes <= share * MAX_TOTAL_HELD_BYTES
+
+    async def room(self, size_bytes: int) -> None:
+        """Wait until one more post fits into the total, in the order of the calls."""
+        async with self._queue:
+            while not self.has_room(size_bytes):
+                self._freed.clear()
+                await self._freed.wait()
+
+    def hold(self, count: int, size_bytes: int) -> None:
+        """Add to the held posts; negative numbers remove."""
+        self._held_posts += count
+        self.held_bytes += size_bytes
+        if count < 0:
+            self._freed.set()
+
+    def start_writer(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        writer = self.tasks.start(name, work)
+        self.writers.add(writer)
+        writer.add_done_callback(self._remove_writer)
+        return writer
+
+    def _remove_writer(self, writer: asyncio.Task[None]) -> None:
+        self.writers.discard(writer)
+        self._freed.set()
+
+    async def when_there_is_space(self, write: Callable[[], Awaitable[Outcome]]) -> Outcome:
+        """Repeat a write that is refused for lack of disk space, because a course client never sends a post again.
+
+        Each try adds an item to the log on the full disks. So one writer tries, and the others wait for its success.
+        """
+        while True:
+            if self._disks_are_full:
+                async with self._probing:
+                    while self._disks_are_full:
+                        await asyncio.sleep(NO_SPACE_PAUSE_SECONDS)
+                        if (outcome := await write()) is not Outcome.NO_SPACE:
+                            self._disks_are_full = outcome is not Outcome.DONE  # only a stored post proves space
+                            return outcome
+            if (outcome := await write()) is not Outcome.NO_SPACE:
+                return outcome
+            self._disks_are_full = True
 
 
 class HeldPosts:
@@ -46,7 +102,7 @@ class HeldPosts:
 
     def __init__(self, user: str, pool: PostPool) -> None:
         self._user, self._pool = user, pool
-        self._waiting: list[str] = []
+        self._waiting: list[bytes] = []  # encoded, because a string can take four times as much
         self._session: WriteSession | None = None
         self._writer: asyncio.Task[None] | None = None
         self._failure: CallFailed | None = None
@@ -59,16 +115,17 @@ class HeldPosts:
 
     async def add(self, text: str) -> None:
         """Hold a post, once there is room for it. Raise CallFailed if an earlier post was refused."""
-        size_bytes = len(text.encode())
+        encoded = text.encode()
+        del text  # thousands of streams can wait here
         try:
-            while self._failure is None and not self._has_capacity(size_bytes):
+            while self.count and not self._has_capacity(len(encoded)):
                 self._stored.clear()
                 await self._stored.wait()
+            if self._failure is None and not self.count:
+                await self._pool.room(len(encoded))
         finally:  # also write this post if the client hangs up while it waits for room
             if self._failure is None:
-                self._waiting.append(text)
-                self._hold(1, size_bytes)
-                self._write()
+                self._hold_or_drop(encoded)
         self._check()
 
     async def stored(self) -> None:
@@ -82,26 +139,28 @@ class HeldPosts:
             raise self._failure
 
     def _has_capacity(self, size_bytes: int) -> bool:
-        return not self.count or (
+        return (
             self.count < MAX_HELD_POSTS
             and self.size_bytes + size_bytes <= MAX_HELD_BYTES
-            and self._pool.held_bytes + size_bytes <= MAX_TOTAL_HELD_BYTES
+            and self._pool.has_room(size_bytes, share=0.5)
         )
+
+    def _hold_or_drop(self, text: bytes) -> None:
+        if not self._pool.has_room(len(text)):
+            self._pool.lost.warn(f"a post of {self._user} is dropped: its stream has ended, and too many posts wait")
+            return
+        self._waiting.append(text)
+        self._hold(1, len(text))
+        if self._writer is None:
+            self._stored = asyncio.Event()
+        if self._writer is None or self._writer.done():
+            self._writer = self._pool.start_writer(f"posts of {self._user}", self._write_all())
 
     def _hold(self, count: int, size_bytes: int) -> None:
         """Add to the held posts; negative numbers remove."""
         self.count += count
         self.size_bytes += size_bytes
-        self._pool.held_bytes += size_bytes
-
-    def _write(self) -> None:
-        """Start the writer unless it runs."""
-        if self._writer is None:
-            self._stored = asyncio.Event()
-        if self._writer is None or self._writer.done():
-            self._writer = self._pool.tasks.start(f"posts of {self._user}", self._write_all())
-            self._pool.writers.add(self._writer)
-            self._writer.add_done_callback(self._pool.writers.discard)
+        self._pool.hold(count, size_bytes)
 
     async def _write_all(self) -> None:
         """Write until no post waits, or until a post is refused."""
@@ -110,8 +169,7 @@ class HeldPosts:
             count = len(self._waiting) - (self.size_bytes > MAX_HELD_BYTES)
             texts, self._waiting = self._waiting[:count], self._waiting[count:]
             try:
-                self._session = self._session or self._pool.new_session()
-                outcome = await _write_when_there_is_space(self._session, Post(self._user, tuple(texts)))
+                outcome = await self._pool.when_there_is_space(partial(self._write, texts))
                 if outcome is not Outcome.DONE:
                     raise denied(self._user) if outcome is Outcome.DENIED else unknown_user(self._user)
             except asyncio.CancelledError:
@@ -123,14 +181,9 @@ class HeldPosts:
                 if e.definite is not False:  # after an unknown outcome, later posts are still written
                     self._failure = e
                     texts, self._waiting = texts + self._waiting, []
-            self._hold(-len(texts), -sum(len(text.encode()) for text in texts))
+            self._hold(-len(texts), -sum(map(len, texts)))
             self._stored.set()
 
-
-async def _write_when_there_is_space(session: WriteSession, post: Post) -> Outcome:
-    """Repeat a post that was refused for lack of disk space, because a course client never sends it again."""
-    while True:
-        outcome = (await session.write(post)).outcome
-        if outcome is not Outcome.NO_SPACE:
-            return outcome
-        await asyncio.sleep(NO_SPACE_PAUSE_SECONDS)
+    async def _write(self, texts: Sequence[bytes]) -> Outcome:
+        self._session = self._session or self._pool.new_session()
+        return (await self._session.write(Post(self._user, tuple(text.decode() for text in texts)))).outcome
