@@ -10,7 +10,7 @@ import pytest
 from tests.client.double import Cluster
 from tests.course.clients import CourseClient
 from tests.router.support import Router, report, running
-from tests.service.support import fails
+from tests.service.support import fails, round_trips
 from tests.waiting import until
 from tinysns.client import Session
 from tinysns.client.shared_timelines import SharedTimeline
@@ -132,6 +132,35 @@ async def test_a_read_that_takes_long_is_made_once(
     first.answers_reads.set()
     await reading
     assert [master.course_reads for master in cluster.masters] == [1, 0, 0]
+
+
+async def test_a_burst_of_reads_waits_in_the_router(cluster: Cluster, client: CourseClient) -> None:
+    first = cluster.masters[0]
+    first.answers_reads.clear()
+    calls = [client.call("List", "ann") for _ in range(3 * proxy.MAX_RUNNING_READS)]
+    await until(lambda: first.course_reads >= proxy.MAX_RUNNING_READS)
+    await round_trips(client.channel)
+    assert first.course_reads == proxy.MAX_RUNNING_READS
+    first.answers_reads.set()
+    await asyncio.gather(*calls)
+
+
+async def test_a_read_waits_for_its_turn_only_as_long_as_others_are_answered(router: Router) -> None:
+    async def read() -> None:
+        async with router.proxy._turn(0.01):
+            pass
+
+    async with contextlib.AsyncExitStack() as running_reads:
+        for _ in range(proxy.MAX_RUNNING_READS):
+            await running_reads.enter_async_context(router.proxy._turn(600))
+        with pytest.raises(TimeoutError):
+            await read()
+        waiting = asyncio.create_task(read())
+        await asyncio.sleep(0)
+        router.proxy._answered_at = asyncio.get_running_loop().time() + 600  # as if answers kept arriving
+        await asyncio.sleep(0.05)
+        assert not waiting.done()
+    await waiting
 
 
 async def test_a_call_waits_for_a_master_that_comes_back(cluster: Cluster, client: CourseClient) -> None:

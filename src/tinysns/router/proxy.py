@@ -7,7 +7,7 @@ clients, a failover has fewer connections to handle.
 import asyncio
 import contextlib
 import math
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import aclosing
 
 import grpc
@@ -42,6 +42,8 @@ _TRY_SECONDS = 1.0
 _READ_SECONDS = 0.2  # limit for one try of a read; then its master must answer a health check
 # How long the first calls wait for links to the masters that the route prefers.
 _CONNECT_SECONDS = 0.2
+# Further reads wait here. At a master, thousands would all be late, and their answers would delay its health checks.
+MAX_RUNNING_READS = 32
 
 
 class Proxy:
@@ -55,6 +57,8 @@ class Proxy:
         self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary)
         self._wanted = False
         self._connected = asyncio.Event()
+        self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
+        self._answered_at = 0.0  # of the last read, in loop time
 
     async def connect(self) -> None:
         """Start to follow the route and to keep links to all masters, unless an earlier call did.
@@ -117,7 +121,7 @@ class Proxy:
 
         with self._waits.waiting("a call") as waiting:
             try:
-                async with asyncio.timeout(seconds):
+                async with self._turn(seconds):
                     return await read(self._masters, waiting, method, request, _READ_SECONDS)
             except Definite as e:
                 raise _error_of_master(e) from None
@@ -125,6 +129,33 @@ class Proxy:
                 why = waiting.reason or self._masters.problem
                 sentence = f"no master has answered within {seconds:.3g} s ({why}); try again"
                 raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence, definite=True) from None
+
+    @contextlib.asynccontextmanager
+    async def _turn(self, seconds: float) -> AsyncIterator[None]:
+        """Run a read after those that came earlier. Raise TimeoutError after `seconds`.
+
+        While the read waits for its turn, each answer to another one starts this time again.
+        """
+        loop = asyncio.get_running_loop()
+        began = loop.time()
+
+        def deadline() -> float:
+            return max(began, self._answered_at) + seconds
+
+        while True:
+            try:
+                async with asyncio.timeout_at(deadline()):
+                    await self._reads.acquire()
+                break
+            except TimeoutError:
+                if deadline() <= loop.time():
+                    raise
+        try:
+            async with asyncio.timeout_at(deadline()):
+                yield
+            self._answered_at = loop.time()
+        finally:
+            self._reads.release()
 
     async def _follow_route(self) -> None:
         async with aclosing(self._routing.routes()) as routes:
