@@ -96,8 +96,11 @@ async def _read(interface: Interface, user: str, posts: HeldPosts, context: Cont
         may_be_greeting = bool(_user_in_metadata(context))  # otherwise, `serve` has read the first message
         while (raw := await receive(context)) is not None:
             message = interface.parse_message(raw)
-            if not may_be_greeting or _is_typed(message.msg):
-                await posts.add(_text_of_post(interface, user, message))
+            is_post = not may_be_greeting or _is_typed(message.msg)
+            adding = posts.add(_text_of_post(interface, user, message)) if is_post else None
+            del raw, message  # otherwise, each waiting or idle stream keeps two more copies of its last post
+            if adding is not None:
+                await adding
             may_be_greeting = False
     except CallFailed:
         await posts.stored()

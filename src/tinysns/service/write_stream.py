@@ -88,13 +88,17 @@ class WriteStream:
         window = MAX_SHARED_WRITES if self._shared else SESSION_WINDOW
         raw = await receive_first(self._context)
         while raw is not None:
-            commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
-            for command in commands:
-                self._submit(command, len(raw) // len(commands))
+            self._submit_all(raw)
+            del raw  # otherwise, each idle stream keeps its last message
             while len(self._waiting) >= window or self._size_bytes >= MAX_STREAM_BYTES:
                 self._answered.clear()
                 await self._answered.wait()
             raw = await receive(self._context)
+
+    def _submit_all(self, raw: bytes) -> None:
+        commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
+        for command in commands:
+            self._submit(command, len(raw) // len(commands))
 
     def _parse_shared(self, raw: bytes) -> Sequence[sns_pb2.Command]:
         commands = parse(sns_pb2.Commands, raw).commands
