@@ -4,7 +4,7 @@ A stream ends when its client hangs up. It ends earlier in three cases only:
 
     at its start         the metadata or the first message names an unknown user, or neither names one
     after a bad post     it is too long, empty or by another user; earlier posts are stored first
-    with this process    an orderly stop first stores all received posts; a kill loses up to MAX_HELD_POSTS posts
+    with this process    an orderly stop first stores all held posts; a kill loses up to MAX_HELD_POSTS posts
 
 Posts are written through a session (held_posts.py). The timeline is read from a cursor. Neither depends on the other.
 """
