@@ -83,7 +83,7 @@ def test_readers_fill_up_to_twelve_hosts_whether_or_not_the_slaves_list_them(mas
         ({"master_reserve_mb": -64}, "master_reserve_mb is -64; it must be a whole number between 16 and"),
         ({"master_keep_entries": 1.5}, "master_keep_entries is 1.5; it must be a whole number"),
         ({"master_heartbeat_ms": 200}, "must be at most a third of master_election_ms, which is 400."),
-        ({"master_suspect_ms": 401}, "must be at most master_election_ms, which is 400."),
+        ({"master_suspect_ms": 401, "master_election_ms": 400}, "must be at most master_election_ms, which is 400."),
         ({"master_single_login": "perhaps"}, "master_single_login is 'perhaps'; it must be true or false."),
         ({"router_policy": "random"}, "router_policy is 'random'; it must be available or balanced."),
         ({"router_port": None}, "router_port has no value; give it one, or delete its line"),

@@ -38,6 +38,12 @@ def test_the_default_election_timeout_equals_that_of_the_native_member() -> None
     assert Consensus().election_seconds == int(election_ms) / 1000
 
 
+def test_the_election_timeout_follows_a_raised_suspect_ms_unless_it_is_set() -> None:
+    assert Consensus(suspect_ms=100).election_seconds == Consensus().election_seconds
+    assert Consensus(suspect_ms=2000).election_seconds == 2
+    assert Consensus(suspect_ms=2000, election_ms=3000).election_seconds == 3
+
+
 def test_the_default_dialect_is_spring2019(tmp_path: Path) -> None:
     assert load(master_toml(tmp_path), MasterSettings).dialect == "spring2019"
 

@@ -356,6 +356,19 @@ def test_a_stopped_leader_is_replaced_and_follows_when_it_goes_on(tmp_path: Path
         leading(members)  # they agree again
 
 
+@pytest.mark.parametrize("timeout", ["election", "suspect"])
+def test_a_raised_timeout_covers_a_hang_of_the_leader(tmp_path: Path, timeout: str) -> None:
+    with processes(tmp_path, 3, durations_ms={timeout: 6000}) as members:
+        leads = leading(members)
+        term = leads.ask()["term"]
+        leads.signal(signal.SIGSTOP)
+        time.sleep(1.5)  # the fault: longer than any timeout is by default
+        leads.signal(signal.SIGCONT)
+        leads.ask(propose=["afterwards"])
+        wait_for(lambda: all(has(member, ["afterwards"]) for member in members))
+        assert {member.ask()["term"] for member in members} == {term}
+
+
 def contact_with_first(member: Member) -> raftnode.Contact:
     return [contact for contact in member.of(raftnode.Contact) if contact.peer == 1][-1]
 

@@ -27,7 +27,7 @@ pub struct Timing {
     /// The longest time between two frames on a link.
     pub pulse: Duration,
     /// A link that received nothing for so long is replaced by a new connection. After a partition, TCP may wait for
-    /// seconds before it sends again.
+    /// seconds before it sends again. The end of a leader's link starts an election, so this outlasts `election`.
     pub silence: Duration,
     /// Between two attempts to connect to a peer, and how long one may take.
     pub redial: Duration,
@@ -91,6 +91,43 @@ impl Timing {
 }
 
 impl Timing {
+    /// Sets durations by their names, and derives those that depend on them. The others keep their defaults. Err: a
+    /// sentence with an unknown name.
+    ///
+    /// An operator raises `election` or `suspect` so that a leader survives such a hang. Each of the two therefore follows
+    /// the other, and `silence` follows both. A duration that is set never changes: `validate` checks the result.
+    pub fn derive<'a>(durations: impl IntoIterator<Item = (&'a str, Duration)>) -> Result<Timing, String> {
+        let usual = Timing::default();
+        let (mut timing, mut set) = (usual, Vec::new());
+        for (name, duration) in durations {
+            *timing.named(name).ok_or_else(|| format!("there is no duration '{name}'"))? = duration;
+            set.push(name);
+        }
+        if !set.contains(&"election") {
+            timing.election = usual.election.max(timing.suspect);
+        }
+        if !set.contains(&"suspect") && !(usual.suspect..=usual.election).contains(&timing.election) {
+            timing.suspect = timing.election;
+        }
+        if !set.contains(&"silence") {
+            timing.silence = usual.silence + timing.election.saturating_sub(usual.election);
+        }
+        Ok(timing)
+    }
+
+    fn named(&mut self, name: &str) -> Option<&mut Duration> {
+        // without `..` in the pattern, a duration that is missing here does not compile
+        macro_rules! named {
+            ($($field:ident)*) => {{
+                let Timing { $($field),* } = self;
+                match name { $(stringify!($field) => Some($field),)* _ => None }
+            }};
+        }
+        named!(tick heartbeat election election_per_rank suspect pulse silence redial connect succession
+               succession_per_rank quick_fsync ask_again ask_again_most gather gather_most feed_per_reader disk_stall
+               isolate transfer_again)
+    }
+
     /// Err: a sentence that names two durations that do not fit.
     pub fn validate(&self) -> Result<(), String> {
         let relations = [
@@ -99,6 +136,7 @@ impl Timing {
             (self.tick, "tick", self.election_per_rank, "election_per_rank"),
             (self.suspect, "suspect", self.election, "election"),
             (self.pulse * 3, "three pulses", self.silence, "silence"),
+            (self.election + self.pulse, "election and a pulse", self.silence, "silence"),
             (self.gather, "gather", self.gather_most, "gather_most"),
             (self.gather_most, "gather_most", self.heartbeat, "heartbeat"),
             (self.feed_per_reader, "feed_per_reader", self.heartbeat, "heartbeat"),
@@ -129,5 +167,50 @@ impl Timing {
     pub(crate) fn ticks(&self, duration: Duration) -> usize {
         let ticks = duration.as_nanos().div_ceil(self.tick.as_nanos()).max(1);
         usize::try_from(ticks).expect("durations are seconds at most")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn derived(durations_ms: &[(&'static str, u64)]) -> Timing {
+        Timing::derive(durations_ms.iter().map(|(name, duration)| (*name, ms(*duration)))).expect("they exist")
+    }
+
+    #[test]
+    fn durations_are_set_by_name() {
+        assert_eq!(derived(&[]), Timing::default());
+        assert_eq!(derived(&[("pulse", 7)]), Timing { pulse: ms(7), ..Timing::default() });
+        assert_eq!(Timing::derive([("puls", Duration::ZERO)]), Err("there is no duration 'puls'".into()));
+    }
+
+    #[test]
+    fn a_raised_timeout_raises_the_others_unless_they_are_set() {
+        let timeouts_ms = |set: &[(&'static str, u64)]| {
+            let Timing { suspect, election, silence, .. } = derived(set);
+            [suspect, election, silence].map(|timeout| timeout.as_millis())
+        };
+        assert_eq!(timeouts_ms(&[("election", 2000)]), [2000, 2000, 2600]);
+        assert_eq!(timeouts_ms(&[("suspect", 2000)]), [2000, 2000, 2600]);
+        assert_eq!(timeouts_ms(&[("election", 300)]), [80, 300, 1000]);
+        assert_eq!(timeouts_ms(&[("suspect", 300)]), [300, 400, 1000]);
+        assert_eq!(timeouts_ms(&[("suspect", 100), ("election", 2000)]), [100, 2000, 2600]);
+    }
+
+    #[test]
+    fn the_whole_range_of_the_settings_is_valid() {
+        for election in [150, 400, 401, 1000, 60_000] {
+            for (suspect, heartbeat) in [(20, 50), (election, election / 3)] {
+                let timing = derived(&[("election", election), ("suspect", suspect), ("heartbeat", heartbeat)]);
+                assert_eq!(timing.validate(), Ok(()));
+            }
+        }
+    }
+
+    #[test]
+    fn a_link_must_outlast_the_election_timeout() {
+        let refusal = derived(&[("election", 2000), ("silence", 1000)]).validate().expect_err("it ends too early");
+        assert!(refusal.contains("election") && refusal.contains("silence"), "{refusal}");
     }
 }

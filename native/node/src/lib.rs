@@ -30,7 +30,7 @@ pub use link::frame::COMMAND_BYTES;
 pub use link::tls::Credentials;
 pub use node::{found, Counters, Node};
 pub use outbox::{Batch, Contact, DiskState, Health, Loss, Output};
-pub use settings::{timing, Settings, StartError};
+pub use settings::{Settings, StartError};
 pub use tinysns_member::{Change, Limits, NodeId, Objection, Role, Status, Ticket, Timing, View};
 
 #[cfg(test)]

@@ -70,36 +70,6 @@ impl Settings {
     }
 }
 
-/// Sets durations by their names in `Timing`. Err: a sentence with the unknown name.
-///
-/// The others keep their defaults, except that `suspect` follows an `election` that is raised: its author wants a leader
-/// to survive such a silence.
-pub fn timing<'a>(durations: impl IntoIterator<Item = (&'a str, Duration)>) -> Result<Timing, String> {
-    let usual = Timing::default();
-    let (mut timing, mut has_suspect) = (usual, false);
-    for (name, duration) in durations {
-        *duration_named(&mut timing, name).ok_or_else(|| format!("there is no duration '{name}'"))? = duration;
-        has_suspect |= name == "suspect";
-    }
-    if !has_suspect && !(usual.suspect..=usual.election).contains(&timing.election) {
-        timing.suspect = timing.election;
-    }
-    Ok(timing)
-}
-
-fn duration_named<'a>(timing: &'a mut Timing, name: &str) -> Option<&'a mut Duration> {
-    // without `..` in the pattern, a duration that is missing here does not compile
-    macro_rules! named {
-        ($($field:ident)*) => {{
-            let Timing { $($field),* } = timing;
-            match name { $(stringify!($field) => Some($field),)* _ => None }
-        }};
-    }
-    named!(tick heartbeat election election_per_rank suspect pulse silence redial connect succession
-           succession_per_rank quick_fsync ask_again ask_again_most gather gather_most feed_per_reader disk_stall isolate
-           transfer_again)
-}
-
 /// The reason why a node did not start. As text, it is a sentence for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StartError {
@@ -137,28 +107,5 @@ impl std::error::Error for StartError {}
 impl From<Unusable> for StartError {
     fn from(Unusable(sentence): Unusable) -> StartError {
         StartError::Unusable(sentence)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_are_set_by_name() {
-        let ours = timing([("pulse", Duration::from_millis(7))]).expect("there is one");
-        assert_eq!(ours, Timing { pulse: Duration::from_millis(7), ..Timing::default() });
-        assert_eq!(timing([("puls", Duration::ZERO)]), Err("there is no duration 'puls'".into()));
-    }
-
-    #[test]
-    fn a_raised_election_timeout_raises_suspect_unless_that_is_set() {
-        let suspect_ms = |given: &[(&'static str, u64)]| {
-            let durations = given.iter().map(|(name, ms)| (*name, Duration::from_millis(*ms)));
-            timing(durations).expect("they exist").suspect.as_millis()
-        };
-        assert_eq!(suspect_ms(&[("election", 2000)]), 2000);
-        assert_eq!(suspect_ms(&[("election", 300)]), 80);
-        assert_eq!(suspect_ms(&[("suspect", 100), ("election", 2000)]), 100);
     }
 }

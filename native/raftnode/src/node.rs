@@ -8,7 +8,7 @@ use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 use pyo3::types::{PyList, PyMapping};
-use tinysns_node::{timing, Change, Credentials, Limits, Settings, StartError, COMMAND_BYTES};
+use tinysns_node::{Change, Credentials, Limits, Settings, StartError, Timing, COMMAND_BYTES};
 
 use crate::events::{to_python, Committed};
 use crate::{CannotListen, InUse, NoAccess, Overloaded, Unusable};
@@ -87,7 +87,7 @@ impl Node {
             installed,
             reserve_bytes,
             stuck: seconds("stuck_seconds", stuck_seconds)?,
-            timing: timing(durations.collect::<PyResult<Vec<_>>>()?).map_err(PyValueError::new_err)?,
+            timing: Timing::derive(durations.collect::<PyResult<Vec<_>>>()?).map_err(PyValueError::new_err)?,
             limits: Limits::default(),
             file_mb,
             keep_mb,

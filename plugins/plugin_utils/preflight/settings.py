@@ -197,13 +197,14 @@ def _together(values: Values) -> Iterator[str]:
             " in which all masters are up."
         )
     heartbeat_ms = float(str(values.get("master_heartbeat_ms", 100)))
-    election_ms = float(str(values.get("master_election_ms", 400)))
+    suspect_ms = float(str(values.get("master_suspect_ms", 0)))
+    election_ms = float(str(values.get("master_election_ms", max(400, suspect_ms))))
     if 3 * heartbeat_ms > election_ms:
         yield (
             f"master_heartbeat_ms is {heartbeat_ms:g}; it must be at most a third of master_election_ms, which is"
             f" {election_ms:g}."
         )
-    if (suspect_ms := float(str(values.get("master_suspect_ms", 0)))) > election_ms:
+    if suspect_ms > election_ms:
         yield f"master_suspect_ms is {suspect_ms:g}; it must be at most master_election_ms, which is {election_ms:g}."
     yield from _folders({name: str(values[name]) for name in (*FOLDERS, "tinysns_python")})
 

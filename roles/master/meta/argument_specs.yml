@@ -37,8 +37,8 @@ argument_specs:
       master_election_ms:
         type: float
         description: >-
-          Milliseconds without a message from the leader until each voter asks for an election; 400 by default
-          (150 to 60000)
+          Milliseconds without a message from the leader until each voter asks for an election; 400 by default, or
+          `master_suspect_ms` if that is higher (150 to 60000)
         example: 500
       master_suspect_ms:
         type: float

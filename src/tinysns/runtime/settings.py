@@ -68,8 +68,8 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def election_seconds(self) -> float:
-        """The election timeout in force."""
-        return (_NATIVE_ELECTION_MS if self.election_ms is None else self.election_ms) / 1000
+        """The election timeout in force, as `Timing::derive` computes it."""
+        return (self.election_ms or max(_NATIVE_ELECTION_MS, self.suspect_ms or 0.0)) / 1000
 
 
 class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
