@@ -29,6 +29,7 @@ class Standing:
 
     applied_index: int = 7
     free_bytes: int = 1 << 40
+    disk_is_stalled: bool = False
     since: float = field(default_factory=time.monotonic)
     led_seconds: list[float] = field(default_factory=list)
 
@@ -187,6 +188,25 @@ async def test_a_reader_gets_keepalives_while_a_large_snapshot_is_made(
     assert max(chunk.applied_index for chunk in reader.chunks) == 7
 
 
+async def test_a_reader_gets_a_keepalive_each_time_the_snapshot_has_grown(
+    tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.001)
+    copy, reader = HeldCopy(state, monkeypatch), Context()
+    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, reader))
+    try:
+        await until(lambda: copy.made and reader.chunks)
+        for size_bytes in (1, 2, 3):
+            copy.made[0].write_bytes(bytes(size_bytes))
+            await until(lambda: len(reader.chunks) > size_bytes)  # noqa: B023
+        await asyncio.sleep(0.05)  # the fault: the file does not grow
+        assert reader.chunks == [pb.StateChunk()] * 4
+        copy.made[0].unlink()
+    finally:
+        copy.goes_on.set()
+    await reading
+
+
 def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_path: Path, state: StateMachine) -> None:
     folder = settings(tmp_path).data / "state"
     (folder / "outgoing-1").mkdir()
@@ -201,6 +221,7 @@ def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_pat
     [
         ("c2", Standing(), "cluster c1, not c2"),
         ("c1", Standing(applied_index=6), "behind 7"),
+        ("c1", Standing(disk_is_stalled=True), "disk is stalled"),
         ("c1", Standing(free_bytes=64 << 20), "no room for a snapshot"),  # as many are to be kept
     ],
 )

@@ -1,5 +1,8 @@
 """A snapshot comes from the master that can spare it best, and a broken transfer resumes."""
 
+import asyncio
+import logging
+import threading
 from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
@@ -74,3 +77,35 @@ async def test_a_broken_transfer_resumes_unless_its_copy_is_gone(
         state.install(await snapshot_fetcher.fetch(settings(master), [master], "c1", 7, state.stage))
         assert state.applied_index == 7
     assert source.sent_bytes == source.size_bytes + repeated_bytes
+
+
+async def test_a_source_whose_copy_hangs_is_left_for_another_one(
+    tmp_path: Path, source: Source, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)
+    monkeypatch.setattr(snapshot_fetcher, "CHUNK_DEADLINE_SECONDS", 1.0)
+    caplog.set_level(logging.INFO, snapshot_fetcher.__name__)
+    disk_returns, server = threading.Event(), Server()
+
+    def hanging_copy(target: Path) -> int:
+        target.write_bytes(b"the first pages")
+        disk_returns.wait()
+        raise OSError("the disk has failed")
+
+    with closing(StateMachine.create(tmp_path / "target", "c1")) as state:
+        hanging = Source(state, tmp_path)
+        hanging.sender = SnapshotSender(hanging_copy, tmp_path)
+        master_pb2_grpc.add_MasterServicer_to_server(hanging, server.handlers)
+        await server.start([hanging.address], [])
+        masters = [Member("h3", 3, hanging.address, "", ""), Member("h2", 2, source.address, "", "")]
+        try:
+            async with asyncio.timeout(60):
+                staged = await snapshot_fetcher.fetch(settings(*masters), masters, "c1", 7, state.stage)
+        finally:
+            disk_returns.set()
+            await server.stop(0)
+    assert staged.applied_index == 7
+    asked, left, *_ = (record for record in caplog.records if record.name == snapshot_fetcher.__name__)
+    assert (asked.levelname, left.levelname) == ("INFO", "WARNING")
+    assert hanging.address in asked.getMessage()
+    assert hanging.address in left.getMessage()

@@ -66,6 +66,9 @@ class MasterService(master_pb2_grpc.MasterServicer):
         if request.cluster_id != self._cluster_id:
             sentence = f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}"
             raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
+        if self._replica.disk_is_stalled:
+            sentence = f"{name} cannot make a snapshot while its disk is stalled; try another master"
+            raise CallFailed(StatusCode.UNAVAILABLE, "DISK_STALLED", sentence)
         if self._replica.applied_index < request.at_least_index:
             await asyncio.sleep(CATCH_UP_SECONDS)
         if self._replica.applied_index < request.at_least_index:

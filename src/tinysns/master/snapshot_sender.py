@@ -22,7 +22,7 @@ from tinysns.wire.v1 import master_pb2 as pb
 CHUNK_BYTES = 1024 * 1024
 MAX_READERS = 4
 STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
-KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot is made; without them, readers would give up
+KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a new snapshot grows; without them, readers ask another master
 RESUME_SECONDS = 30.0  # a snapshot is kept for so long after a broken transfer
 
 
@@ -53,6 +53,7 @@ class SnapshotSender:
     def __init__(self, copy_to: Callable[[Path], int], folder: Path) -> None:
         self._copy_to, self._folder = copy_to, folder
         self._copy: asyncio.Future[Copy] | None = None
+        self._unfinished: Path | None = None  # the file of the snapshot that is being made
         self._readers = 0
         self._kept: asyncio.TimerHandle | None = None  # runs while the reader of a broken transfer may return
 
@@ -68,8 +69,11 @@ class SnapshotSender:
         """
         self._drop_if_older(request.at_least_index)
         async with self._shared() as made:
+            reported_bytes = -1
             while not (await asyncio.wait({made}, timeout=KEEPALIVE_SECONDS))[0]:
-                await write(pb.StateChunk())
+                if (made_bytes := self._made_bytes()) > reported_bytes:
+                    reported_bytes = made_bytes
+                    await write(pb.StateChunk())
             copy = made.result()
             if copy.applied_index < request.at_least_index:
                 raise TooManyReaders(f"an older snapshot (index {copy.applied_index}) is still being sent")
@@ -82,6 +86,12 @@ class SnapshotSender:
                 raise
             if resumes:
                 self._stop_keeping()
+
+    def _made_bytes(self) -> int:
+        try:
+            return self._unfinished.stat().st_size if self._unfinished else 0
+        except FileNotFoundError:  # the snapshot is not begun yet, or is complete
+            return 0
 
     def _drop_if_older(self, index: int) -> None:
         """Close a kept snapshot that is of no use to a new reader."""
@@ -122,7 +132,7 @@ class SnapshotSender:
 
     def _make(self) -> Copy:
         with tempfile.TemporaryDirectory(prefix="outgoing-", dir=self._folder) as made:
-            path = Path(made) / "copy.db"
+            self._unfinished = path = Path(made) / "copy.db"
             applied_index = self._copy_to(path)
             descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
             return Copy(uuid.uuid4().hex, descriptor, applied_index, os.fstat(descriptor).st_size)

@@ -42,7 +42,11 @@ class Problems:
     @property
     def refusal(self) -> str:
         """Why this master refuses clients; empty if it accepts them."""
-        return self.stopping or (self.disk if self._disk == Disk.STALLED else "") or self.locked or self._contact
+        return self.stopping or (self.disk if self.disk_is_stalled else "") or self.locked or self._contact
+
+    @property
+    def disk_is_stalled(self) -> bool:
+        return self._disk == Disk.STALLED
 
     @property
     def is_short(self) -> bool:

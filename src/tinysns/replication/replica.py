@@ -156,6 +156,11 @@ class Replica:
         return self._problems.is_short
 
     @property
+    def disk_is_stalled(self) -> bool:
+        """Whether a write to the log of this master hangs."""
+        return self._problems.disk_is_stalled
+
+    @property
     def connected(self) -> frozenset[int]:
         """The node ids of the peers that this member is linked to."""
         return frozenset(peer for peer, contact in self._contacts.items() if contact.up)

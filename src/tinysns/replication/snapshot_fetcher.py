@@ -25,7 +25,7 @@ from tinysns.wire.v1 import master_pb2_grpc as services
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 0.2
-CHUNK_DEADLINE_SECONDS = 10.0  # between two chunks
+CHUNK_DEADLINE_SECONDS = 10.0  # between two chunks; a source that makes no progress sends none, and is left
 RESUME_SECONDS = 3.0  # after a transfer has broken, only its source is asked for so long
 
 
@@ -79,6 +79,7 @@ class _Transfer:
         self._open_channel, self._new_staging = open_channel, new_staging
         self._cluster_id, self._at_least_index = cluster_id, at_least_index
         self._download: _Download | None = None
+        self._asked: set[str] = set()
 
     def resumes_at(self, address: str) -> bool:
         return self._download is not None and self._download.address == address and bool(self._download.first.copy_id)
@@ -90,6 +91,9 @@ class _Transfer:
 
     async def attempt(self, address: str) -> Staged | None:
         """Ask one master. Return None after a failure, which is logged."""
+        if address not in self._asked:
+            self._asked.add(address)
+            log.info("asking %s for a snapshot", address)
         try:
             return await self._finish(await self._receive(address))
         except (grpc.aio.AioRpcError, TimeoutError) as e:
@@ -114,7 +118,7 @@ class _Transfer:
                     chunk = await call.read()
                 if chunk is grpc.aio.EOF:
                     break
-                if chunk.data:  # empty chunks arrive while the source makes its copy
+                if chunk.data:  # empty chunks arrive while the copy of the source grows
                     download = download or await self._begin(address, chunk)
                     await asyncio.to_thread(download.staging.write, chunk.data)
                     download.received_bytes += len(chunk.data)

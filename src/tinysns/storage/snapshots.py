@@ -25,11 +25,13 @@ class Staged:
 
 
 def copy_state(source: Source, target: Path) -> int:
-    """Write a snapshot of the database in force to a new file, and sync it. Return its applied index.
+    """Write a snapshot of the database in force to a new file. Return its applied index.
 
     Call this from any thread, while others write. A backup in one step is one read transaction
     (https://www.sqlite.org/c3ref/backup_finish.html), and releases the GIL. Until it ends, the write-ahead log of the
     source cannot be reset.
+
+    The file is not synced, because it is only sent. It grows until this returns, which shows the sender the progress.
     """
     if target.exists():
         raise FileExistsError(f"{target} exists already; copy the state to a new file")
@@ -39,15 +41,13 @@ def copy_state(source: Source, target: Path) -> int:
             views.view() as view,
             closing(sqlite3.connect(target, isolation_level=None)) as copy,
         ):
-            # No other process uses the file yet, and it is synced below. So it needs no journal, and no earlier syncs.
+            # No other process uses the file yet, and a crash discards it. So it needs no journal, and no syncs.
             copy.execute("PRAGMA journal_mode = OFF")
             copy.execute("PRAGMA synchronous = OFF")
             view.database.backup(copy, pages=-1)
     except BaseException:  # after any error, the file is incomplete and useless
         target.unlink(missing_ok=True)
         raise
-    sync_file(target)
-    sync_folder(target.parent)
     return view.applied_index
 
 

@@ -251,7 +251,7 @@ class StateMachine:
             return plan_expiry(view, keep_posts)
 
     def copy_to(self, target: Path) -> int:
-        """Write a synced snapshot to a new file, while entries are still applied. Return its applied index."""
+        """Write a snapshot to a new file, while entries are still applied. Return its applied index."""
         return copy_state(self, target)
 
     def stage(self) -> Staging:
