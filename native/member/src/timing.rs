@@ -29,9 +29,12 @@ pub struct Timing {
     /// A link that received nothing for so long is replaced by a new connection. After a partition, TCP may wait for
     /// seconds before it sends again. The end of a leader's link starts an election, so this outlasts `election`.
     pub silence: Duration,
-    /// Between two attempts to connect to a peer, and how long one may take.
+    /// Between two attempts to connect to a peer, and how long TCP may take for one. `connect` limits the round trip.
+    /// It stays short, because a new attempt notices the end of a partition sooner than TCP's own retries do.
     pub redial: Duration,
     pub connect: Duration,
+    /// How long TLS and the hellos may take once TCP has connected. They need two round trips.
+    pub handshake: Duration,
     /// A survivor that was not chosen campaigns after this, and after `succession_per_rank` more for each rank
     /// (succession.rs). Both are for fsyncs of up to `quick_fsync`, and grow with slower ones.
     pub succession: Duration,
@@ -66,6 +69,7 @@ impl Default for Timing {
             silence: ms(1000),
             redial: ms(100),
             connect: ms(500),
+            handshake: ms(2000),
             succession: ms(30),
             succession_per_rank: ms(15),
             quick_fsync: ms(6),
@@ -86,6 +90,8 @@ impl Timing {
     /// How often free space is measured while the log is written, and while it is not.
     pub const SPACE_BUSY: Duration = ms(200);
     pub const SPACE_IDLE: Duration = ms(1000);
+    /// The pause before a peer that sent something invalid is dialed again.
+    pub const REDIAL_AFTER_INVALID: Duration = ms(1000);
     /// The shortest time between two equal log lines that a peer can cause.
     pub const TOLD_AGAIN: Duration = ms(10_000);
 }
@@ -94,7 +100,7 @@ impl Timing {
     /// Sets durations by their names, and derives those that depend on them. The others keep their defaults. Err: a
     /// sentence with an unknown name.
     ///
-    /// An operator raises `election` or `suspect` so that a leader survives such a hang. Each of the two therefore follows
+    /// An operator raises `election` or `suspect` so that a leader survives such a hang. So each of the two follows
     /// the other, and `silence` follows both. A duration that is set never changes: `validate` checks the result.
     pub fn derive<'a>(durations: impl IntoIterator<Item = (&'a str, Duration)>) -> Result<Timing, String> {
         let usual = Timing::default();
@@ -123,7 +129,7 @@ impl Timing {
                 match name { $(stringify!($field) => Some($field),)* _ => None }
             }};
         }
-        named!(tick heartbeat election election_per_rank suspect pulse silence redial connect succession
+        named!(tick heartbeat election election_per_rank suspect pulse silence redial connect handshake succession
                succession_per_rank quick_fsync ask_again ask_again_most gather gather_most feed_per_reader disk_stall
                isolate transfer_again)
     }
@@ -137,6 +143,7 @@ impl Timing {
             (self.suspect, "suspect", self.election, "election"),
             (self.pulse * 3, "three pulses", self.silence, "silence"),
             (self.election + self.pulse, "election and a pulse", self.silence, "silence"),
+            (self.connect * 2, "twice connect", self.handshake, "handshake"),
             (self.gather, "gather", self.gather_most, "gather_most"),
             (self.gather_most, "gather_most", self.heartbeat, "heartbeat"),
             (self.feed_per_reader, "feed_per_reader", self.heartbeat, "heartbeat"),

@@ -47,6 +47,8 @@ pub struct Links {
     pub(super) linked: BTreeMap<NodeId, usize>,
     /// When to dial again, in awake time, for each peer that this side dials.
     pub(super) dial_at: BTreeMap<NodeId, Duration>,
+    /// The timeouts that were logged for each peer since its last link. A host that is down causes each line once.
+    pub(super) logged_timeouts: BTreeSet<(NodeId, &'static str)>,
     next_token: usize,
     pub(super) isolated: bool,
     /// The data of this member is an older copy. It stays isolated.
@@ -80,6 +82,7 @@ impl Links {
             tls,
             connections: HashMap::new(),
             linked: BTreeMap::new(),
+            logged_timeouts: BTreeSet::new(),
             next_token: 0,
             isolated: false,
             rolled_back: false,
@@ -156,7 +159,7 @@ impl Links {
         while let Ok((stream, _)) = self.listener.accept() {
             let unknown = self.connections.len() - self.linked.len();
             if !self.isolated && unknown < MAX_UNKNOWN {
-                let deadline = turn.awake + self.timing.connect;
+                let deadline = turn.awake + self.timing.handshake;
                 self.add(stream, Stage::Unknown { dialed: None, deadline }, turn);
             }
         }
@@ -182,9 +185,10 @@ impl Links {
     /// Handles an event of epoll. `closed`: the stream ends after the bytes that can be read.
     pub fn ready(&mut self, token: usize, closed: bool, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
-        if let Stage::Dialing { to, deadline } = connection.stage {
+        if let Stage::Dialing { to, .. } = connection.stage {
             match connection.is_connected() {
                 Ok(true) => {
+                    let deadline = turn.awake + self.timing.handshake;
                     connection.stage = Stage::Unknown { dialed: Some(to), deadline };
                     frame::encode_hello(&self.identity.hello_to(to), connection.output());
                 }
@@ -328,6 +332,7 @@ impl Links {
         }
         connection.stage = Stage::Greeted(peer);
         self.linked.insert(peer.node, token);
+        self.logged_timeouts.retain(|(node, _)| *node != peer.node);
         turn.events.push(Event::LinkUp { peer: peer.node, incarnation: peer.incarnation, start: peer.start });
         turn.made.push(contact(peer, Contact::Up));
     }
@@ -367,14 +372,14 @@ impl Links {
         self.close(token, turn);
     }
 
-    /// Closes the link of a peer that sent something invalid. It is dialed again after `Timing::silence`.
+    /// Closes the link of a peer that sent something invalid. It is dialed again after a pause.
     pub fn drop_link(&mut self, peer: NodeId, why: &str, turn: &mut Turn) {
         turn.journal.warn_rarely(turn.now, "garbled", || format!("ended the link with member #{peer}: {why}"));
         if let Some(token) = self.linked.get(&peer) {
             self.close(*token, turn);
         }
         if let Some(at) = self.dial_at.get_mut(&peer) {
-            *at = turn.awake + self.timing.silence;
+            *at = turn.awake + Timing::REDIAL_AFTER_INVALID;
         }
     }
 

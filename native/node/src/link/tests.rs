@@ -24,6 +24,8 @@ use crate::outbox::{Contact, Made, Output};
 use crate::tests::Authority;
 use crate::turn::Turn;
 
+mod handshakes;
+
 const LISTENER: Token = Token(usize::MAX);
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -425,7 +427,7 @@ fn nothing_is_heard_before_a_hello() {
     }
     let mut silent = Raw::dial(&side);
     side.spin();
-    side.pass(Timing::default().connect - Duration::from_millis(1));
+    side.pass(Timing::default().handshake - Duration::from_millis(1));
     assert!(!silent.is_closed());
     side.turn.awake += Duration::from_millis(2);
     silent.expect_refusal(&mut side);
@@ -436,7 +438,7 @@ fn many_that_say_nothing_do_not_keep_members_out_for_long() {
     let mut side = Side::new(1, 10, &[]);
     let crowd: Vec<_> = (0..80).map(|_| Raw::dial(&side)).collect();
     (0..20).for_each(|_| side.spin());
-    side.pass(Timing::default().connect);
+    side.pass(Timing::default().handshake);
     Raw::greeted(&mut side, 2, 1);
     drop(crowd);
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
-use tinysns_member::{Event, NodeId};
+use tinysns_member::{Event, NodeId, Timing};
 
 use super::connection::{Connection, Stage};
 use super::frame;
@@ -29,11 +29,7 @@ impl Links {
         };
         let ended: Vec<_> = self.connections.iter().filter(|(_, c)| over(c)).map(|(token, _)| *token).collect();
         for token in ended {
-            if let Some(Peer { node, .. }) = self.connections[&token].peer() {
-                let silence = self.timing.silence;
-                let text = || format!("no message from member #{node} for {silence:?}: reconnecting");
-                turn.journal.warn_rarely(turn.now, "silence", text);
-            }
+            self.log_timeout(token, turn);
             if let Stage::Dialing { to, .. } = self.connections[&token].stage {
                 self.not_reached(to);
             }
@@ -47,6 +43,28 @@ impl Links {
         }
         self.pulse(awake);
         self.suspect_leader(turn);
+    }
+
+    fn log_timeout(&mut self, token: usize, turn: &mut Turn) {
+        let connection = &self.connections[&token];
+        let Timing { silence, connect, handshake, .. } = self.timing;
+        let (peer, step, timeout) = match connection.stage {
+            Stage::Greeted(Peer { node, .. }) => {
+                let text = || format!("no message from member #{node} for {silence:?}: reconnecting");
+                return turn.journal.warn_rarely(turn.now, "silence", text);
+            }
+            Stage::Unknown { dialed: None, .. } => {
+                let text = || format!("no link with {}: no handshake within {handshake:?}", connection.address());
+                return turn.journal.warn_rarely(turn.now, "handshake", text);
+            }
+            Stage::Unknown { dialed: Some(to), .. } => (to, "handshake", handshake),
+            Stage::Dialing { to, .. } => (to, "TCP connection", connect),
+        };
+        if let Some(address) = self.address(peer).filter(|_| self.logged_timeouts.insert((peer, step))) {
+            turn.journal.warn(format!(
+                "no link with member #{peer} at {address}: no {step} within {timeout:?}; check that host and the network"
+            ));
+        }
     }
 
     /// The link of the leader that this member watches and does not suspect yet.
