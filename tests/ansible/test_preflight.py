@@ -67,6 +67,10 @@ def test_wrong_groups_are_refused(groups: dict[str, str], sentence: str) -> None
     assert sentence in preflight(groups)
 
 
+def test_master_suspect_ms_can_be_raised_alone() -> None:
+    assert preflight(settings={"master_suspect_ms": 5000, "master_heartbeat_ms": 1000}) == ""
+
+
 @pytest.mark.parametrize("masters", ["a", "abc", "abcd", "abcde", "abcdefg"])
 def test_readers_fill_up_to_twelve_hosts_whether_or_not_the_slaves_list_them(masters: str) -> None:
     groups = {"masters": masters, "readers": "abcdefghijkl".removeprefix(masters)}

@@ -1,11 +1,14 @@
 """Every role says what it takes: each setting with its meaning, its limits and a value that tests set."""
 
+import tomllib
 from pathlib import Path
 
+import jinja2
 import pytest
 import yaml
 
 from plugins.plugin_utils.preflight.settings import limits
+from tests.ansible.playbook import REPOSITORY
 from tests.ansible.specs import ROLES, options
 
 PREFIXES_OF_CLUSTER = ("tinysns_", "release_", "router_", "master_", "slave_", "service_")
@@ -25,3 +28,24 @@ def test_a_role_declares_its_settings(role: Path) -> None:
         assert option["type"] not in ("int", "float") or limits(option), f"{name} needs limits, as (1 to 10)"
         if "default" in option:
             assert option["default"] == defaults[name], f"{name}: argument_specs and defaults differ"
+
+
+@pytest.mark.parametrize(
+    ("settings", "silence_seconds"),
+    [
+        ({}, None),
+        ({"master_election_ms": 2000}, None),
+        ({"master_election_ms": "5000"}, 6),
+        ({"master_suspect_ms": 5000}, 6),
+        ({"master_suspect_ms": 3000, "master_election_ms": 5000}, 6),
+    ],
+)
+def test_a_slave_waits_longer_for_a_hanging_master_than_the_voters(
+    settings: dict[str, object], silence_seconds: float | None
+) -> None:
+    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPOSITORY / "roles/slave/templates"))
+    templates.filters["bool"] = bool
+    host = {"inventory_hostname": "h1", "groups": {"router": ["h1"]}}
+    defaults = yaml.safe_load((REPOSITORY / "roles/slave/defaults/main.yml").read_text())
+    written = tomllib.loads(templates.get_template("slave.toml.j2").render(defaults | host | settings))
+    assert written.get("silence_seconds") == silence_seconds

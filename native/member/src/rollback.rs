@@ -5,7 +5,7 @@
 //! across restarts. A peer that starts at an earlier position has lost data that others count on, and must not vote
 //! (ARCHITECTURE.md, rule 14). history.rs covers the case that the peer has voted before it meets this member.
 //!
-//! # A member that lost no data is never refused
+//! # A proof never refuses a member that lost no data
 //!
 //! 1. A proof is true when it is sent. Votes and acknowledgements are durable by then (rule 2), and a heartbeat names
 //!    only durable entries. No crash or power cut of the peer undoes them.
@@ -15,6 +15,9 @@
 //!    incarnation itself proves more.
 //! 4. A proof is a fact about the disk of the peer, whatever happens to this one. If a crash loses the newest proofs,
 //!    or an older release runs without updating them, earlier ones remain. They refuse fewer peers, never more.
+//!
+//! The links refuse one such member (node/src/link/greeting.rs): a current disk that returns after an older copy has run
+//! in its place. Both start with the same incarnation, and the copy may have voted.
 //!
 //! By 4, proofs need no fsync. They join the next write of the log. If none comes until the next tick, the driver writes
 //! them without an fsync, which is enough for a killed process.

@@ -44,7 +44,8 @@ argument_specs:
         type: float
         description: >-
           Milliseconds of silence after which the voters replace the leader together; 80 by default, or
-          `master_election_ms` if you raise that. It grows on busy hosts, up to `master_election_ms` (20 to 60000)
+          `master_election_ms` if you raise that. It grows on busy hosts, up to `master_election_ms`. A leader survives
+          a shorter hang; near 30000, also raise `slave_stuck_seconds` (20 to 60000)
         example: 90
       master_heartbeat_ms:
         type: float
