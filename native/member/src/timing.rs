@@ -142,7 +142,7 @@ impl Timing {
             (self.tick, "tick", self.election_per_rank, "election_per_rank"),
             (self.suspect, "suspect", self.election, "election"),
             (self.pulse * 3, "three pulses", self.silence, "silence"),
-            (self.election + self.pulse, "election and a pulse", self.silence, "silence"),
+            (self.election, "election", self.silence, "silence"),
             (self.connect * 2, "twice connect", self.handshake, "handshake"),
             (self.gather, "gather", self.gather_most, "gather_most"),
             (self.gather_most, "gather_most", self.heartbeat, "heartbeat"),

@@ -62,7 +62,7 @@ impl Links {
         };
         if let Some(address) = self.address(peer).filter(|_| self.logged_timeouts.insert((peer, step))) {
             turn.journal.warn(format!(
-                "no link with member #{peer} at {address}: no {step} within {timeout:?}; check that host and the network"
+                "no link with member #{peer} at {address}: no {step} within {timeout:?}; check that host and network"
             ));
         }
     }
