@@ -9,6 +9,7 @@
 //!   member.rs                                 takes events in
 //!     failover.rs, succession.rs              a lost leader: who campaigns, and when
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
+//!     backlog.rs                              followers that are behind
 //!     snapshots.rs                            compaction, copies of the state
 //!     changes.rs, memberships.rs, readers.rs  changes of members, and members without a vote
 //!     rollback.rs, history.rs                 disks that have lost data
@@ -22,6 +23,7 @@
 //! The consensus algorithm is TiKV's raft-rs. This crate decides who campaigns and when, how proposals survive changes
 //! of leader, when a read is requested again, and what a bad disk means.
 
+mod backlog;
 mod changes;
 mod event;
 mod failover;

@@ -8,6 +8,8 @@ pub struct Limits {
     /// Rounds of writes that a leader has on their way at once. More are slower (measured).
     pub rounds: usize,
     pub round_bytes: usize,
+    /// The entries of one append. A larger entry is an append of its own.
+    pub append_bytes: usize,
     /// Own proposals that are not committed. The member refuses any more, and those have no effect.
     pub pending_bytes: usize,
     /// Own proposals on their way to the leader. It bounds each member's share of the leader's memory.
@@ -24,6 +26,7 @@ impl Default for Limits {
             entry_bytes: 128 << 10,
             rounds: 2,
             round_bytes: 4 << 20,
+            append_bytes: 1 << 20,
             pending_bytes: 64 << 20,
             forward_bytes: 16 << 20,
             frame_bytes: 256 << 10,

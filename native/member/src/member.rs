@@ -16,7 +16,7 @@ use crate::proposals::{Pending, Queue};
 use crate::readers::Feeds;
 use crate::reads::Reads;
 use crate::rollback::{DiskPosition, Proofs, Witness};
-use crate::snapshots::Fetching;
+use crate::snapshots::{state_index, Fetching};
 use crate::store::{Archive, Records, Store, Unusable};
 use crate::timing::Timing;
 use crate::turn::LAZY;
@@ -86,6 +86,8 @@ pub struct Member {
     pub(crate) changing: NodeId,
     pub(crate) recent_commit: RecentCommit,
     pub(crate) feeds: Feeds,
+    /// The last turn has used up an allowance (backlog.rs).
+    pub(crate) backlog_waits: bool,
     /// When this member started, or lost or changed its leader.
     pub(crate) leader_seen_at: Duration,
     /// All configured members, in the order of succession.
@@ -139,7 +141,7 @@ impl Member {
         let memberships = Memberships::at_point(store.point());
         let (compacted, log_writes) = (store.point().index, LogWrites::new(store.hard()));
         let start = store.disk_position();
-        let config = raft_config(me, raft_applied, &timing);
+        let config = raft_config(me, raft_applied, &timing, &limits);
         let unusable = |error: Error| Unusable(format!("raft cannot start from this log: {error}"));
         config.validate().map_err(unusable)?;
         let no_logs = slog::Logger::root(slog::Discard, slog::o!());
@@ -157,6 +159,7 @@ impl Member {
             memberships,
             changing: 0,
             feeds: Feeds::default(),
+            backlog_waits: false,
             leader_seen_at: now.monotonic,
             order,
             links: BTreeMap::new(),
@@ -210,6 +213,7 @@ impl Member {
         if !self.clock_stopped() {
             deadlines.push(self.failover.campaign_at());
             deadlines.push(self.feed_at());
+            deadlines.push(self.backlog_waits.then_some(self.now.monotonic));
             deadlines.push(self.gather_until.filter(|_| self.has_to_propose()));
             deadlines.push(self.reads.deadline().filter(|_| self.can_request_reads()));
         }
@@ -451,28 +455,11 @@ impl Member {
     }
 }
 
-/// The index of the state, which must fit the log (ARCHITECTURE.md, rule 6). A log that ends before its state has lost
-/// its end, and perhaps a vote or an acknowledged entry. Only a state that was copied from another member may be ahead
-/// of the log.
-fn state_index(records: &Records, applied: u64, installed: u64) -> Result<u64, Unusable> {
-    let (before, last) = (records.base.index, records.last);
-    // the log of a new group begins at index 1, which stands for the empty state
-    let applied = if before == 1 { applied.max(1) } else { applied };
-    if applied < before {
-        return Err(Unusable(format!("the state is at {applied} but the log begins at {}", before + 1)));
-    }
-    if applied > last.max(installed) {
-        let what = format!("the log ends at {last} but the state had applied {applied}: the log lost its end");
-        return Err(Unusable(what));
-    }
-    Ok(applied)
-}
-
 fn election_ticks(rank: usize, timing: &Timing) -> usize {
     timing.ticks(timing.election) + rank * timing.ticks(timing.election_per_rank)
 }
 
-fn raft_config(me: NodeId, applied: u64, timing: &Timing) -> Config {
+fn raft_config(me: NodeId, applied: u64, timing: &Timing, limits: &Limits) -> Config {
     Config {
         id: me,
         election_tick: election_ticks(0, timing),
@@ -480,10 +467,10 @@ fn raft_config(me: NodeId, applied: u64, timing: &Timing) -> Config {
         max_election_tick: election_ticks(MAX_RANK, timing) + 1, // `Member::tick` sets the timeout
         heartbeat_tick: timing.ticks(timing.heartbeat),
         applied,
-        pre_vote: true,            // a false alarm deposes no leader
-        check_quorum: true,        // a leader that is cut off steps down
-        max_size_per_msg: 1 << 20, // raft's default, 0, means one entry per message
-        batch_append: false,       // it joins messages without a limit: megabytes for a follower that is behind
+        pre_vote: true,     // a false alarm deposes no leader
+        check_quorum: true, // a leader that is cut off steps down
+        max_size_per_msg: limits.append_bytes as u64,
+        batch_append: false, // it joins messages without a limit: megabytes for a follower that is behind
         max_inflight_msgs: MAX_INFLIGHT_APPENDS,
         max_committed_size_per_ready: 4 << 20,
         max_uncommitted_size: 256 << 20, // `Limits` keep the log below this

@@ -132,7 +132,7 @@ impl Member {
     }
 
     /// As leader: sends the appends that are due.
-    pub(crate) fn feed_readers(&mut self) {
+    pub(crate) fn feed_readers(&mut self, allowance: &mut usize) {
         let readers = self.memberships.latest().learners.len();
         if self.raft.raft.state != StateRole::Leader || readers == 0 {
             return;
@@ -150,28 +150,23 @@ impl Member {
             let waits = sent < link.awaited || link.announced < link.awaited && link.awaited <= committed;
             let wanted = waits || due && sent.min(link.announced) < committed;
             if wanted && sent + 1 >= self.raft.store().cached_from() {
-                self.feed(reader, MAX_INFLIGHT_APPENDS);
+                self.feed(reader, MAX_INFLIGHT_APPENDS, allowance);
             } else if wanted && may_read_disk {
-                may_read_disk = !self.feed(reader, 1);
+                may_read_disk = !self.feed(reader, 1, allowance);
             }
         }
     }
 
     /// Sends up to so many appends. Returns false if the reader has not acknowledged enough of the earlier ones.
-    fn feed(&mut self, reader: NodeId, appends: usize) -> bool {
-        let raft = &mut self.raft.raft;
-        let last = raft.raft_log.last_index();
-        raft.adjust_max_inflight_msgs(reader, MAX_INFLIGHT_APPENDS);
-        let has_room = raft.prs().get(reader).is_some_and(|progress| !progress.is_paused());
-        for _ in 0..appends {
-            raft.send_append(reader); // does nothing once the window is full
-            if raft.prs().get(reader).is_some_and(|progress| progress.next_idx > last) {
-                break;
-            }
-        }
-        raft.adjust_max_inflight_msgs(reader, 0);
-        if let Some(link) = self.links.get_mut(&reader).filter(|_| has_room) {
-            link.announced = raft.raft_log.committed;
+    fn feed(&mut self, reader: NodeId, appends: usize, allowance: &mut usize) -> bool {
+        self.raft.raft.adjust_max_inflight_msgs(reader, MAX_INFLIGHT_APPENDS);
+        let has_room = self.raft.raft.prs().get(reader).is_some_and(|progress| !progress.is_paused());
+        let complete = self.send_appends(reader, appends, allowance); // does nothing once the window is full
+        self.raft.raft.adjust_max_inflight_msgs(reader, 0);
+        if !complete {
+            (self.backlog_waits, self.feeds.next_at) = (true, self.now.monotonic);
+        } else if let Some(link) = self.links.get_mut(&reader).filter(|_| has_room) {
+            link.announced = self.raft.raft.raft_log.committed;
         }
         has_room
     }

@@ -9,6 +9,7 @@ use raft::ProgressState;
 use crate::event::{Action, Compaction, Write};
 use crate::log_writes::OnceDurable;
 use crate::member::Member;
+use crate::store::{Records, Unusable};
 
 /// A compaction keeps this many times more entries while another member copies the state (`Event::Compact`, `keep`).
 const KEPT_FOR_COPIES: u64 = 20;
@@ -94,4 +95,21 @@ impl Member {
             self.raft.advance_apply_to(self.raft_applied);
         }
     }
+}
+
+/// The index of the state, which must fit the log (ARCHITECTURE.md, rule 6). A log that ends before its state has lost
+/// its end, and perhaps a vote or an acknowledged entry. Only a state that was copied from another member may be ahead
+/// of the log.
+pub(crate) fn state_index(records: &Records, applied: u64, installed: u64) -> Result<u64, Unusable> {
+    let (before, last) = (records.base.index, records.last);
+    // the log of a new group begins at index 1, which stands for the empty state
+    let applied = if before == 1 { applied.max(1) } else { applied };
+    if applied < before {
+        return Err(Unusable(format!("the state is at {applied} but the log begins at {}", before + 1)));
+    }
+    if applied > last.max(installed) {
+        let what = format!("the log ends at {last} but the state had applied {applied}: the log lost its end");
+        return Err(Unusable(what));
+    }
+    Ok(applied)
 }

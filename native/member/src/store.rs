@@ -4,7 +4,8 @@
 //! `RawNode::advance_append_async` requires that their entries can be read at once, so `cache` holds all entries that
 //! are not durable. It also holds the newest durable ones, for followers that are slightly behind.
 
-use std::collections::VecDeque;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
@@ -46,6 +47,8 @@ impl std::error::Error for Unusable {}
 
 /// About the memory that an entry takes besides its data.
 const ENTRY_BYTES: usize = 64;
+/// Far more than a group has members.
+const MAX_KNOWN_TERMS: usize = 64;
 
 pub(crate) struct Store {
     archive: Box<dyn Archive + Send>,
@@ -62,6 +65,10 @@ pub(crate) struct Store {
     cache: VecDeque<Entry>,
     cache_bytes: usize,
     most_cache_bytes: usize,
+    /// The bytes that raft may still read for appends (backlog.rs). None: a read was refused.
+    allowance: Cell<Option<usize>>,
+    /// The terms of some entries on disk, by index. raft needs one for each append, even for a refused one.
+    known_terms: RefCell<BTreeMap<u64, u64>>,
 }
 
 impl Store {
@@ -81,7 +88,19 @@ impl Store {
             cache: VecDeque::new(),
             cache_bytes: 0,
             most_cache_bytes,
+            allowance: Cell::new(None),
+            known_terms: RefCell::default(),
         }
+    }
+
+    /// Lets raft begin reads for appends, until it has read so many bytes.
+    pub fn allow(&self, bytes: usize) {
+        self.allowance.set(Some(bytes));
+    }
+
+    /// Returns the rest of the allowance, or None if a read was refused.
+    pub fn end_allowance(&self) -> Option<usize> {
+        self.allowance.take()
     }
 
     pub fn hard(&self) -> &HardState {
@@ -112,6 +131,9 @@ impl Store {
         };
         assert!(first.index > self.base.index && first.index <= self.last + 1, "gap in the log");
         let replaces = first.index <= self.last;
+        if replaces {
+            self.known_terms.get_mut().clear();
+        }
         while self.cache.back().is_some_and(|entry| entry.index >= first.index) {
             let entry = self.cache.pop_back().expect("not empty");
             self.cache_bytes -= entry.data.len() + ENTRY_BYTES;
@@ -162,6 +184,7 @@ impl Store {
     /// A snapshot from the leader replaces the log.
     pub fn restore(&mut self, start: &SnapshotMetadata) {
         self.changed = start.clone();
+        self.known_terms.get_mut().clear();
         self.cache.clear();
         self.cache_bytes = 0;
         self.base = start.clone();
@@ -186,34 +209,24 @@ impl Store {
     pub fn cached_from(&self) -> u64 {
         self.cache.front().map_or(self.last + 1, |entry| entry.index)
     }
-}
 
-fn unreadable(error: Unusable) -> Error {
-    Error::Store(StorageError::Other(error.into()))
-}
-
-impl Storage for Store {
-    fn initial_state(&self) -> Result<RaftState> {
-        let members: ConfState = self.point.get_conf_state().clone();
-        Ok(RaftState::new(self.hard.clone(), members))
+    fn read_disk(&self, low: u64, high: u64, max_bytes: usize) -> Result<Vec<Entry>> {
+        let found = self.archive.entries(low, high, max_bytes).map_err(unreadable)?;
+        let mut terms = self.known_terms.borrow_mut();
+        if terms.len() >= MAX_KNOWN_TERMS {
+            terms.clear();
+        }
+        terms.extend(found.last().map(|entry| (entry.index, entry.term)));
+        Ok(found)
     }
 
     /// Entries `low..high`, at least one and then as many as `max_size` bytes allow.
-    fn entries(
-        &self,
-        low: u64,
-        high: u64,
-        max_size: impl Into<Option<u64>>,
-        _: GetEntriesContext,
-    ) -> Result<Vec<Entry>> {
-        let max_size = max_size.into().unwrap_or(u64::MAX);
-        self.check(low)?;
-        self.check(high - 1)?;
+    fn read(&self, low: u64, high: u64, max_size: u64) -> Result<Vec<Entry>> {
         let mut found: Vec<Entry> = Vec::new();
         let cached_from = self.cached_from();
         if low < cached_from {
             let (end, max) = (high.min(cached_from), usize::try_from(max_size).unwrap_or(usize::MAX));
-            found = self.archive.entries(low, end, max).map_err(unreadable)?;
+            found = self.read_disk(low, end, max)?;
         }
         let mut size: u64 = found.iter().map(entry_bytes).sum();
         let next = low + found.len() as u64;
@@ -229,6 +242,37 @@ impl Storage for Store {
         }
         Ok(found)
     }
+}
+
+fn unreadable(error: Unusable) -> Error {
+    Error::Store(StorageError::Other(error.into()))
+}
+
+impl Storage for Store {
+    fn initial_state(&self) -> Result<RaftState> {
+        let members: ConfState = self.point.get_conf_state().clone();
+        Ok(RaftState::new(self.hard.clone(), members))
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        context: GetEntriesContext,
+    ) -> Result<Vec<Entry>> {
+        let max_size = max_size.into().unwrap_or(u64::MAX);
+        self.check(low)?;
+        self.check(high - 1)?;
+        if !context.can_async() {
+            return self.read(low, high, max_size); // not for an append
+        }
+        let allowance = self.allowance.take().filter(|bytes| *bytes > 0);
+        let allowance = allowance.ok_or(Error::Store(StorageError::LogTemporarilyUnavailable))?;
+        let found = self.read(low, high, max_size)?;
+        self.allow(allowance.saturating_sub(found.iter().map(entry_bytes).sum::<u64>() as usize));
+        Ok(found)
+    }
 
     fn term(&self, index: u64) -> Result<u64> {
         if index == self.base.index {
@@ -239,7 +283,10 @@ impl Storage for Store {
         if index >= cached_from {
             return Ok(self.cache[(index - cached_from) as usize].term);
         }
-        let found = self.archive.entries(index, index + 1, 0).map_err(unreadable)?;
+        if let Some(term) = self.known_terms.borrow().get(&index) {
+            return Ok(*term);
+        }
+        let found = self.read_disk(index, index + 1, 0)?;
         found.first().map(|entry| entry.term).ok_or(Error::Store(StorageError::Unavailable))
     }
 

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType, SnapshotMetadata};
 use raft::StateRole;
 
+use crate::backlog::Allowances;
 use crate::event::{Action, Committed, Frame, Role, View, Write};
 use crate::log_writes::OnceDurable;
 use crate::member::Member;
@@ -25,16 +26,19 @@ pub(crate) const LAZY: i64 = -1;
 
 impl Member {
     pub(crate) fn turn(&mut self) {
+        self.backlog_waits = false;
         if self.fetching.is_some() {
             return;
         }
+        let mut allowances = Allowances::of_a_turn(&self.limits);
         loop {
             self.notice_view();
             self.set_windows();
+            self.send_backlogs(&mut allowances.appends);
             self.send_pending();
             self.propose();
             self.announce();
-            self.feed_readers();
+            self.feed_readers(&mut allowances.feeds);
             self.request_reads();
             if !self.raft.has_ready() {
                 break;

@@ -12,6 +12,7 @@
 //! | 12, bad disks | `disks` |
 //! | 15, membership | `members`, `check/members.rs`; bug `ChangesForgotten` |
 
+mod backlogs;
 mod disks;
 mod elections;
 mod lost_data;
