@@ -10,7 +10,7 @@
 //!     failover.rs, succession.rs              a lost leader: who campaigns, and when
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     backlog.rs                              followers that are behind
-//!     snapshots.rs                            compaction, copies of the state
+//!     snapshots.rs, copies.rs                 compaction, copies of the state
 //!     changes.rs, memberships.rs, readers.rs  changes of members, and members without a vote
 //!     rollback.rs, history.rs                 disks that have lost data
 //!   turn.rs                                   exchanges all of it with raft-rs, in the order that safety needs
@@ -25,6 +25,7 @@
 
 mod backlog;
 mod changes;
+mod copies;
 mod event;
 mod failover;
 mod history;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft::eraftpb::{Message, MessageType};
-use raft::{Config, Error, ProgressState, RawNode, SnapshotStatus, StateRole};
+use raft::{Config, Error, RawNode, StateRole};
 
 use crate::changes::RecentCommit;
+use crate::copies::Copies;
 use crate::event::{Action, Disk, Event, Frame, Item, NodeId, Now, Role, Status, View};
 use crate::failover::Failover;
 use crate::limits::Limits;
@@ -114,6 +115,7 @@ pub struct Member {
     /// `Action::Diverged`, once history.rs has found that.
     pub(crate) diverged: Option<Action>,
     pub(crate) fetching: Option<Fetching>,
+    pub(crate) copies: Copies,
     /// Snapshots that are not durable. This member starts no election meanwhile: raft-rs would look for the entries
     /// before the snapshot, which are gone, and end the process.
     pub(crate) restoring: usize,
@@ -176,6 +178,7 @@ impl Member {
             applied_from_log: if applied > installed { applied } else { 0 },
             diverged: None,
             fetching: None,
+            copies: Copies::default(),
             restoring: 0,
             compacting: false,
             compacted,
@@ -318,15 +321,6 @@ impl Member {
         self.decide();
     }
 
-    /// Messages to this peer may be lost, a snapshot among them.
-    fn probe_again(&mut self, peer: NodeId) {
-        self.raft.report_unreachable(peer);
-        let progress = self.raft.raft.prs().get(peer);
-        if progress.is_some_and(|progress| progress.state == ProgressState::Snapshot) {
-            self.raft.report_snapshot(peer, SnapshotStatus::Failure);
-        }
-    }
-
     fn receive(&mut self, from: NodeId, frame: Frame) {
         if !self.links.contains_key(&from) || self.fetching.is_some() || self.failover.isolated() {
             return;
@@ -366,6 +360,7 @@ impl Member {
         }
         self.check_history(&message)?;
         self.note_needs(&message);
+        self.note_kept_index(&message);
         match message.get_msg_type() {
             // A follower would pass these on to the leader, in the name of the sender. The sender repeats a read
             // itself.
@@ -425,6 +420,7 @@ impl Member {
         self.raft.raft.set_randomized_election_timeout(timeout);
         self.raft.tick();
         self.drop_silent_leader();
+        self.track_copies();
         self.recent_commit.tick(self.raft.raft.raft_log.committed, self.now.monotonic, self.timing.election);
     }
 

@@ -4,14 +4,13 @@
 //! that position.
 
 use raft::eraftpb::SnapshotMetadata;
-use raft::ProgressState;
 
 use crate::event::{Action, Compaction, Write};
 use crate::log_writes::OnceDurable;
 use crate::member::Member;
 use crate::store::{Records, Unusable};
 
-/// A compaction keeps this many times more entries while another member copies the state (`Event::Compact`, `keep`).
+/// A compaction keeps this many times more entries for a member that copies the state (`Event::Compact`, `keep`).
 const KEPT_FOR_COPIES: u64 = 20;
 
 /// The state at `index` or later is being copied. The log records it afterwards, with `write` (ARCHITECTURE.md, rule
@@ -29,13 +28,14 @@ impl Member {
         if self.fetching.is_some() || self.restoring > 0 || self.compacting || index <= self.compacted {
             return;
         }
+        self.end_copies(index);
         let store = self.raft.store();
         let at = |index| {
             let term = raft::Storage::term(store, index).expect("it was applied after the last compaction");
             SnapshotMetadata { index, term, ..SnapshotMetadata::default() }
         };
         let (usual, least) = (index.saturating_sub(keep), index.saturating_sub(keep.saturating_mul(KEPT_FOR_COPIES)));
-        let base = at(usual.min(self.needed_after_copies()).max(least).max(store.base().index));
+        let base = at(usual.min(self.copies.kept_index().unwrap_or(u64::MAX)).max(least).max(store.base().index));
         if base.index == store.base().index {
             return; // raft-engine copies the whole log after several purges that remove nothing
         }
@@ -46,15 +46,6 @@ impl Member {
         let mut write = Write { compact: Some(Compaction { point: point.clone(), base }), ..Write::default() };
         self.log_writes.write(&mut write, OnceDurable::Compacted { point });
         self.out.push(Action::Write(write));
-    }
-
-    /// The first index that followers need once they have copied the state. A copy is as old as its beginning. It is
-    /// useless if the log begins later once the copy is complete.
-    fn needed_after_copies(&self) -> u64 {
-        let peers = self.raft.raft.prs().iter();
-        let linked = peers.filter(|(node, _)| self.links.contains_key(node)).map(|(_, progress)| progress);
-        let copying = linked.filter(|progress| progress.state == ProgressState::Snapshot);
-        copying.map(|progress| progress.pending_snapshot).min().unwrap_or(u64::MAX)
     }
 
     pub(crate) fn compaction_durable(&mut self, point: SnapshotMetadata) {

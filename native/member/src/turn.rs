@@ -67,6 +67,9 @@ impl Member {
         if !elected {
             self.queue.clear(); // a candidate that wins keeps the commands of its voters
         }
+        if view.leads() != old.leads() {
+            self.hand_over_copies();
+        }
         self.gather_until = None;
         self.links.values_mut().for_each(|link| (link.announced, link.awaited) = (0, 0));
         if old.leader != 0 {
@@ -291,7 +294,11 @@ impl Member {
             MessageType::MsgAppend => self.add_fingerprint(&mut message),
             MessageType::MsgHeartbeat if self.spares_heartbeat(&message) => return,
             // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
-            MessageType::MsgHeartbeat => message.index = self.raft.raft.raft_log.persisted,
+            MessageType::MsgHeartbeat => {
+                message.index = self.raft.raft.raft_log.persisted;
+                self.add_kept_index(&mut message);
+            }
+            MessageType::MsgSnapshot => self.begin_copy(&message),
             MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,
             _ => {}
         }

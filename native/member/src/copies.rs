@@ -1,0 +1,110 @@
+//! Keeps the entries that a follower needs after it has copied the state, so that one copy is enough.
+//!
+//! A copy is as old as its beginning. It is useless if the log begins later before the follower has caught up. So
+//! compactions keep the entries after the *kept index*, within their bound (snapshots.rs):
+//!
+//! - The leader keeps those after the snapshot that it has sent, and later those that the follower has not acknowledged.
+//! - That ends when the follower has caught up, or has had no link for `KEPT_WITHOUT_LINK`.
+//! - Heartbeats carry the kept index, and the other voters keep the same entries. A new leader does not know which
+//!   follower needs them, and keeps them until each has caught up.
+//!
+//! The kept index is not durable. If it is lost, a follower copies the state again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft::eraftpb::{Message, MessageType};
+use raft::{ProgressState, SnapshotStatus};
+
+use crate::event::NodeId;
+use crate::member::Member;
+
+/// Longer than a broken transfer can be resumed (tinysns/master/snapshot_sender.py). Without this limit, a lost host
+/// would keep the logs long, even on a full disk.
+const KEPT_WITHOUT_LINK: Duration = Duration::from_secs(60);
+
+struct Need {
+    /// The follower needs the entries after this one.
+    index: u64,
+    linked_at: Duration,
+}
+
+#[derive(Default)]
+pub(crate) struct Copies {
+    /// As leader: the followers that have not caught up.
+    needs: BTreeMap<NodeId, Need>,
+    /// Otherwise: the kept index of the last leader.
+    of_leader: Option<u64>,
+}
+
+impl Copies {
+    pub fn kept_index(&self) -> Option<u64> {
+        self.needs.values().map(|need| need.index).min().or(self.of_leader)
+    }
+}
+
+impl Member {
+    /// As leader: this snapshot is sent.
+    pub(crate) fn begin_copy(&mut self, snapshot: &Message) {
+        if self.view.leads() {
+            let need = Need { index: snapshot.get_snapshot().get_metadata().index, linked_at: self.now.monotonic };
+            self.copies.needs.insert(snapshot.to, need);
+        }
+    }
+
+    /// Messages to this peer may be lost. A snapshot counts as received: the next probe shows whether it was. A newer
+    /// one would make the peer copy the state again.
+    pub(crate) fn probe_again(&mut self, peer: NodeId) {
+        self.raft.report_unreachable(peer);
+        let progress = self.raft.raft.prs().get(peer);
+        if progress.is_some_and(|progress| progress.state == ProgressState::Snapshot) {
+            self.raft.report_snapshot(peer, SnapshotStatus::Finish);
+        }
+    }
+
+    /// As leader: follows the progress of the followers, and drops those that are removed or gone.
+    pub(crate) fn track_copies(&mut self) {
+        let now = self.now.monotonic;
+        self.copies.needs.retain(|peer, need| {
+            let Some(progress) = self.raft.raft.prs().get(*peer) else { return false };
+            need.index = need.index.max(progress.matched);
+            if self.links.contains_key(peer) {
+                need.linked_at = now;
+            }
+            now < need.linked_at + KEPT_WITHOUT_LINK
+        });
+    }
+
+    /// As leader: the log is compacted at this index. Followers that have reached it have caught up.
+    pub(crate) fn end_copies(&mut self, index: u64) {
+        self.track_copies();
+        let has_reached =
+            |peer: NodeId| self.raft.raft.prs().get(peer).is_some_and(|progress| progress.matched >= index);
+        self.copies.needs.retain(|peer, _| !has_reached(*peer));
+    }
+
+    /// This member has begun or ceased to lead.
+    pub(crate) fn hand_over_copies(&mut self) {
+        let Some(index) = self.copies.kept_index() else { return };
+        self.copies = Copies::default();
+        if self.view.leads() {
+            let peers = self.raft.raft.prs().iter().map(|(peer, _)| *peer).filter(|peer| *peer != self.me);
+            self.copies.needs = peers.map(|peer| (peer, Need { index, linked_at: self.now.monotonic })).collect();
+        } else {
+            self.copies.of_leader = Some(index);
+        }
+    }
+
+    /// raft does not use `reject_hint` in heartbeats, so release 0.3.0 ignores it, and sends 0.
+    pub(crate) fn add_kept_index(&self, heartbeat: &mut Message) {
+        heartbeat.reject_hint = self.copies.kept_index().unwrap_or(0);
+    }
+
+    /// Takes the kept index from a heartbeat of the leader. A reader keeps nothing, because it cannot lead.
+    pub(crate) fn note_kept_index(&mut self, message: &Message) {
+        let raft = &self.raft.raft;
+        if message.get_msg_type() == MessageType::MsgHeartbeat && message.term >= raft.term {
+            self.copies.of_leader = Some(message.reject_hint).filter(|index| *index > 0 && raft.promotable());
+        }
+    }
+}

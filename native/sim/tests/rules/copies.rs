@@ -1,0 +1,98 @@
+//! A member that copies the state, while the others write, compact, lose links and elect leaders.
+
+use tinysns_member::NodeId;
+use tinysns_sim::world::World;
+
+use crate::ms;
+
+/// Compactions keep so many entries, and 20 times as many for a copy.
+const KEEP: u64 = 5;
+
+/// Writes 20 entries, and compacts all logs.
+fn write_and_compact(group: &mut World) {
+    let leader = group.led_by();
+    for _ in 0..20 {
+        let session = group.write(leader, 1);
+        group.until(ms(100), |group| group.checker.executed(session) == 1);
+    }
+    group.pass(group.plan.timing.heartbeat * 2);
+    group.compact_now(&group.running(), KEEP);
+}
+
+/// Member 5 has just begun a copy, which takes more than two seconds.
+fn copying() -> World {
+    let mut group = World::idle_with(5, |plan| plan.copy_state = ms(5000));
+    group.cut_off(5);
+    write_and_compact(&mut group);
+    group.reconnect();
+    group.until(ms(3000), |group| group.status(5).fetching);
+    group
+}
+
+#[track_caller]
+fn catches_up_with_this_copy(group: &mut World) {
+    group.until(ms(60_000), |group| !group.status(5).fetching);
+    group.until(ms(5000), |group| {
+        assert!(!group.status(5).fetching, "it copies the state again");
+        group.status(5).handed_out == group.checker.last_committed()
+    });
+}
+
+fn entries(group: &World, node: NodeId) -> u64 {
+    let status = group.status(node);
+    status.last + 1 - status.first
+}
+
+#[test]
+fn one_copy_is_enough_if_the_log_is_compacted_while_the_member_catches_up() {
+    let mut group = copying();
+    group.plan.command_bytes = 1 << 20; // more arrives during the copy than a leader sends at once
+    write_and_compact(&mut group);
+    write_and_compact(&mut group);
+    write_and_compact(&mut group);
+    group.until(ms(60_000), |group| !group.status(5).fetching);
+    group.host(5).slow_fsync = Some(ms(100));
+    group.until(ms(1000), |group| group.status(5).last > group.status(1).first);
+    group.compact_now(&[1], KEEP);
+    catches_up_with_this_copy(&mut group);
+}
+
+#[test]
+fn one_copy_is_enough_if_the_link_is_lost() {
+    let mut group = copying();
+    group.close_link(1, 5);
+    write_and_compact(&mut group);
+    write_and_compact(&mut group);
+    catches_up_with_this_copy(&mut group);
+}
+
+#[test]
+fn one_copy_is_enough_if_another_member_leads() {
+    let mut group = copying();
+    write_and_compact(&mut group);
+    group.kill(1, Some(ms(500)));
+    group.until_another_leads(1, ms(1000));
+    write_and_compact(&mut group);
+    catches_up_with_this_copy(&mut group);
+}
+
+#[test]
+fn the_logs_become_short_again_once_the_member_has_caught_up() {
+    let mut group = copying();
+    write_and_compact(&mut group);
+    catches_up_with_this_copy(&mut group);
+    write_and_compact(&mut group); // the leader's next heartbeat reports it
+    write_and_compact(&mut group);
+    assert_eq!([1, 2].map(|node| entries(&group, node)), [KEEP; 2]);
+}
+
+#[test]
+fn the_logs_stay_within_their_bound_and_become_short_again_if_the_member_is_lost() {
+    let mut group = copying();
+    group.kill(5, None);
+    (0..7).for_each(|_| write_and_compact(&mut group));
+    assert_eq!([1, 2].map(|node| entries(&group, node)), [20 * KEEP; 2]);
+    group.pass(ms(61_000));
+    write_and_compact(&mut group);
+    assert_eq!([1, 2].map(|node| entries(&group, node)), [KEEP; 2]);
+}
