@@ -221,7 +221,7 @@ pub enum Action {
     /// The role, the leader or the term has changed.
     View(View),
     /// The logs of the others begin after the end of this one. Copy the state of another member, at `index` or later,
-    /// make it durable, and report `Event::Installed`. Until then, the member sends nothing and ignores all frames.
+    /// make it durable, and report `Event::Installed`. Until then, the member neither votes nor follows.
     FetchState { index: u64 },
     /// A compaction is durable: remove or reuse old log files.
     Compacted,

@@ -322,8 +322,11 @@ impl Member {
     }
 
     fn receive(&mut self, from: NodeId, frame: Frame) {
-        if !self.links.contains_key(&from) || self.fetching.is_some() || self.failover.isolated() {
+        if !self.links.contains_key(&from) || self.failover.isolated() {
             return;
+        }
+        if self.fetching.is_some() {
+            return self.receive_while_fetching(from, &frame);
         }
         match frame {
             Frame::Raft(message) => {

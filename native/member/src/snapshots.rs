@@ -3,9 +3,9 @@
 //! Raft's snapshots have no data: they name a position. The driver copies the state from any member that has applied
 //! that position.
 
-use raft::eraftpb::SnapshotMetadata;
+use raft::eraftpb::{Message, MessageType, SnapshotMetadata};
 
-use crate::event::{Action, Compaction, Write};
+use crate::event::{Action, Compaction, Frame, NodeId, Write};
 use crate::log_writes::OnceDurable;
 use crate::member::Member;
 use crate::store::{Records, Unusable};
@@ -63,6 +63,24 @@ impl Member {
         self.compacted = start.index;
         self.restoring += 1;
         self.membership_changed();
+    }
+
+    /// Ignores all frames, except a request for a pre-vote. The rejection reports that the snapshot's position is
+    /// committed, which holds whatever this disk has.
+    ///
+    /// The copy needs a member that has applied that position. Without a leader, the members that have the entry may
+    /// not know that it is committed, and may need this member's vote to elect one. Both would wait for ever.
+    pub(crate) fn receive_while_fetching(&mut self, from: NodeId, frame: &Frame) {
+        let Frame::Raft(request) = frame else { return };
+        let start = self.raft.store().base();
+        if request.get_msg_type() != MessageType::MsgRequestPreVote || request.commit >= start.index {
+            return;
+        }
+        let mut rejection = Message { from: self.me, to: from, reject: true, ..Message::default() };
+        rejection.set_msg_type(MessageType::MsgRequestPreVoteResponse);
+        rejection.term = request.term.saturating_sub(1); // the sender's own term: it requests votes for the next one
+        (rejection.commit, rejection.commit_term) = (start.index, start.term);
+        self.out.push(Action::Send { to: from, frame: Frame::Raft(rejection) });
     }
 
     /// The state was copied and is durable. Pending proposals may be in it, and their entries will not be handed out:

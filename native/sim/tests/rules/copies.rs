@@ -1,6 +1,7 @@
 //! A member that copies the state, while the others write, compact, lose links and elect leaders.
 
-use tinysns_member::NodeId;
+use tinysns_member::{Frame, NodeId};
+use tinysns_sim::agenda::Happening;
 use tinysns_sim::world::World;
 
 use crate::ms;
@@ -95,4 +96,27 @@ fn the_logs_stay_within_their_bound_and_become_short_again_if_the_member_is_lost
     group.pass(ms(61_000));
     write_and_compact(&mut group);
     assert_eq!([1, 2].map(|node| entries(&group, node)), [KEEP; 2]);
+}
+
+/// Member 2 has every entry, but has not applied the one that the copy needs. It needs the vote of member 3 to lead.
+#[test]
+fn a_member_that_loses_the_only_source_of_its_copy_does_not_block_the_election() {
+    let mut group = World::idle_with(3, |plan| (plan.copy_state, plan.lazy_members) = (ms(1000), vec![2]));
+    group.kill(3, None);
+    write_and_compact(&mut group);
+    let session = group.write(1, 1);
+    group.until(ms(100), |group| group.checker.executed(session) == 1);
+    group.kill(2, None); // before it learns of the commit
+    group.pass(ms(20));
+    group.compact_now(&[1], 0);
+    group.agenda.at(group.now, Happening::Start { node: 3 });
+    let snapshot = |frame: &Frame| matches!(frame, Frame::Raft(message) if message.has_snapshot());
+    group.until(ms(3000), |group| group.network.in_flight(1, 3).any(snapshot));
+    group.cut_power(1, None);
+    group.until(ms(100), |group| group.status(3).fetching);
+    group.agenda.at(group.now, Happening::Start { node: 2 });
+    group.pass(ms(50));
+    assert!(group.status(2).commit < group.checker.last_committed());
+    let session = group.write(2, 1);
+    group.until(ms(20_000), |group| group.checker.executed(session) == 1);
 }
