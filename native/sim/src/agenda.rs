@@ -35,8 +35,8 @@ pub enum Happening {
     Compact { node: NodeId, pid: Pid },
     /// A member begins to copy the state of another one.
     Fetch { node: NodeId, pid: Pid },
-    /// The copy is complete.
-    Fetched { node: NodeId, pid: Pid, state: State },
+    /// The copy is complete, unless this process of its source is lost.
+    Fetched { node: NodeId, pid: Pid, source: (NodeId, Pid), state: State },
     /// A client has time for its next operation.
     Client(usize),
     /// The next fault.

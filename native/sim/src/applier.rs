@@ -77,7 +77,8 @@ impl World {
     /// The state machine requests a compaction of the log.
     pub(crate) fn compact(&mut self, node: NodeId, pid: Pid) {
         let Some(host) = self.hosts.get_mut(&node).filter(|host| host.pids == pid) else { return };
-        let (delay, keep) = (host.rng.about(self.plan.compact_every), host.rng.between(0, self.plan.keep));
+        let (delay, keep) =
+            (host.rng.about(self.plan.compact_every), host.rng.between(self.plan.keep / 2, self.plan.keep));
         let index = host.checkpoint.position;
         if index > 0 {
             self.notify(node, Event::Compact { index, keep });
@@ -103,15 +104,17 @@ impl World {
         let state = self.process(source).state.clone();
         self.trace.line(now, || format!("n{node} copies the state of n{source} at {}", state.position));
         let takes = self.plan.copy_state / 2 + self.rng.about(self.plan.copy_state / 2);
-        self.agenda.at(now + takes, Happening::Fetched { node, pid, state });
+        let source = (source, self.process(source).pid);
+        self.agenda.at(now + takes, Happening::Fetched { node, pid, source, state });
     }
 
-    /// A copy of the state is complete, or now and then it failed.
-    pub(crate) fn fetched(&mut self, node: NodeId, pid: Pid, state: State) {
+    /// A copy of the state is complete, unless its source is lost. Now and then it fails for another reason.
+    pub(crate) fn fetched(&mut self, node: NodeId, pid: Pid, (source, source_pid): (NodeId, Pid), state: State) {
         if self.alive(node, pid).is_none() {
             return;
         }
-        if self.rng.chance(0.2) {
+        let reached = self.alive(source, source_pid).is_some() && self.network.open(source, node);
+        if !reached || self.faults_active && self.rng.chance(0.2) {
             return self.fetch(node, pid);
         }
         let index = state.position;

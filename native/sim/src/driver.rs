@@ -7,6 +7,7 @@ use tinysns_member::{Action, Committed, Event, Frame, NodeId, Write, LACKS_AN_AP
 
 use crate::agenda::{Happening, Pid};
 use crate::host::Todo;
+use crate::network::frame_bytes;
 use crate::planted::Bug;
 use crate::trace;
 use crate::world::World;
@@ -38,7 +39,14 @@ impl World {
         let local = host.clock.now(now, &self.plan);
         let process = host.process.as_mut().expect("the member runs");
         let idle = events.is_empty();
+        let received: usize = events.iter().map(received_bytes).sum();
+        self.checker.takes_in(node, &events);
+        let events = Bug::on_events(self.bug, events);
         let mut actions = process.member.step(local, events);
+        self.checker.turn(node, &actions, &process.handed_out, &self.plan.limits);
+        let bytes = received + actions.iter().map(sent_bytes).sum::<usize>();
+        let takes = self.plan.turn_per_mib.mul_f64(bytes as f64 / f64::from(1 << 20));
+        process.busy_until = process.busy_until.max(now + takes);
         let idle = idle && actions.is_empty() && now - process.last_turn < Duration::from_millis(1);
         process.idle_turns = if idle { process.idle_turns + 1 } else { 0 };
         assert!(
@@ -53,6 +61,9 @@ impl World {
         actions.into_iter().for_each(|action| self.execute(node, action));
         if self.hosts[&node].process.is_none() {
             return; // it has diverged
+        }
+        if takes > self.plan.timing.suspect {
+            self.running().into_iter().for_each(|other| self.notify(other, Event::Silent { peer: node }));
         }
         if dies_after.is_some() {
             let down = self.rng.about(self.plan.fault_lasts);
@@ -96,6 +107,7 @@ impl World {
                 let process = self.process(node);
                 process.fetching = Some(index);
                 let pid = process.pid;
+                self.checker.begins_copy(node, pid, index);
                 self.fetch(node, pid);
             }
             Action::Refuse { peer } => {
@@ -139,12 +151,16 @@ impl World {
 
     fn send(&mut self, from: NodeId, to: NodeId, frame: Frame) {
         let process_of = |node: &NodeId| self.hosts.get(node).and_then(|host| host.process.as_ref());
-        let pid = process_of(&from).expect("the member runs").pid;
+        let sender = process_of(&from).expect("the member runs");
+        let (pid, leaves_at) = (sender.pid, sender.busy_until.max(self.now));
         let mut leaders_log = None;
         if let Frame::Raft(message) = &frame {
             if message.get_msg_type() == MessageType::MsgAppendResponse {
                 let leads = |view: tinysns_member::View| view.leads() && view.term == message.term;
                 leaders_log = process_of(&to).filter(|leader| leads(leader.view)).map(|leader| &leader.handed_out);
+            }
+            if message.has_snapshot() {
+                self.checker.snapshot_sent(message, process_of(&to), self.now);
             }
             for node in [from, to] {
                 self.messages.entry(node).and_modify(|count| *count += 1);
@@ -152,7 +168,7 @@ impl World {
             self.checker.sent(from, pid, message, leaders_log);
         }
         for frame in Bug::on_send(self, from, to, frame) {
-            self.network.send(from, to, frame, self.now, &mut self.agenda);
+            self.network.send(from, to, frame, leaves_at, &mut self.agenda);
         }
     }
 
@@ -240,5 +256,19 @@ impl World {
         self.trace.line(self.now, || format!("n{node} write {} is durable", write.order));
         self.checker.durable(node, write);
         self.hosts[&node].disk.log().execute(write);
+    }
+}
+
+fn received_bytes(event: &Event) -> usize {
+    match event {
+        Event::Frame { frame, .. } => frame_bytes(frame),
+        _ => 0,
+    }
+}
+
+fn sent_bytes(action: &Action) -> usize {
+    match action {
+        Action::Send { frame, .. } => frame_bytes(frame),
+        _ => 0,
     }
 }

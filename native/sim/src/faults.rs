@@ -43,6 +43,7 @@ impl World {
             Fault::Kill => self.kill(node, Some(lasts)),
             Fault::KillWithinTurn => process.dies_after = Some(self.rng.below(12)),
             Fault::PowerCut => self.cut_power(node, Some(lasts + ms(20))),
+            Fault::Outage => self.kill(node, Some(lasts + ms(1000))),
             Fault::Blackout => self.blackout(lasts),
             Fault::Pause => {
                 (process.paused, process.turn_at) = (true, None);

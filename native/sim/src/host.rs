@@ -92,6 +92,8 @@ pub struct Process {
     /// When the event loop runs next, and when it ran last.
     pub turn_at: Option<Duration>,
     pub last_turn: Duration,
+    /// When the last turn ends. Its frames leave then.
+    pub busy_until: Duration,
     /// Consecutive turns without a pause, an event or an action.
     pub idle_turns: u32,
     /// The process does not get the processor.
@@ -175,6 +177,7 @@ impl Host {
             inbox: VecDeque::from([Event::Lazy(plan.lazy_members.contains(&self.node))]),
             turn_at: None,
             last_turn: now,
+            busy_until: now,
             idle_turns: 0,
             paused: false,
             dies_after: None,

@@ -13,6 +13,7 @@
 //!     applier.rs  its state machine (state.rs)                planted.rs               bugs that must be found
 //!     clients.rs  clients that write and read                 trace.rs                 the log of a replayed run
 //!     disk.rs     its log                                     old_copy.rs              a disk put back from a copy
+//!                                                           minority.rs              voters that stay down
 //! ```
 
 pub mod agenda;
@@ -25,6 +26,7 @@ pub mod entry;
 pub mod faults;
 pub mod host;
 pub mod links;
+pub mod minority;
 pub mod network;
 pub mod old_copy;
 pub mod operator;

@@ -17,7 +17,7 @@ replay  prints all events of a seed; the same on each run of the same build
 --keep-going         prints every seed that fails, and goes on
 --bug                plants a bug: ack-before-fsync, vote-forgotten, read-without-quorum, stale-leader-reads,
                      overtaking, commit-before-quorum, lost-tail, page-cache-trusted, proofs-forgotten,
-                     changes-forgotten
+                     changes-forgotten, log-dropped-early, silent-while-copying
 --only-consequences  switches off the checks that find such a bug at once
 ";
 

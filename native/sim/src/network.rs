@@ -1,4 +1,5 @@
 //! A model of the links: one TCP connection for each pair of members, which carries frames in order in each direction.
+//! A frame waits until those before it have left at the bandwidth of the link.
 //!
 //! Frames on a cut network are not lost. They stay queued (TCP sends them again) until the network is restored, or
 //! until an end has received nothing for `Timing::silence` and closes the connection. A closed end receives nothing
@@ -7,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use tinysns_member::{Frame, NodeId};
+use tinysns_member::{Frame, Item, NodeId};
 
 use crate::agenda::{Agenda, Happening, Pid};
 use crate::rng::Rng;
@@ -28,6 +29,8 @@ enum Side {
 #[derive(Default)]
 struct Pipe {
     frames: VecDeque<Frame>,
+    /// When the last frame has left the sender, and when it arrives.
+    last_departure: Duration,
     last_arrival: Duration,
     /// Frames that would have arrived if the network were not cut.
     held_up: usize,
@@ -64,12 +67,13 @@ pub struct Network {
     last_conn: ConnId,
     rng: Rng,
     pub latency: Latency,
+    bytes_per_second: u64,
 }
 
 impl Network {
-    pub fn new(latency: Latency, rng: Rng) -> Network {
+    pub fn new(latency: Latency, bytes_per_second: u64, rng: Rng) -> Network {
         let (conns, links, cut) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        Network { conns, links, cut, last_conn: 0, rng, latency }
+        Network { conns, links, cut, last_conn: 0, rng, latency, bytes_per_second }
     }
 
     fn delay(&mut self) -> Duration {
@@ -113,7 +117,9 @@ impl Network {
         let Some((id, end)) = self.link(from, to) else { return };
         let delay = self.delay();
         let pipe = &mut self.conns.get_mut(&id).expect("a link is a connection").pipes[end];
-        pipe.last_arrival = pipe.last_arrival.max(now + delay);
+        let takes = Duration::from_nanos(frame_bytes(&frame) as u64 * 1_000_000_000 / self.bytes_per_second);
+        pipe.last_departure = pipe.last_departure.max(now) + takes;
+        pipe.last_arrival = pipe.last_arrival.max(pipe.last_departure + delay);
         pipe.frames.push_back(frame);
         agenda.at(pipe.last_arrival, Happening::Arrive { conn: id, end: 1 - end });
     }
@@ -242,6 +248,17 @@ impl Network {
         let under_way = |conn: &Conn| conn.nodes == [dialler, dialled] && conn.sides[0] == Side::Connecting;
         !self.links.contains_key(&(dialler, dialled)) && !self.conns.values().any(under_way)
     }
+}
+
+/// About the size of a frame on a link.
+pub fn frame_bytes(frame: &Frame) -> usize {
+    const HEADER_BYTES: usize = 20;
+    let content = match frame {
+        Frame::Raft(message) => message.entries.iter().map(|entry| entry.data.len() + HEADER_BYTES).sum(),
+        Frame::Forward { items, .. } => items.iter().map(Item::bytes).sum(),
+        Frame::LogEnd(_) => 0,
+    };
+    HEADER_BYTES + content
 }
 
 fn end_of(conn: &Conn, node: NodeId) -> End {

@@ -11,8 +11,6 @@ use crate::world::World;
 pub const REFUSED_AFTER_RESTARTS: &str = "An old copy of a disk is refused, also by members that have restarted.";
 
 const WITHIN: Duration = Duration::from_secs(5);
-/// Time for a heartbeat, which is the proof of a leader, and for the tick at which proofs are written.
-const PROVED_AFTER: Duration = Duration::from_millis(250);
 
 impl World {
     /// The group must have settled, with three voters or more. It settles again, with a new member instead of the one with the old copy.
@@ -22,6 +20,9 @@ impl World {
                 self.destroy(node);
             }
         }
+        let within = self.plan.stretch(WITHIN);
+        // time for a heartbeat, which is the proof of a leader, and for the tick at which proofs are written
+        let proved_after = self.plan.timing.heartbeat + self.plan.timing.tick * 3;
         let mut nodes = self.checker.members().voters.clone();
         self.rng.shuffle(&mut nodes);
         let (victim, away, writer) = (nodes[0], nodes[1], nodes[2]);
@@ -32,8 +33,8 @@ impl World {
         let power = self.rng.chance(0.5);
         for _ in 0..1 + u8::from(power) {
             let session = self.write(writer, 1);
-            self.until(WITHIN, |world| world.checker.executed(session) == 1);
-            self.pass(PROVED_AFTER);
+            self.until(within, |world| world.checker.executed(session) == 1);
+            self.pass(proved_after);
         }
         let restarted = self.running();
         for node in &restarted {
@@ -46,7 +47,7 @@ impl World {
         self.host(victim).restore_disk(copy);
         restarted.into_iter().for_each(|node| self.agenda.at(self.now, Happening::Start { node }));
         let runs = |world: &World| world.running().contains(&victim).then(|| format!("n{victim} takes part"));
-        self.within(WITHIN, REFUSED_AFTER_RESTARTS, runs);
+        self.within(within, REFUSED_AFTER_RESTARTS, runs);
         self.agenda.at(self.now, Happening::Start { node: away });
         self.begin_replacement(victim);
         self.complete_replacement();

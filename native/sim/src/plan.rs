@@ -16,6 +16,9 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
+const QUICK_COPY: Duration = ms(40);
+const LOOPBACK_BYTES_PER_SECOND: u64 = 10_000_000_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// A process dies and is restarted. Its applied state remains.
@@ -24,6 +27,8 @@ pub enum Fault {
     KillWithinTurn,
     /// A host loses power: its state falls back to the last checkpoint.
     PowerCut,
+    /// A host is down for a second longer, so that the logs of the others leave it behind.
+    Outage,
     /// Several hosts lose power at once.
     Blackout,
     /// A process does not get the processor for a while.
@@ -61,10 +66,11 @@ pub enum Fault {
 }
 
 /// The faults from which a run draws its own. `Plan::swarm` adds `Change` separately.
-pub const FAULTS: [Fault; 19] = [
+pub const FAULTS: [Fault; 20] = [
     Fault::Kill,
     Fault::KillWithinTurn,
     Fault::PowerCut,
+    Fault::Outage,
     Fault::Blackout,
     Fault::Pause,
     Fault::CutOneWay,
@@ -93,6 +99,10 @@ pub struct Plan {
     pub fault_every: Duration,
     pub fault_lasts: Duration,
     pub latency: Latency,
+    /// Of each direction of a link.
+    pub bytes_per_second: u64,
+    /// The time that a turn takes for each MiB of frames that it receives or sends.
+    pub turn_per_mib: Duration,
     pub fsync: Duration,
     /// The largest error of a clock, per second.
     pub drift: f64,
@@ -117,6 +127,7 @@ pub struct Plan {
     pub owner_late: Duration,
     /// The probability that the applier makes its state durable when it runs.
     pub checkpoint: f64,
+    /// A copy of the state takes from half to twice as long.
     pub copy_state: Duration,
     pub compact_every: Duration,
     /// Entries that a compaction keeps, at most.
@@ -135,7 +146,8 @@ impl Plan {
             faults.extend(vec![Fault::Change; 1 + faults.len()]); // most requests are rejected
         }
         let limits = limits(rng);
-        Plan {
+        let copy_state = *rng.pick(&[QUICK_COPY, QUICK_COPY, ms(300), ms(1000)]);
+        let plan = Plan {
             members: *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7]),
             readers: *rng.pick(&[0, 0, 0, 1, 2, 4]),
             faults,
@@ -145,6 +157,8 @@ impl Plan {
                 least: *rng.pick(&[us(20), us(60), us(500)]),
                 jitter: *rng.pick(&[us(20), us(200), ms(3), ms(10)]),
             },
+            bytes_per_second: *rng.pick(&[6_000_000, 100_000_000, LOOPBACK_BYTES_PER_SECOND]),
+            turn_per_mib: *rng.pick(&[ms(0), ms(5), ms(50)]),
             fsync: *rng.pick(&[us(300), us(900), ms(3), ms(12)]),
             drift: *rng.pick(&[0.0, 0.001, 0.05]),
             quick_closes: rng.chance(0.7),
@@ -158,13 +172,38 @@ impl Plan {
             apply: *rng.pick(&[us(100), us(800), ms(20)]),
             owner_late: *rng.pick(&[us(0), us(200), ms(20)]),
             checkpoint: *rng.pick(&[0.05, 0.3, 1.0]),
-            copy_state: ms(40),
+            copy_state,
             compact_every: *rng.pick(&[ms(200), ms(1000), ms(5000)]),
-            keep: *rng.pick(&[0, 5, 100]),
+            // the entries that are kept for a copy are a multiple of this
+            keep: *rng.pick(if copy_state == QUICK_COPY { &[0, 5, 100] } else { &[5, 20, 100] }),
             limits,
-            timing: Timing::default(),
+            timing: timing(rng),
             lazy_members: (1..=20).filter(|_| rng.chance(0.5)).collect(),
+        };
+        if rng.chance(0.1) {
+            plan.with_many_copies()
+        } else {
+            plan
         }
+    }
+
+    /// Outages overlap and the logs are short, so that the quorum often needs a voter that copies the state.
+    fn with_many_copies(mut self) -> Plan {
+        self.faults.retain(|fault| !matches!(fault, Fault::Change | Fault::Replace));
+        self.faults.extend(vec![Fault::Outage; 1 + self.faults.len() * 2]);
+        (self.fault_every, self.fault_lasts) = (ms(700), ms(1500));
+        Plan { members: 3, readers: 0, checkpoint: 1.0, compact_every: ms(200), keep: 5, ..self }
+    }
+
+    /// Whether a new member catches up while the clients write. Otherwise, the operator has to reduce the writes.
+    pub fn catches_up_under_load(&self) -> bool {
+        self.copy_state <= QUICK_COPY && self.limits.append_bytes == Limits::default().append_bytes
+    }
+
+    /// Adapts a time limit that holds for the default timeouts and for quick copies of the state.
+    pub fn stretch(&self, bound: Duration) -> Duration {
+        let factor = self.timing.election.div_duration_f64(Timing::default().election).max(1.0);
+        bound.mul_f64(factor) + self.copy_state * 4 // a copy that fails, and the next one
     }
 
     /// For tests that inject their own faults.
@@ -176,6 +215,8 @@ impl Plan {
             fault_every: ms(1000),
             fault_lasts: ms(100),
             latency: Latency { least: us(60), jitter: us(60) },
+            bytes_per_second: LOOPBACK_BYTES_PER_SECOND,
+            turn_per_mib: ms(0),
             fsync: us(900),
             drift: 0.001,
             quick_closes: true,
@@ -189,7 +230,7 @@ impl Plan {
             lazy_members: Vec::new(),
             owner_late: us(0),
             checkpoint: 0.3,
-            copy_state: ms(40),
+            copy_state: QUICK_COPY,
             compact_every: ms(1000),
             keep: 100,
             limits: Limits::default(),
@@ -202,9 +243,21 @@ impl Plan {
 fn weight(fault: Fault) -> f64 {
     match fault {
         Fault::SlowDisks | Fault::Blackout | Fault::Latency => 0.5,
-        Fault::Kill | Fault::KillWithinTurn | Fault::Reset => 1.6,
+        Fault::Kill | Fault::KillWithinTurn | Fault::Outage | Fault::Reset => 1.6,
         _ => 1.0,
     }
+}
+
+/// The durations of the product, or those that follow from other settings.
+fn timing(rng: &mut Rng) -> Timing {
+    let settings: [&[(&str, Duration)]; 4] = [
+        &[("election", ms(150)), ("heartbeat", ms(50)), ("suspect", ms(20))],
+        &[("election", ms(1000)), ("heartbeat", ms(300))],
+        &[("election", ms(1500)), ("suspect", ms(100))],
+        &[("suspect", ms(2000))],
+    ];
+    let set = if rng.chance(0.75) { &[] } else { *rng.pick(&settings) };
+    Timing::derive(set.iter().copied()).expect("these durations exist")
 }
 
 /// The limits of the product, or limits so small that a run reaches them.
@@ -216,6 +269,7 @@ fn limits(rng: &mut Rng) -> Limits {
     Limits {
         entry_bytes: *rng.pick(&[60, 300, 4000]),
         rounds: rng.between(1, 3) as usize,
+        append_bytes: *rng.pick(&[2000, 10_000, usual.append_bytes]),
         pending_bytes: *rng.pick(&[400, 4000, 100_000]),
         forward_bytes: *rng.pick(&[100, 1000, 20_000]),
         frame_bytes: *rng.pick(&[60, 500, 4000]),

@@ -34,11 +34,15 @@ pub enum Bug {
     ProofsForgotten,
     /// A disk loses its commit index. After a start, the member counts quorums by the members of an earlier time.
     ChangesForgotten,
+    /// A compaction keeps no entries for a member that copies the state.
+    LogDroppedEarly,
+    /// A member sends nothing while it copies the state.
+    SilentWhileCopying,
 }
 
 impl Bug {
     /// All bugs, with their names on the command line.
-    pub const ALL: [(&'static str, Bug); 10] = [
+    pub const ALL: [(&'static str, Bug); 12] = [
         ("ack-before-fsync", Bug::AckBeforeFsync),
         ("vote-forgotten", Bug::VoteForgotten),
         ("read-without-quorum", Bug::ReadWithoutQuorum),
@@ -49,6 +53,8 @@ impl Bug {
         ("page-cache-trusted", Bug::PageCacheTrusted),
         ("proofs-forgotten", Bug::ProofsForgotten),
         ("changes-forgotten", Bug::ChangesForgotten),
+        ("log-dropped-early", Bug::LogDroppedEarly),
+        ("silent-while-copying", Bug::SilentWhileCopying),
     ];
 
     pub fn named(name: &str) -> Option<Bug> {
@@ -117,6 +123,16 @@ impl Bug {
         }
     }
 
+    /// The events that a member gets instead of these.
+    pub(crate) fn on_events(bug: Option<Bug>, mut events: Vec<Event>) -> Vec<Event> {
+        for event in events.iter_mut().filter(|_| bug == Some(Bug::LogDroppedEarly)) {
+            if let Event::Compact { keep, .. } = event {
+                *keep = 0; // the bound for copies is a multiple of this
+            }
+        }
+        events
+    }
+
     /// The frames that are sent instead of this one.
     pub(crate) fn on_send(world: &mut World, from: NodeId, to: NodeId, frame: Frame) -> Vec<Frame> {
         match (world.bug, frame) {
@@ -132,6 +148,7 @@ impl Bug {
                 }
                 vec![Frame::Raft(message)]
             }
+            (Some(Bug::SilentWhileCopying), _) if world.process(from).fetching.is_some() => Vec::new(),
             (_, frame) => vec![frame],
         }
     }

@@ -11,6 +11,8 @@ use crate::world::World;
 
 /// Events before the faults end.
 const EVENTS: u64 = 15_000;
+/// The share of runs with fixed members in which a minority stays down for a while.
+const LOST_MINORITIES: f64 = 0.7;
 /// The share of runs that end with a disk that is put back from a copy.
 const OLD_COPIES: f64 = 0.3;
 
@@ -56,8 +58,13 @@ pub fn run(seed: u64, options: &Options, trace: bool) -> Report {
     let plan = format!("{:?}", world.plan);
     world.trace.line(world.now, || plan);
     let outcome = catch_unwind(AssertUnwindSafe(|| {
-        while world.happened < EVENTS {
+        let loses_minority = world.can_lose_a_minority() && world.rng.chance(LOST_MINORITIES);
+        let ends_early = |world: &World| loses_minority && world.copy_has_one_source();
+        while world.happened < EVENTS && !ends_early(&world) {
             world.happen();
+        }
+        if loses_minority {
+            world.lose_a_minority();
         }
         world.settle();
         if world.rng.chance(OLD_COPIES) && world.checker.members().voters.len() >= 3 {

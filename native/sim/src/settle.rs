@@ -28,29 +28,38 @@ impl World {
     pub fn settle(&mut self) {
         self.undo_all();
         let undone = self.now;
-        let slow = |fault: &Fault| matches!(fault, Fault::SlowDisk | Fault::SlowDisks | Fault::Stall);
-        let slow = self.plan.faults.iter().any(slow);
-        let bound = if slow { LEADER_WITHIN_AFTER_SLOW_DISKS } else { LEADER_WITHIN };
+        let bound = self.leader_within();
         self.within(bound, "Once the faults end, all members soon know a leader.", World::no_leader_why);
         self.led_after = self.now - undone;
         self.run_until(self.now + SERVICE);
+        self.clients_active &= self.plan.catches_up_under_load();
         self.complete_replacement();
         self.clients_active = false;
         let wanted: u64 = self.clients.iter().map(|client| client.wanted - client.sent).sum();
         let proposed: usize = self.processes().map(|(_, process)| process.proposed.len()).sum();
         let pending = u32::try_from(wanted as usize + proposed).expect("windows are small");
         let invariant = "Once the faults end, every operation completes, and all members reach one position.";
-        self.within(SETTLED_WITHIN + PER_WRITE * pending, invariant, World::unsettled_why);
+        self.within(self.plan.stretch(SETTLED_WITHIN) + PER_WRITE * pending, invariant, World::unsettled_why);
         for client in &self.clients {
             let (session, wanted, executed) = (client.session, client.wanted, self.checker.executed(client.session));
             assert_eq!(executed, wanted, "Every write takes effect exactly once.\n  Session {session}");
         }
     }
 
+    pub(crate) fn leader_within(&self) -> Duration {
+        let slow = |fault: &Fault| matches!(fault, Fault::SlowDisk | Fault::SlowDisks | Fault::Stall);
+        let slow = self.plan.faults.iter().any(slow);
+        self.plan.stretch(if slow { LEADER_WITHIN_AFTER_SLOW_DISKS } else { LEADER_WITHIN })
+    }
+
     /// Runs until the replacement of a member is complete, if one has begun.
     pub fn complete_replacement(&mut self) {
         let incomplete = |world: &World| world.replacement.map(|replacement| format!("{replacement:?}"));
-        self.within(REPLACED_WITHIN, "Once the faults end, the replacement of a member completes.", incomplete);
+        self.within(
+            self.plan.stretch(REPLACED_WITHIN),
+            "Once the faults end, the replacement of a member completes.",
+            incomplete,
+        );
     }
 
     /// Runs until there is no complaint.
@@ -76,7 +85,7 @@ impl World {
         (!unaware.is_empty()).then(|| format!("{unaware:?} do not know that n{leader} leads; {}", self.views()))
     }
 
-    fn views(&self) -> String {
+    pub(crate) fn views(&self) -> String {
         let view = |host: &Host| match &host.process {
             Some(process) => format!("n{}: {:?}", host.node, process.member.status()),
             None => format!("n{}: dead", host.node),

@@ -35,6 +35,8 @@ pub struct World {
     pub clients_active: bool,
     /// New faults are injected.
     pub faults_active: bool,
+    /// The hosts that do not start (minority.rs).
+    pub kept_down: Vec<NodeId>,
     pub replacement: Option<Replacement>,
     pub trace: Trace,
     pub bug: Option<Bug>,
@@ -60,7 +62,7 @@ impl World {
         hosts.values().for_each(|host| checker.add_disk(host.node, host.disk.clone()));
         let mut world = World {
             now: Duration::ZERO,
-            network: Network::new(plan.latency, rng.fork()),
+            network: Network::new(plan.latency, plan.bytes_per_second, rng.fork()),
             agenda: Agenda::default(),
             clients: (0..plan.clients).map(|client| Client::new(client, &mut rng)).collect(),
             next_node: order.len() as NodeId + 1,
@@ -70,6 +72,7 @@ impl World {
             checker,
             clients_active: true,
             faults_active: true,
+            kept_down: Vec::new(),
             replacement: None,
             trace,
             bug: None,
@@ -114,7 +117,7 @@ impl World {
             Happening::Apply { node, pid } => self.apply(node, pid),
             Happening::Compact { node, pid } => self.compact(node, pid),
             Happening::Fetch { node, pid } => self.fetch(node, pid),
-            Happening::Fetched { node, pid, state } => self.fetched(node, pid, state),
+            Happening::Fetched { node, pid, source, state } => self.fetched(node, pid, source, state),
             Happening::Client(client) => self.client(client),
             Happening::Fault => self.fault(),
             Happening::Transfer => self.leader().into_iter().for_each(|leader| self.notify(leader, Event::Transfer)),
@@ -177,9 +180,10 @@ impl World {
         self.wake(node, pid, at);
     }
 
-    /// Runs the event loop of a process at this moment, unless it runs sooner.
+    /// Runs the event loop of a process at this moment or after its current turn, unless it runs sooner.
     pub fn wake(&mut self, node: NodeId, pid: Pid, at: Duration) {
         let Some(process) = self.alive(node, pid) else { return };
+        let at = at.max(process.busy_until);
         if !process.paused && process.turn_at.is_none_or(|turn_at| at < turn_at) {
             process.turn_at = Some(at);
             self.agenda.at(at, Happening::Turn { node, pid });
@@ -189,6 +193,9 @@ impl World {
     // -- start and death of processes --------------------------------------------------------------------------------
 
     fn start(&mut self, node: NodeId) {
+        if self.kept_down.contains(&node) {
+            return;
+        }
         let (now, order) = (self.now, self.order.clone());
         let Some(host) = self.hosts.get_mut(&node).filter(|host| host.process.is_none()) else { return };
         Bug::before_start(self.bug, host);

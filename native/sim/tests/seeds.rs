@@ -1,6 +1,7 @@
 //! Random runs: each seed holds, each replays to the byte, and planted bugs are found.
 
-use tinysns_sim::check::{DURABLE_FIRST, ON_A_QUORUM, READS};
+use tinysns_sim::check::{DURABLE_FIRST, ONE_COPY, ON_A_QUORUM, READS};
+use tinysns_sim::minority::MAJORITY_SERVES;
 use tinysns_sim::old_copy::REFUSED_AFTER_RESTARTS;
 use tinysns_sim::planted::Bug;
 use tinysns_sim::run::{run, Options, Report};
@@ -35,7 +36,7 @@ struct Planted {
 
 const REFUSED: &str = "A member that lost no data is never refused.";
 
-const PLANTED: [Planted; 10] = [
+const PLANTED: [Planted; 12] = [
     Planted { bug: Bug::AckBeforeFsync, invariant: DURABLE_FIRST, within: 5, consequences_within: Some(50) },
     Planted {
         bug: Bug::VoteForgotten,
@@ -56,6 +57,8 @@ const PLANTED: [Planted; 10] = [
     Planted { bug: Bug::PageCacheTrusted, invariant: REFUSED, within: 20, consequences_within: None },
     Planted { bug: Bug::ProofsForgotten, invariant: REFUSED_AFTER_RESTARTS, within: 20, consequences_within: None },
     Planted { bug: Bug::ChangesForgotten, invariant: ON_A_QUORUM, within: 100, consequences_within: None },
+    Planted { bug: Bug::LogDroppedEarly, invariant: ONE_COPY, within: 30, consequences_within: None },
+    Planted { bug: Bug::SilentWhileCopying, invariant: MAJORITY_SERVES, within: 200, consequences_within: None },
 ];
 
 fn found(options: &Options, within: u64, invariant: &str) -> bool {

@@ -2,6 +2,7 @@
 //! at the model disks. None relies on what a member reports about itself. A broken invariant panics with its sentence.
 
 mod committed;
+mod costs;
 mod members;
 mod sent;
 
@@ -14,6 +15,7 @@ use crate::disk::{Disk, Log};
 use crate::entry::{digest_of, Command};
 use crate::state::State;
 
+pub use costs::{ONE_COPY, SHORT_TURNS};
 pub use members::Members;
 
 pub const DURABLE_FIRST: &str = "Votes and acknowledgements are durable before they are sent.";
@@ -47,6 +49,8 @@ pub struct Checker {
     done: BTreeMap<Command, u64>,
     /// The last position that any client has seen.
     revealed: u64,
+    /// By the follower: the last snapshot that it was sent, until it has caught up or may need another one.
+    copies: BTreeMap<NodeId, costs::Snapshot>,
     /// Switches off the checks that find a planted bug at once. The others must find its consequences.
     pub only_consequences: bool,
 }

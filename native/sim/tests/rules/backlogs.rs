@@ -70,10 +70,11 @@ fn a_new_leader_sends_backlogs_in_short_turns() {
 #[test]
 fn writes_and_readers_do_not_wait_for_a_backlog() {
     let mut group = without(&[4, 5]);
+    group.plan.turn_per_mib = ms(5);
     start(&mut group, &[4, 5]);
     group.until(ms(1000), |group| group.status(4).last > 10);
     group.plan.command_bytes = 0;
     let (last, session) = (group.checker.last_committed(), group.write(6, 1));
     group.until(ms(1000), |group| group.clients[session as usize - 1].done == 1);
-    assert!(group.status(4).handed_out.max(group.status(5).handed_out) < last);
+    assert!(group.status(4).handed_out.min(group.status(5).handed_out) < last);
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Event, NodeId, Role};
+use tinysns_member::{Event, NodeId, Role, Timing};
 use tinysns_sim::agenda::{Happening, Undo};
 use tinysns_sim::network::Latency;
 use tinysns_sim::plan::Fault;
@@ -327,4 +327,18 @@ fn a_peer_cannot_make_a_leader_hand_over() {
     group.step(1, vec![received(MessageType::MsgTransferLeader, 2, 1, 0)]);
     group.pass(ms(100));
     assert_eq!(group.leader(), Some(1));
+}
+
+#[test]
+fn a_leader_survives_a_hang_that_is_shorter_than_a_raised_timeout() {
+    let timing = Timing::derive([("election", ms(1800))]).expect("it exists");
+    let mut group = World::idle_with(3, |plan| plan.timing = timing);
+    let term = group.term();
+    group.process(1).paused = true;
+    group.pass(ms(1500));
+    let pid = group.process(1).pid;
+    group.process(1).turn_at = None;
+    group.undo(Undo::Pause { node: 1, pid });
+    group.pass(ms(3000));
+    assert_eq!((group.leader(), group.term()), (Some(1), term));
 }
