@@ -7,12 +7,13 @@ pub struct Limits {
     pub entry_bytes: usize,
     /// Rounds of writes that a leader has on their way at once. More are slower (measured).
     pub rounds: usize,
+    /// A leader encodes a round in one turn, for each voter. Larger ones would make it look silent.
     pub round_bytes: usize,
     /// The entries of one append. A larger entry is an append of its own.
     pub append_bytes: usize,
     /// Own proposals that are not committed. The member refuses any more, and those have no effect.
     pub pending_bytes: usize,
-    /// Own proposals on their way to the leader. It bounds each member's share of the leader's memory.
+    /// Own proposals on their way to the leader. They fill both rounds. More would only lengthen the leader's turns.
     pub forward_bytes: usize,
     /// One Forward frame.
     pub frame_bytes: usize,
@@ -25,10 +26,10 @@ impl Default for Limits {
         Limits {
             entry_bytes: 128 << 10,
             rounds: 2,
-            round_bytes: 4 << 20,
+            round_bytes: 1 << 20,
             append_bytes: 1 << 20,
             pending_bytes: 64 << 20,
-            forward_bytes: 16 << 20,
+            forward_bytes: 2 << 20,
             frame_bytes: 256 << 10,
             cache_bytes: 16 << 20,
         }

@@ -157,3 +157,21 @@ fn a_message_in_the_name_of_another_member_ends_the_link() {
     let Event::Frame { frame, .. } = received(MessageType::MsgHeartbeat, 3, 1, group.term()) else { unreachable!() };
     group.step(1, vec![Event::Frame { from: 2, frame }]);
 }
+
+#[test]
+fn a_burst_at_all_standbys_reaches_the_leader_and_its_log_in_small_parts() {
+    let mut group = World::idle_with(3, |plan| plan.command_bytes = 100_000);
+    let sessions = [2, 3].map(|standby| group.write(standby, 120));
+    let bytes = |frame: &Frame| match frame {
+        Frame::Forward { items, .. } => items.iter().map(|item| item.bytes()).sum(),
+        _ => 0,
+    };
+    while sessions.iter().any(|session| group.checker.executed(*session) < 120) {
+        let last = group.status(1).last;
+        group.happen();
+        assert!(group.network.in_flight(2, 1).map(bytes).sum::<usize>() <= 2 << 20);
+        let log = &group.process(1).handed_out;
+        let proposed: usize = (last + 1..=log.last()).filter_map(|index| Some(log.entry(index)?.data.len())).sum();
+        assert!(proposed <= 2 << 20, "{proposed} bytes in one turn");
+    }
+}
