@@ -5,7 +5,7 @@
 //! |---|---|
 //! | 2, durable before sent | `check/sent.rs`; bugs `AckBeforeFsync`, `VoteForgotten`; `elections` (own votes) |
 //! | 3, log order | `check/committed.rs`; bugs `CommitBeforeQuorum`, `Overtaking` |
-//! | 4 and 5, snapshots | `snapshots`, `copies` |
+//! | 4 and 5, snapshots | `snapshots`, `copies`; bugs `LogDroppedEarly`, `SilentWhileCopying` |
 //! | 6 and 14, lost data | `lost_data`, `old_copy.rs`; bugs `LostTail`, `PageCacheTrusted`, `ProofsForgotten` |
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
