@@ -4,7 +4,7 @@
 //! compactions keep the entries after the *kept index*, within their bound (snapshots.rs):
 //!
 //! - The leader keeps those after the snapshot that it has sent, and later those that the follower has not acknowledged.
-//! - That ends when the follower has caught up, or has had no link for `KEPT_WITHOUT_LINK`.
+//! - That ends when the follower has caught up, or has had no link for `Timing::KEPT_WITHOUT_LINK`.
 //! - Heartbeats carry the kept index, and the other voters keep the same entries. A new leader does not know which
 //!   follower needs them, and keeps them until each has caught up.
 //!
@@ -18,10 +18,7 @@ use raft::{ProgressState, SnapshotStatus};
 
 use crate::event::NodeId;
 use crate::member::Member;
-
-/// Longer than a broken transfer can be resumed (tinysns/master/snapshot_sender.py). Without this limit, a lost host
-/// would keep the logs long, even on a full disk.
-const KEPT_WITHOUT_LINK: Duration = Duration::from_secs(60);
+use crate::timing::Timing;
 
 struct Need {
     /// The follower needs the entries after this one.
@@ -71,7 +68,7 @@ impl Member {
             if self.links.contains_key(peer) {
                 need.linked_at = now;
             }
-            now < need.linked_at + KEPT_WITHOUT_LINK
+            now < need.linked_at + Timing::KEPT_WITHOUT_LINK
         });
     }
 

@@ -92,6 +92,9 @@ impl Timing {
     pub const SPACE_IDLE: Duration = ms(1000);
     /// The pause before a peer that sent something invalid is dialed again.
     pub const REDIAL_AFTER_INVALID: Duration = ms(1000);
+    /// How long the log is kept for a follower that copies the state, and has no link (copies.rs). A broken transfer
+    /// can be resumed for half as long (tinysns/master/snapshot_sender.py).
+    pub const KEPT_WITHOUT_LINK: Duration = ms(60_000);
     /// The shortest time between two equal log lines that a peer can cause.
     pub const TOLD_AGAIN: Duration = ms(10_000);
 }
