@@ -147,6 +147,12 @@ def test_every_start_reports_damage_that_a_write_found_in_the_state(tmp_path: Pa
             open_member(host, "c1", incarnation)
 
 
+def test_the_only_master_is_not_advised_to_discard_its_data(tmp_path: Path) -> None:
+    message = str(Damaged(settings(tmp_path, size=1), "a page is damaged"))
+    assert "backup" in message
+    assert "replace_discard" not in message
+
+
 def test_incarnations_grow_and_a_damaged_count_is_reported(tmp_path: Path) -> None:
     assert [founding.next_incarnation(tmp_path) for _ in range(3)] == [1, 2, 3]
     (tmp_path / "incarnation").write_text("")

@@ -45,11 +45,13 @@ class Damaged(CannotStart):
     """
 
     def __init__(self, settings: MasterSettings, why: object) -> None:
-        super().__init__(
-            f"the data in {settings.data} cannot be used, and must not vote: {why}; to rebuild this master from the"
-            " others, run ansible-playbook playbooks/replace.yml"
+        remedy = (
+            "to rebuild this master from the others, run ansible-playbook playbooks/replace.yml"
             f" -e replace_host={settings.name} -e replace_discard=yes"
         )
+        if len(settings.members) == 1:
+            remedy = "no other master has the data, so restore a backup: see docs/backups.md"
+        super().__init__(f"the data in {settings.data} cannot be used, and must not vote: {why}; {remedy}")
 
 
 def shortage(data: Path) -> str:
