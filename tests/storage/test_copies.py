@@ -179,10 +179,12 @@ def corrupt(copy: bytes, cause: str) -> bytes:
         return copy[: len(copy) // 2]
     if cause == "a page overwritten":
         return copy[:8192] + b"\xaa" * 4096 + copy[12288:]
+    if cause == "a bit of a text":
+        return copy.replace(b"in the write-ahead log", b"\xe9n the write-ahead log")
     return b"" if cause == "empty" else b"no database at all" * 1000
 
 
-@pytest.mark.parametrize("cause", ["cut short", "a page overwritten", "empty", "something else"])
+@pytest.mark.parametrize("cause", ["cut short", "a page overwritten", "empty", "something else", "a bit of a text"])
 def test_a_damaged_copy_is_not_used(source: StateMachine, receiver: StateMachine, tmp_path: Path, cause: str) -> None:
     source.copy_to(tmp_path / "copy")
     (tmp_path / "copy").write_bytes(corrupt((tmp_path / "copy").read_bytes(), cause))

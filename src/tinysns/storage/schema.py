@@ -1,6 +1,7 @@
 """The tables of the state, and how to open its file. The sqlite3 shell can read them for debugging."""
 
 import sqlite3
+from collections import deque
 from pathlib import Path
 
 from tinysns.domain import levels
@@ -149,6 +150,14 @@ def damage_of(error: sqlite3.Error, path: Path) -> StateError | None:
     else:
         return None
     return StateError(f"{path} is damaged ({found}); rebuild this member from the others")
+
+
+def check_whole(database: sqlite3.Connection) -> str:
+    """Read the whole file, and return the verdict of SQLite. Raise sqlite3.Error if a text is damaged."""
+    (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
+    for table in ("users", "follows", "posts") if verdict == "ok" else ():  # SQLite does not check texts
+        deque(database.execute(f"SELECT * FROM {table}"), maxlen=0)
+    return str(verdict)
 
 
 def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite3.Connection:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tinysns.storage.disk import sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING
-from tinysns.storage.schema import StateError, check_belongs, connect, read_applied_index
+from tinysns.storage.schema import StateError, check_belongs, check_whole, connect, damage_of, read_applied_index
 from tinysns.storage.views import Source, Views
 
 
@@ -72,7 +72,8 @@ class Staging:
             self._check_and_mark(applied_index)
         except (StateError, sqlite3.DatabaseError) as error:
             self.discard()
-            raise BadCopy(f"cannot use the received snapshot: {error}") from error
+            why = "it is damaged" if isinstance(error, sqlite3.Error) and damage_of(error, self._path) else error
+            raise BadCopy(f"cannot use the received snapshot: {why}") from error
         sync_file(self._path)
         sync_folder(self._folder)
         return Staged(self._folder, applied_index)
@@ -87,8 +88,7 @@ class Staging:
             # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
             database.execute("PRAGMA journal_mode = DELETE")
             check_belongs(database, self._cluster_id)
-            (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
-            if verdict != "ok":
+            if (verdict := check_whole(database)) != "ok":
                 raise BadCopy(f"it is damaged ({verdict})")
             found = read_applied_index(database)
             if found != applied_index:

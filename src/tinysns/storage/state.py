@@ -14,7 +14,6 @@ import logging
 import shutil
 import sqlite3
 import threading
-from collections import deque
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
@@ -35,7 +34,7 @@ from tinysns.storage.layout import (
 )
 from tinysns.storage.ledger import Changes
 from tinysns.storage.retention import Expiry, plan_expiry
-from tinysns.storage.schema import StateError, StateLocked, read_applied_index, read_meta, write_empty
+from tinysns.storage.schema import StateError, StateLocked, check_whole, read_applied_index, read_meta, write_empty
 from tinysns.storage.snapshots import Staged, Staging, copy_state
 from tinysns.storage.views import Views
 
@@ -121,9 +120,7 @@ class StateMachine:
         """Read the whole file. Raise StateError if it is damaged."""
         database = self._opened.path
         with translate_damage(database):
-            (verdict,) = self._opened.writer.execute("PRAGMA quick_check(1)").fetchone()
-            for table in ("users", "follows", "posts") if verdict == "ok" else ():  # SQLite does not check texts
-                deque(self._opened.writer.execute(f"SELECT * FROM {table}"), maxlen=0)
+            verdict = check_whole(self._opened.writer)
         if verdict != "ok":
             raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
 
