@@ -247,3 +247,22 @@ def test_the_sweeper_keeps_up_with_many_small_authors(machine: StateMachine) -> 
     for index, first in enumerate(range(0, len(commands), 50), 3):
         machine.apply([entry(index, *commands[first : first + 50])], index)
         assert rows(machine) <= 2 * keep + 50
+
+
+@settings(max_examples=20, deadline=None)
+@given(BATCHES, st.integers(1, 40), st.data())
+def test_the_clocks_of_the_leaders_decide_nothing(batches: list[tuple[str, int]], keep: int, data) -> None:
+    """G6: random times in the entries change neither order, nor retention, nor the answers to late copies."""
+    _, commands = posts(batches, keep)
+    wrong = st.one_of(st.sampled_from((0, 1 << 63, (1 << 64) - 1)), st.integers(0, (1 << 64) - 1))
+    results = []
+    for clock in (lambda index: index, lambda _: data.draw(wrong)):
+        with state_at(NEWEST) as machine:
+            begin(machine, keep)
+            entries = [
+                entry(index, command, time_unix_ns=clock(index))
+                for index, command in enumerate(commands + commands, machine.applied_index + 1)
+            ]
+            effects = machine.apply(entries, machine.applied_index + len(entries))
+            results.append(([(effect.answer, effect.fresh) for effect in effects], seen(machine)))
+    assert results[0] == results[1]
