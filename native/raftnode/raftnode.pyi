@@ -223,8 +223,11 @@ class Node:
         Use 0 while clients have timelines open. Otherwise, a follower may learn of a commit only with a heartbeat."""
     def installed(self, index: int) -> None:
         """The state that `StateWanted` requested is durable, at this index."""
-    def compact(self, index: int, keep: int) -> None:
-        """The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`."""
+    def compact(self, index: int, keep: int, *, is_tight: bool = False) -> None:
+        """The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
+
+        `is_tight`: it keeps no more for a member that copies the state.
+        """
     def transfer(self) -> None:
         """Hands leadership to the best other member, if this one leads. A View reports the change."""
     def change(self, what: str, node: int) -> None:

@@ -1,6 +1,7 @@
 """Members whose disks run out of space. Only the free space is made up; tests/lab/test_full_disks.py has real disks."""
 
 import asyncio
+import itertools
 import logging
 import os
 import shutil
@@ -10,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import Cluster, running, until
+from tests.replication.cluster import Cluster, Member, running, until
 from tests.storage.logs import Log
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import reclaim_space
+from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import applier, disk_space, survey
 from tinysns.replication.disk_space import DiskSpace
 from tinysns.replication.interface import NotServing
@@ -152,3 +154,41 @@ def test_a_start_on_a_full_disk_removes_the_write_ahead_log(tmp_path: Path, monk
     state = StateMachine.open(killed / "state", "cluster")
     assert state.applied_index == 2
     state.close()
+
+
+async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, monkeypatch) -> None:
+    """A copy needs room on its source. So on tight disks it may never end, and its log would fill them."""
+
+    asked = asyncio.Event()
+
+    async def never(*_: object) -> None:
+        asked.set()
+        await asyncio.Event().wait()
+
+    async with running(tmp_path, compact_every_entries=10, keep_entries=5, election_ms=4000) as cluster:
+        leader = await cluster.settled()
+        leader.be_patient()
+        voters = [leader, next(member for member in cluster.alive if member is not leader)]
+        (absent,) = (member for member in cluster.alive if member not in voters)
+        numbers = itertools.count(1)
+
+        async def write(count: int) -> None:
+            for _ in range(count):
+                await leader.write(5, next(numbers), Login("ann"))
+
+        def entries(member: Member) -> int:
+            status = member.replica.status()
+            return status.last - status.first
+
+        await absent.kill()
+        await write(30)
+        await until(lambda: entries(leader) < 20, "the log begins after that of the absent member")
+        monkeypatch.setattr(SnapshotSender, "send", never)
+        await absent.start()
+        await until(asked.is_set, "it copies the database")
+        await write(50)
+        assert entries(leader) >= 50
+        free.update(dict.fromkeys(free, 100 * MIB))
+        await until(lambda: all(member.replica._compactor.space.is_tight for member in voters), "the disks are tight")
+        await write(20)
+        await until(lambda: all(entries(member) < 20 for member in voters), "the logs are short")

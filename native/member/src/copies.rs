@@ -7,6 +7,7 @@
 //! - That ends when the follower has caught up, or has had no link for `Timing::KEPT_WITHOUT_LINK`.
 //! - Heartbeats carry the kept index, and the other voters keep the same entries. A new leader does not know which
 //!   follower needs them, and keeps them until each has caught up.
+//! - A member with a nearly full disk keeps nothing. The copy may never end, because its source needs room for it.
 //!
 //! The kept index is not durable. If it is lost, a follower copies the state again.
 

@@ -117,7 +117,8 @@ pub enum Event {
     /// The state that `Action::FetchState` requested is durable, at this index or later.
     Installed { index: u64 },
     /// The state machine is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
-    Compact { index: u64, keep: u64 },
+    /// `is_tight`: the disk has no room for the entries that a copy of the state needs (copies.rs).
+    Compact { index: u64, keep: u64, is_tight: bool },
     /// True: only clients that write or read here wait for commits, so this member may learn of others late.
     Lazy(bool),
     /// Hand leadership to the best other member, if this one leads.

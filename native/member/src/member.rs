@@ -278,7 +278,7 @@ impl Member {
                 self.complete_writes();
             }
             Event::Installed { index } => self.installed(index),
-            Event::Compact { index, keep } => self.compact(index, keep),
+            Event::Compact { index, keep, is_tight } => self.compact(index, keep, is_tight),
             Event::Lazy(lazy) => self.lazy = lazy,
             Event::Transfer => {
                 if !self.transfer() {

@@ -23,7 +23,7 @@ pub(crate) struct Fetching {
 impl Member {
     /// The state is durable up to `index`: removes the entries before it, except the last `keep`. Does nothing if that
     /// is not possible at the moment. The driver repeats the request at intervals.
-    pub(crate) fn compact(&mut self, index: u64, keep: u64) {
+    pub(crate) fn compact(&mut self, index: u64, keep: u64, is_tight: bool) {
         let index = index.min(self.raft_applied); // a copied state may be ahead
         if self.fetching.is_some() || self.restoring > 0 || self.compacting || index <= self.compacted {
             return;
@@ -35,7 +35,8 @@ impl Member {
             SnapshotMetadata { index, term, ..SnapshotMetadata::default() }
         };
         let (usual, least) = (index.saturating_sub(keep), index.saturating_sub(keep.saturating_mul(KEPT_FOR_COPIES)));
-        let base = at(usual.min(self.copies.kept_index().unwrap_or(u64::MAX)).max(least).max(store.base().index));
+        let kept_index = self.copies.kept_index().filter(|_| !is_tight);
+        let base = at(usual.min(kept_index.unwrap_or(u64::MAX)).max(least).max(store.base().index));
         if base.index == store.base().index {
             return; // raft-engine copies the whole log after several purges that remove nothing
         }

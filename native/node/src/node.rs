@@ -160,8 +160,9 @@ impl Node {
     }
 
     /// The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
-    pub fn compact(&self, index: u64, keep: u64) {
-        self.inbox.event(Event::Compact { index, keep });
+    /// `is_tight`: it keeps no more for a member that copies the state.
+    pub fn compact(&self, index: u64, keep: u64, is_tight: bool) {
+        self.inbox.event(Event::Compact { index, keep, is_tight });
     }
 
     /// Hands leadership to the best other member, if this one leads.

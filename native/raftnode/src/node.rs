@@ -138,8 +138,9 @@ impl Node {
         self.node.installed(index);
     }
 
-    fn compact(&self, index: u64, keep: u64) {
-        self.node.compact(index, keep);
+    #[pyo3(signature = (index, keep, *, is_tight = false))]
+    fn compact(&self, index: u64, keep: u64, is_tight: bool) {
+        self.node.compact(index, keep, is_tight);
     }
 
     fn transfer(&self) {

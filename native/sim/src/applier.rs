@@ -81,7 +81,7 @@ impl World {
             (host.rng.about(self.plan.compact_every), host.rng.between(self.plan.keep / 2, self.plan.keep));
         let index = host.checkpoint.position;
         if index > 0 {
-            self.notify(node, Event::Compact { index, keep });
+            self.notify(node, Event::Compact { index, keep, is_tight: false });
         }
         self.agenda.at(self.now + delay + Duration::from_millis(1), Happening::Compact { node, pid });
     }

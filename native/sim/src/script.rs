@@ -117,7 +117,7 @@ impl World {
     pub fn compact_now(&mut self, nodes: &[NodeId], keep: u64) {
         for node in nodes {
             let index = self.hosts[node].checkpoint.position;
-            self.notify(*node, Event::Compact { index, keep });
+            self.notify(*node, Event::Compact { index, keep, is_tight: false });
         }
         self.pass(Duration::from_millis(20));
     }

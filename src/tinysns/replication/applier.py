@@ -188,18 +188,18 @@ class Compactor:
         if not is_idle:
             self._durable = await self._applier.beside(state.checkpoint)
         if not is_idle or is_tight:
-            self._compact(_TIGHT_LOG_BYTES if is_tight else MAX_LOG_BYTES)
+            self._compact(is_tight)
         self._sweeps = state.has_dropped_rows and (is_idle or is_tight)
         if self._sweeps or is_tight:
             await self._applier.beside(state.tidy)
         self.space = await asyncio.to_thread(measure, self._settings, state)
 
-    def _compact(self, limit_bytes: int) -> None:
+    def _compact(self, is_tight: bool) -> None:
         status = self._node.status()
         entries = self._durable - status.first
-        if entries > 1 and status.log_bytes > limit_bytes:
+        if entries > 1 and status.log_bytes > (_TIGHT_LOG_BYTES if is_tight else MAX_LOG_BYTES):
             # A tight disk keeps as many entries: a member that misses them needs a snapshot, which needs far more room.
             quarter_entries = entries * (MAX_LOG_BYTES // 4) // status.log_bytes
-            self._node.compact(self._durable, min(self._keep_entries, quarter_entries))
+            self._node.compact(self._durable, min(self._keep_entries, quarter_entries), is_tight=is_tight)
         elif entries >= self._threshold_entries:
-            self._node.compact(self._durable, self._keep_entries)
+            self._node.compact(self._durable, self._keep_entries, is_tight=is_tight)

@@ -46,7 +46,7 @@ impl Checker {
     /// The events of one turn. A compaction may leave a follower behind that has caught up, or exceeds the bound.
     pub fn takes_in(&mut self, node: NodeId, events: &[Event]) {
         for event in events {
-            let Event::Compact { index, keep } = event else { continue };
+            let Event::Compact { index, keep, .. } = event else { continue };
             let index = (*index).min(self.disks[&node].log().last());
             self.copies.retain(|follower, snapshot| {
                 let is_behind = self.disks[follower].log().last() < index;
