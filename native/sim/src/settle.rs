@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use tinysns_member::NodeId;
+use tinysns_member::{Limits, NodeId};
 
 use crate::host::Host;
 use crate::plan::Fault;
@@ -39,11 +39,23 @@ impl World {
         let proposed: usize = self.processes().map(|(_, process)| process.proposed.len()).sum();
         let pending = u32::try_from(wanted as usize + proposed).expect("windows are small");
         let invariant = "Once the faults end, every operation completes, and all members reach one position.";
-        self.within(self.plan.stretch(SETTLED_WITHIN) + PER_WRITE * pending, invariant, World::unsettled_why);
+        let bound = self.plan.stretch(SETTLED_WITHIN) + PER_WRITE * pending + self.small_feeds_take();
+        self.within(bound, invariant, World::unsettled_why);
         for client in &self.clients {
             let (session, wanted, executed) = (client.session, client.wanted, self.checker.executed(client.session));
             assert_eq!(executed, wanted, "Every write takes effect exactly once.\n  Session {session}");
         }
+    }
+
+    /// Readers that are far behind share one append for each feed (readers.rs). A small one may hold only one entry.
+    fn small_feeds_take(&self) -> Duration {
+        if self.plan.limits.append_bytes == Limits::default().append_bytes {
+            return Duration::ZERO;
+        }
+        let readers = &self.checker.members().learners;
+        let missing = |host: &Host| self.checker.last_committed().saturating_sub(host.disk.log().last());
+        let feeds: u64 = readers.iter().filter_map(|reader| self.hosts.get(reader)).map(missing).sum();
+        self.plan.timing.feed_per_reader * u32::try_from(feeds * readers.len() as u64).expect("runs are short")
     }
 
     pub(crate) fn leader_within(&self) -> Duration {
