@@ -103,6 +103,17 @@ impl LogWrites {
         }
     }
 
+    /// A snapshot replaces the log, so rejections that still wait describe a log that is gone. After a lost link, the
+    /// leader would take one for the answer to its probe, and send another snapshot.
+    pub fn drop_rejections(&mut self) {
+        for (_, then) in &mut self.queue {
+            if let OnceDurable::Ready { messages, .. } = then {
+                messages
+                    .retain(|message| !(message.get_msg_type() == MessageType::MsgAppendResponse && message.reject));
+            }
+        }
+    }
+
     /// This member's own vote is in the last write.
     pub fn own_vote_handed_out(&mut self) {
         self.own_vote = self.handed_out;

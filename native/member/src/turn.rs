@@ -238,7 +238,11 @@ impl Member {
         };
         let committed = ready.take_committed_entries();
         self.raft.advance_append_async(ready); // from now on raft reads these entries from the store
+        let restores = write.restore.is_some();
         self.hand_out_write(must_write, write, then);
+        if restores {
+            self.log_writes.drop_rejections();
+        }
         self.hand_out_committed(committed);
     }
 

@@ -7,6 +7,11 @@ use tinysns_sim::planted::Bug;
 use tinysns_sim::run::{run, Options, Report};
 
 #[test]
+fn a_rejection_from_before_a_snapshot_causes_no_second_copy() {
+    assert_eq!(run(11_497, &Options::default(), false).violation, None);
+}
+
+#[test]
 fn some_seeds_hold() {
     for seed in 1_000_000..1_000_200 {
         let report = run(seed, &Options::default(), false);
