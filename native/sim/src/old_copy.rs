@@ -34,6 +34,8 @@ impl World {
         for _ in 0..1 + u8::from(power) {
             let session = self.write(writer, 1);
             self.until(within, |world| world.checker.executed(session) == 1);
+            let committed = self.checker.last_committed(); // the victim must have it, or its copy is not old
+            self.until(within, |world| world.status(victim).commit >= committed);
             self.pass(proved_after);
         }
         let restarted = self.running();
