@@ -24,9 +24,10 @@ from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
-from tinysns.rpc.failures import abort
+from tinysns.rpc.failures import CallFailed, abort, sends_errors
 from tinysns.rpc.server import Server
 from tinysns.service.shared_stream import SharedStream
+from tinysns.service.timeline import Delivery, Ended
 from tinysns.wire.v1 import (
     master_pb2,
     master_pb2_grpc,
@@ -113,6 +114,47 @@ class _WhileRunning:
         await self._context.write(message)
 
 
+class _Message(Delivery):
+    def serialised(self) -> bytes:
+        return self.batches.SerializeToString()
+
+
+class _Feed:
+    """Stands for service.feed.Feed, with a task for each timeline."""
+
+    def __init__(self, master: "Master") -> None:
+        self._master, self._news = master, asyncio.Queue()
+        self.numbers: dict[int, asyncio.Task[None]] = {}
+
+    def open(self, number: int, request: sns_pb2.TimelineRequest, _: bytes) -> None:
+        self._master.shared_timelines += 1
+        self.numbers[number] = asyncio.create_task(self._serve(number, request))
+
+    def close(self, number: int) -> None:
+        if task := self.numbers.pop(number, None):
+            self._master.shared_timelines -= 1
+            task.cancel()
+
+    def put(self, number: int, news: object, taken: asyncio.Event | None = None) -> None:
+        self._news.put_nowait((number, news, taken or asyncio.Event()))
+
+    async def next(self) -> tuple[int, object]:
+        number, news, taken = await self._news.get()
+        taken.set()
+        if isinstance(news, Ended):
+            self.close(number)
+        return number, news
+
+    async def _serve(self, number: int, request: sns_pb2.TimelineRequest) -> None:
+        try:
+            async for posts in self._master.posts_of(request):
+                self.put(number, _Message(posts), taken := asyncio.Event())
+                await taken.wait()
+            self.put(number, Ended())
+        except CallFailed as e:
+            self.put(number, Ended(e))
+
+
 class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
     """`faults` decides per command what goes wrong: see `Write`."""
 
@@ -186,23 +228,22 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             answer.outcome = 99
         return answer
 
+    @sends_errors
     async def Timeline(self, request: sns_pb2.TimelineRequest, context: Context) -> None:
-        async for posts in self._timeline(request, context):
+        async for posts in self.posts_of(request):
             await context.write(posts)
 
-    async def _timeline(self, request: sns_pb2.TimelineRequest, context: Context) -> AsyncIterator[sns_pb2.Posts]:
+    async def posts_of(self, request: sns_pb2.TimelineRequest) -> AsyncIterator[sns_pb2.Posts]:
         if self.full:
             self.turned_away += 1
-            await abort(context, grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", "open this one on another")
+            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", "open this one on another")
         self.timelines += 1
-        await self._may_serve(context)
+        await self._may_serve()
         if request.user not in self.model.users:
-            await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
+            raise CallFailed(grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
         cursor = request.after_position
         if cursor > position_at(self.model.index + 1, 0):
-            await abort(
-                context, grpc.StatusCode.OUT_OF_RANGE, "CURSOR_AHEAD", "the cursor is ahead; begin again from 0"
-            )
+            raise CallFailed(grpc.StatusCode.OUT_OF_RANGE, "CURSOR_AHEAD", "the cursor is ahead; begin again from 0")
         if request.newest and (newest := self.model.timeline(request.user, 0, 1 << 32)[-request.newest :]):
             cursor = max(cursor, newest[0].position - 1)
         if request.backlog:
@@ -233,7 +274,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                         await grown.wait()
                 except TimeoutError:
                     yield sns_pb2.Posts()
-            await self._may_serve(context)
+            await self._may_serve()
 
     async def _share(self, _: object, context: Context) -> None:
         if self.cluster.is_older:
@@ -241,16 +282,12 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         if self.full:
             self.turned_away += 1
             await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "Concurrent RPC limit exceeded!")
-
-        async def serve(raw: bytes, call: Context) -> None:
-            self.shared_timelines += 1
-            try:
-                async for posts in self._timeline(sns_pb2.TimelineRequest.FromString(raw), call):
-                    await call.write(posts.SerializeToString())
-            finally:
-                self.shared_timelines -= 1
-
-        await SharedStream(_WhileRunning(context, self.running), serve, self.beating).carry()
+        feed = _Feed(self)
+        try:
+            await SharedStream(_WhileRunning(context, self.running), feed, self.beating).carry()
+        finally:
+            for number in [*feed.numbers]:
+                feed.close(number)
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         self.lists += 1
@@ -272,10 +309,13 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         return sns_pb2.HasTimelineReply(is_open=request.user in self.reading)
 
-    async def _may_serve(self, context: Context) -> None:
+    async def _may_serve(self, context: Context = None) -> None:
         await self.running.wait()
         if self.refusing:
-            await abort(context, grpc.StatusCode.UNAVAILABLE, "NO_LEADER", self.refusing)
+            error = CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_LEADER", self.refusing)
+            if context is None:
+                raise error
+            await error.end(context, definite=True)
 
     async def GetStatus(self, request: master_pb2.StatusRequest, context: Context) -> master_pb2.MasterStatus:
         await self.running.wait()

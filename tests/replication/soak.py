@@ -24,10 +24,11 @@ from tinysns.replication.replica import Replica
 from tinysns.service.call_limits import CallFailed
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
-from tinysns.service.opening import Start
+from tinysns.service.feed import Timelines
 from tinysns.service.queries import Queries
-from tinysns.service.timelines import Timelines
+from tinysns.service.timeline import Delivery, Ended
 from tinysns.storage.reader import Reader
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 log = logging.getLogger(__name__)
 
@@ -187,21 +188,22 @@ class Follower:
                     await self.follow(*picked)
             except (NotServing, TimeoutError):
                 pass
-            except sqlite3.Error:
-                if picked[0].up and picked[0].replica is picked[1]:
-                    raise
             del picked
             await asyncio.sleep(0.005)
 
     async def follow(self, member: Member, replica: Replica) -> None:
         reads = Queries(Reader(member.state), replica, Counters())
-        timelines = Timelines(self.world.hub(replica), reads, Counters(), hold_seconds=600.0)
+        timelines = Timelines(self.world.hub(replica), reads, Counters())
         try:
-            with timelines.timeline(AUDIENCE) as timeline:
-                await timeline.open(Start(self.got[-1][0] if self.got else 0))
-                async for group in timeline.groups():
-                    self.got += [(post.position, post.text) for batch in group for post in batch.posts]
+            with timelines.feed(600.0) as feed:
+                feed.open(1, TimelineRequest(user=AUDIENCE, after_position=self.got[-1][0] if self.got else 0), b"")
+                while not isinstance(news := (await feed.next())[1], Ended):
+                    if isinstance(news, Delivery):
+                        self.got += [(post.position, post.text) for batch in news.batches for post in batch.posts]
+                raise news.error
         except CallFailed as e:
+            if e.reason == "FAILED" and not (member.up and member.replica is replica):
+                return  # its database was closed
             if e.reason != "UNKNOWN_USER" or self.got:  # else: nobody has logged in yet
                 raise
         finally:

@@ -20,7 +20,7 @@ from tinysns.runtime.waker import WAKES_PER_TURN, Waker
 from tinysns.service import read_queue
 from tinysns.service.opening import read_opening
 from tinysns.service.shared_stream import SharedStream
-from tinysns.service.timelines import Timeline
+from tinysns.service.timeline import Timeline
 from tinysns.wire.v1 import sns_pb2
 
 READERS = 24
@@ -79,7 +79,7 @@ async def test_a_full_queue_gives_each_further_reader_its_own_time_to_return(
     await master.login("reader")
     openings = Openings(master)
     openings.running.clear()
-    queue = master.services.timelines._sources.queue
+    queue = master.services.timelines.queue
     queue._query_seconds = 16.0  # two seconds apart
     admitted = [NativeTimeline(master, "reader") for _ in range(read_queue.MAX_RUNNING + 2)]
     await until(lambda: queue._admitted == len(admitted))
@@ -102,7 +102,7 @@ async def test_a_master_does_no_work_for_readers_that_left_while_they_waited(mas
     openings = Openings(master)
     openings.running.clear()
     timelines = [NativeTimeline(master, "reader") for _ in range(50)]
-    await until(lambda: master.services.timelines._sources.queue._admitted == 50)
+    await until(lambda: master.services.timelines.queue._admitted == 50)
     waiting = master.counters.open_streams
     for timeline in reversed(timelines):
         timeline.call.cancel()

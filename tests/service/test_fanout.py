@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TypeVar
 
@@ -15,11 +16,13 @@ from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcom
 from tinysns.service import audience, fanout
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
-from tinysns.service.opening import Start, read_opening
+from tinysns.service.feed import Timelines
+from tinysns.service.opening import read_opening
 from tinysns.service.queries import Queries
-from tinysns.service.timelines import Timeline, Timelines
+from tinysns.service.timeline import Delivery, Ended
 from tinysns.storage.reader import Page, Reader
 from tinysns.storage.state import StateMachine
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 T = TypeVar("T")
 
@@ -70,7 +73,7 @@ class World:
         self.reader = Reader(self.state)
         self.hub = Hub()
         self.reads = GatedReads(self.reader)
-        self.timelines = Timelines(self.hub, self.reads, Counters(), 60.0)
+        self.timelines = Timelines(self.hub, self.reads, Counters())
         self.number = 0
         self.unheard: list[Effect] = []
 
@@ -115,17 +118,20 @@ async def world(tmp_path: Path) -> AsyncIterator[World]:
 class Shown:
     """What a timeline shows, from `start` on."""
 
-    def __init__(self, timeline: Timeline) -> None:
+    def __init__(self, world: World) -> None:
         self.texts: list[str] = []
-        self._timeline = timeline
+        self._closing = ExitStack()
+        self._feed = self._closing.enter_context(world.timelines.feed(60.0))
 
     def start(self) -> None:
-        self._task = asyncio.create_task(self._read(self._timeline))
+        self._feed.open(1, TimelineRequest(user="reader"), b"")
+        self._task = asyncio.create_task(self._read())
 
-    async def _read(self, timeline: Timeline) -> None:
-        await timeline.open(Start())
-        async for group in timeline.groups():
-            self.texts += [post.text for batch in group for post in batch.posts]
+    async def _read(self) -> None:
+        while not isinstance(news := (await self._feed.next())[1], Ended):
+            if isinstance(news, Delivery):
+                self.texts += [post.text for batch in news.batches for post in batch.posts]
+        raise news.error
 
     async def ends_with(self, text: str) -> list[str]:
         await until(lambda: self._task.done() or text in self.texts)
@@ -138,17 +144,12 @@ class Shown:
     async def stop(self) -> None:
         self._task.cancel()
         await asyncio.gather(self._task, return_exceptions=True)
-
-
-@pytest.fixture
-def timeline(world: World) -> Iterator[Timeline]:
-    with world.timelines.timeline("reader") as timeline:
-        yield timeline
+        self._closing.close()
 
 
 @pytest_asyncio.fixture
-async def shown(timeline: Timeline) -> AsyncIterator[Shown]:
-    shown = Shown(timeline)
+async def shown(world: World) -> AsyncIterator[Shown]:
+    shown = Shown(world)
     yield shown
     await shown.stop()
 
@@ -212,15 +213,14 @@ def register(world: World, by: str) -> None:
 
 @pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
 async def test_all_timelines_of_a_name_end_when_it_is_registered(world: World, shown: Shown, by: str) -> None:
-    with world.timelines.timeline("reader") as timeline:
-        both = shown, Shown(timeline)
-        for one in both:
-            one.start()
-        world.do(Post("ann", ("hello",)))
-        for one in both:
-            await one.ends_with("hello")
-        register(world, by)
-        await until(lambda: all(one.ended() for one in both))
+    both = shown, Shown(world)
+    for one in both:
+        one.start()
+    world.do(Post("ann", ("hello",)))
+    for one in both:
+        await one.ends_with("hello")
+    register(world, by)
+    await until(lambda: all(one.ended() for one in both))
 
 
 @pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
@@ -322,12 +322,11 @@ async def test_posts_without_followers_cost_nothing(world: World, shown: Shown) 
 async def test_timelines_of_one_user_share_the_follow_set_and_each_shows_all_posts(world: World, shown: Shown) -> None:
     shown.start()
     await live(world)
-    with world.timelines.timeline("reader") as second:
-        other = Shown(second)
-        other.start()
-        world.do(Follow("reader", "bob"), Post("bob", ("to both",)))
-        assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
-        await other.stop()
+    other = Shown(world)
+    other.start()
+    world.do(Follow("reader", "bob"), Post("bob", ("to both",)))
+    assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
+    await other.stop()
     assert world.reads.authors_read == 1
     world.do(Post("ann", ("to one",)))
     assert await shown.ends_with("to one") == ["to both", "to one"]

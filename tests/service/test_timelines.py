@@ -11,8 +11,9 @@ from tests.service.support import Member, NativeTimeline, Writer, delay_backlogs
 from tests.waiting import until
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
-from tinysns.service import fanout, shared_stream, timelines
-from tinysns.service.v1 import MAX_BACKLOG_POSTS
+from tinysns.service import fanout, feed, read_queue
+from tinysns.service.feed import MAX_BACKLOG_POSTS
+from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2 import Follow, Post, Unfollow
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub
@@ -322,7 +323,7 @@ async def test_a_reader_that_disconnects_leaves_nothing_behind(master: Member) -
 
 
 async def test_one_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timelines, "MAX_TIMELINES", 1)
+    monkeypatch.setattr(feed, "MAX_TIMELINES", 1)
     async with NativeTimeline(master, "reader"):
         assert await fails(NativeTimeline(master, "reader").call, "RESOURCE_EXHAUSTED") == ("TOO_MANY_TIMELINES", True)
 
@@ -353,7 +354,7 @@ async def test_a_shared_timeline_cannot_be_opened_over_one_that_is_open(master: 
 
 
 async def test_one_shared_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shared_stream, "MAX_SHARED_TIMELINES", 0)
+    monkeypatch.setattr(feed, "MAX_STREAM_TIMELINES", 0)
     await master.post("ann", "one")
     stream = master.sns.Timelines(timeout=60)
     await stream.write(opening(1))
@@ -388,5 +389,45 @@ async def test_a_client_that_leaves_in_the_middle_of_a_message_is_no_failure(
             await stream.write(opening(number))
         await stream.initial_metadata()
         await until(lambda: master.counters.open_streams == 19)
-    await until(lambda: not any(task.get_name() == "shared timeline" for task in asyncio.all_tasks()))
-    assert "a timeline failed" not in caplog.text
+    await until(lambda: not any("timeline" in task.get_name() for task in asyncio.all_tasks()))
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]
+    assert (master.counters.open_streams, master.services.timelines.queue._held_bytes) == (0, 0)
+
+
+async def test_a_stream_that_is_not_read_stops_the_queries_of_its_timelines(master: Member) -> None:
+    await master.post("ann", *LONG_TEXTS)
+    async with open_channel(master.address, SMALL_WINDOWS) as channel:
+        stream = SnsStub(channel).Timelines(timeout=60)
+        for number in range(1, 201):
+            await stream.write(opening(number))
+        await until(lambda: master.counters.local_reads == 200)
+        async with NativeTimeline(master, "reader") as other:  # its queries come after all that the stream may make
+            assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
+        assert 0 < master.services.timelines.queue._held_bytes < read_queue.MAX_RUNNING * 2 * PAGE_CHARACTERS
+
+
+async def test_streams_that_are_not_read_make_pages_shorter_and_stop_no_other(
+    master: Member, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    limit, streams = 2 * 1024 * 1024, 40
+    monkeypatch.setattr(read_queue, "MAX_HELD_BYTES", limit)
+    await master.post("ann", *LONG_TEXTS)
+    async with open_channel(master.address, SMALL_WINDOWS) as channel:
+        calls = [SnsStub(channel).Timeline(sns_pb2.TimelineRequest(user="reader"), timeout=60) for _ in range(streams)]
+        await asyncio.gather(*(call.initial_metadata() for call in calls))
+        async with NativeTimeline(master, "reader") as other:
+            assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
+        assert master.services.timelines.queue._held_bytes < limit + streams * 33 * 1024, "one more post for each"
+
+
+async def test_a_timeline_that_has_caught_up_has_no_task(master: Member) -> None:
+    await master.post("ann", "old")
+    stream = master.sns.Timelines(timeout=60)
+    await stream.write(opening(1))
+    await stream.read()
+    tasks = len(asyncio.all_tasks())
+    for number in range(2, 102):
+        await stream.write(opening(number))
+        await stream.read()
+    await until(lambda: len(asyncio.all_tasks()) <= tasks)
+    assert master.counters.open_streams == 101

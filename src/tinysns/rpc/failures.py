@@ -41,10 +41,22 @@ class CallFailed(Exception):
         self.retry_seconds = retry_seconds
         self.definite = definite
 
+    def status(self, *, definite: bool) -> status_pb2.Status:
+        """Return the status with its details. `definite` applies only if the error does not have this value itself."""
+        effect = DEFINITE if (definite if self.definite is None else self.definite) else INDEFINITE
+        status = status_pb2.Status(code=self.code.value[0], message=str(self))
+        found = error_details_pb2.ErrorInfo(reason=self.reason, domain=DOMAIN, metadata={"effect": effect})
+        status.details.add().Pack(found)
+        if self.retry_seconds is not None:
+            retry = error_details_pb2.RetryInfo()
+            retry.retry_delay.FromMilliseconds(int(1000 * self.retry_seconds))
+            status.details.add().Pack(retry)
+        return status
+
     async def end(self, context: AnyContext, *, definite: bool) -> NoReturn:
-        """End the call. `definite` applies only if the error does not have this value itself."""
-        definite = definite if self.definite is None else self.definite
-        await abort(context, self.code, self.reason, str(self), definite=definite, retry_seconds=self.retry_seconds)
+        """End the call with `status`."""
+        await context.abort_with_status(rpc_status.to_status(self.status(definite=definite)))
+        raise AssertionError("abort_with_status does not return")
 
 
 def sends_errors(handler: _Handler) -> _Handler:
@@ -88,15 +100,7 @@ async def abort(
     retry_seconds: float | None = None,
 ) -> NoReturn:
     """End the call with an error. CallFailed describes the parameters."""
-    effect = DEFINITE if definite else INDEFINITE
-    status = status_pb2.Status(code=code.value[0], message=sentence)
-    status.details.add().Pack(error_details_pb2.ErrorInfo(reason=reason, domain=DOMAIN, metadata={"effect": effect}))
-    if retry_seconds is not None:
-        retry = error_details_pb2.RetryInfo()
-        retry.retry_delay.FromMilliseconds(int(1000 * retry_seconds))
-        status.details.add().Pack(retry)
-    await context.abort_with_status(rpc_status.to_status(status))
-    raise AssertionError("abort_with_status does not return")
+    await CallFailed(code, reason, sentence, retry_seconds).end(context, definite=definite)
 
 
 def info(error: grpc.aio.AioRpcError) -> tuple[str, bool]:

@@ -40,14 +40,14 @@ async def errors_answered(context: Context, *, definite: bool) -> AsyncIterator[
 
 
 @asynccontextmanager
-async def time_limit(context: "Context | None", hold_seconds: float) -> AsyncIterator[None]:
+async def time_limit(context: "Context | None", hold_seconds: float | None) -> AsyncIterator[None]:
     """Raise NotServing if the block takes longer than `hold_seconds`. If the call has a deadline, only that applies."""
     limit = hold_seconds if context is None or context.time_remaining() is None else None
     try:
         async with asyncio.timeout(limit):
             yield
     except TimeoutError:
-        raise timed_out(hold_seconds) from None
+        raise timed_out(limit or 0.0) from None
 
 
 def overloaded(error: Overloaded, *, definite: bool) -> CallFailed:

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from contextlib import suppress
 
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
@@ -12,13 +11,13 @@ from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import admit
 from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, timed_out
-from tinysns.service.counters import Counters
-from tinysns.service.opening import Start
-from tinysns.service.queries import Queries, in_pieces
-from tinysns.service.timelines import Timelines
+from tinysns.service.feed import Timelines
+from tinysns.service.queries import in_pieces
+from tinysns.service.timeline import Delivery, Ended
 from tinysns.storage.pages import Names
 from tinysns.storage.reader import Neighbours, Reader
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
 
@@ -26,13 +25,11 @@ _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
 class LocalService:
     """The implementation of course.backend.Service for masters."""
 
-    def __init__(
-        self, submitter: Submitter, reads: Queries, timelines: Timelines, counters: Counters, hold_seconds: float
-    ) -> None:
-        self._submitter, self._reads, self._timelines = submitter, reads, timelines
-        self._counters, self._hold_seconds = counters, hold_seconds
+    def __init__(self, submitter: Submitter, timelines: Timelines, hold_seconds: float) -> None:
+        self._submitter, self._timelines, self._reads = submitter, timelines, timelines.reads
+        self._hold_seconds = hold_seconds
         self._neighbours = SingleFlight(self._make_neighbours)
-        self._first_users = SingleFlight(lambda: reads.run(_first_users))
+        self._first_users = SingleFlight(lambda: self._reads.run(_first_users))
 
     def session(self) -> "LocalSession":
         return LocalSession(self._submitter, random_session)
@@ -56,24 +53,30 @@ class LocalService:
                 return b""
 
     async def has_timeline(self, user: str, _: float) -> bool:
-        return self._timelines.is_open(user)
+        return self._timelines.hub.has_subscriber(user)
 
     async def timeline(
         self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
     ) -> AsyncGenerator[Sequence[bytes], None]:
         """Raise CallFailed if the timeline cannot start in time. Later, pause while this master does not serve."""
-        with self._timelines.timeline(user) as timeline:
+        cursor = 0
+        with self._timelines.feed(self._hold_seconds, may_refuse=False) as feed:
+            feed.open(0, TimelineRequest(user=user, newest=newest, backlog=True), b"")
             try:
-                backlog = await timeline.open(Start(newest=newest, backlog=True))
-                yield [message_of(post) for post in reversed(backlog)]
-                self._counters.posts_delivered += len(backlog)
                 while True:
-                    with suppress(NotServing):
-                        async for group in timeline.groups():
-                            for batch in group:
+                    match (await feed.next())[1]:
+                        case Delivery(batches, after_backlog) if after_backlog:
+                            cursor = after_backlog
+                            yield [message_of(post) for batch in batches for post in reversed(batch.posts)]
+                        case Delivery(batches):
+                            for batch in batches:
+                                cursor = batch.last_position
                                 yield batch.serialised(message_of)
-                                self._counters.posts_delivered += len(batch.posts)
-                    await timeline.serve_again()
+                        case Ended(NotServing()) if cursor:
+                            await self._reads.serving()
+                            feed.open(0, TimelineRequest(user=user, after_position=cursor), b"")
+                        case Ended(error) if error is not None:
+                            raise error
             except NotServing as e:
                 raise failed(e) from None
 

@@ -6,10 +6,9 @@ its place in the log.
 When a timeline opens, its user's follows are read from SQLite. Entries are applied before the hub is notified, so this
 read can be ahead of the hub. The hub then applies some follows and unfollows a second time. This does no harm: after
 the last of them, the followed authors are again those that were read. Posts up to that log index come from SQLite, not
-from the hub (timelines.py).
+from the hub (timeline.py).
 """
 
-import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -17,7 +16,6 @@ from itertools import islice
 
 from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow, user_of
 from tinysns.replication.interface import NotServing
-from tinysns.runtime.waker import Waker
 from tinysns.service.audience import Audience, Following
 from tinysns.service.batches import BATCH_BYTES, Batch, split
 from tinysns.storage.reader import StoredPost
@@ -31,17 +29,17 @@ class Subscription:
     """The queue between the hub and one open timeline. Both use it on the event loop.
 
     Usage: `admit` and Hub.join, `collect`, read older posts from SQLite, then `take`. If `admitted` or `collecting`
-    becomes false, start again from that step.
+    becomes false, start again from that step. `on_news` is called after each change.
     """
 
-    def __init__(self, following: Following, waker: Waker) -> None:
+    def __init__(self, following: Following, on_news: Callable[[], None]) -> None:
         self.following = following  # shared by all subscriptions of this user
-        self._waker = waker
+        self.on_news = on_news
         self.collecting = False
+        self.ended = ""
+        """Why the timeline must end: this master has stopped serving, or the token has changed."""
+        self.queued_bytes = 0
         self._queue: deque[Batch] = deque()
-        self._queued_bytes = 0
-        self._news = asyncio.Event()
-        self._ended: str | None = None
         self._proof, self._admitted_index = b"", FOREVER  # FOREVER: not admitted
         self._token, self._token_index = b"", 0  # newest token change in the log; can be after `_admitted_index`
 
@@ -52,22 +50,21 @@ class Subscription:
         if not self.collecting:
             return
         self._queue.append(batch)
-        self._queued_bytes += batch.weight_bytes
-        if self._queued_bytes > MAX_QUEUED_BYTES:
+        self.queued_bytes += batch.weight_bytes
+        if self.queued_bytes > MAX_QUEUED_BYTES:
             self._drop()
-        self._waker.wake(self._news)
+        self.on_news()
 
     def restart(self, following: Following) -> None:
         """Drop the queue, the follows and the admission, because the whole state was replaced."""
         self._drop()
         self.following = following
         self._admitted_index = FOREVER
-        self._waker.wake(self._news)
+        self.on_news()
 
     def end(self, sentence: str) -> None:
-        """Make `check` and `wait` raise NotServing(sentence)."""
-        self._ended = sentence
-        self._waker.wake(self._news)
+        self.ended = sentence
+        self.on_news()
 
     def registered(self, token_sha256: bytes, entry_index: int) -> None:
         """Record the token that this log entry sets for the name. End the timeline if its reader has another one."""
@@ -90,29 +87,6 @@ class Subscription:
         """Start to queue posts."""
         self.collecting = True
 
-    def check(self) -> None:
-        """Raise NotServing if the subscription was ended: this master stopped serving, or the token changed."""
-        if self._ended is not None:
-            raise NotServing(self._ended)
-
-    async def wait(self, silence_seconds: float | None) -> bool:
-        """Return True once there is something to `take`, or a step to repeat. Return False after `silence_seconds`
-        without either. Raise NotServing."""
-        if silence_seconds is None:
-            while self._is_idle:  # a late wake-up can be for posts that were taken already
-                self._news.clear()
-                await self._news.wait()
-        elif self._is_idle:
-            self._news.clear()
-            # This runs once for each post and timeline, and asyncio.timeout costs twice as much as a timer.
-            timer = asyncio.get_running_loop().call_later(silence_seconds, self._news.set)
-            try:
-                await self._news.wait()
-            finally:
-                timer.cancel()
-        self.check()
-        return not self._is_idle
-
     def take(self) -> list[Batch]:
         """Remove and return queued batches, up to about BATCH_BYTES."""
         taken: list[Batch] = []
@@ -121,16 +95,8 @@ class Subscription:
             batch = self._queue.popleft()
             size += batch.weight_bytes
             taken.append(batch)
-        self._queued_bytes -= size
+        self.queued_bytes -= size
         return taken
-
-    @property
-    def queued_bytes(self) -> int:
-        return self._queued_bytes
-
-    @property
-    def _is_idle(self) -> bool:
-        return self.collecting and not self._queue and self._ended is None
 
     def _compare(self) -> None:
         if self._token not in (b"", self._proof) and self._token_index > self._admitted_index:
@@ -139,7 +105,7 @@ class Subscription:
     def _drop(self) -> None:
         self.collecting = False
         self._queue.clear()
-        self._queued_bytes = 0
+        self.queued_bytes = 0
 
 
 class Hub:
@@ -150,7 +116,6 @@ class Hub:
         """The hub has received all effects up to this log index; 0 before the first."""
         self._by_user: dict[str, set[Subscription]] = {}
         self._audience = Audience()
-        self._waker = Waker()
         self._active: dict[object, set[str]] = {}  # see `active_users`
         self._refusals: set[Callable[[NotServing], None]] = set()
 
@@ -191,16 +156,16 @@ class Hub:
 
     # -- called by timelines and other streams -------------------------------------------------------------------------
 
-    def open(self, user: str) -> Subscription:
+    def open(self, user: str, on_news: Callable[[], None]) -> Subscription:
         """Subscribe to the posts for this user. Pass the result to `close` in the end."""
         others = self._by_user.setdefault(user, set())
         following = next(iter(others)).following if others else Following(user, self.index)
-        subscription = Subscription(following, self._waker)
+        subscription = Subscription(following, on_news)
         others.add(subscription)
         return subscription
 
     def close(self, subscription: Subscription) -> None:
-        following = subscription.following
+        following, subscription.on_news = subscription.following, _ignore
         subscriptions = self._by_user[following.user]
         subscriptions.discard(subscription)
         if not subscriptions:
@@ -241,6 +206,10 @@ class Hub:
 
     def _all(self) -> Iterator[Subscription]:
         return (subscription for subscriptions in self._by_user.values() for subscription in subscriptions)
+
+
+def _ignore() -> None:
+    """A closed subscription has no news."""
 
 
 def _posts(effect: Effect, author: str, texts: Sequence[str]) -> Iterator[StoredPost]:

@@ -4,17 +4,9 @@ from dataclasses import dataclass
 
 from tinysns.domain.positions import end_of
 from tinysns.storage.reader import Page, Reader, StoredPost
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 FIRST_PAGE_POSTS = 64
-
-
-@dataclass(frozen=True, slots=True)
-class Start:
-    """Where a timeline starts; see TimelineRequest in sns.proto."""
-
-    cursor: int = 0
-    newest: int = 0
-    backlog: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,15 +20,16 @@ class Opening:
     page: Page  # the first posts after `cursor`
 
 
-def read_opening(reader: Reader, user: str, start: Start, with_authors: bool) -> Opening:
+def read_opening(reader: Reader, request: TimelineRequest, characters: int, with_authors: bool) -> Opening:
+    """`characters`: the limit of the first page."""
+    user, cursor = request.user, request.after_position
     with reader.view():
         index, token = reader.token_of(user)
         authors = reader.following(user)[1] if with_authors else set()
-        if start.backlog and start.newest:
-            backlog = tuple(post for post in reader.newest(user, start.newest).posts if post.position > start.cursor)
-            return Opening(token, authors, backlog, max(start.cursor, end_of(index)), Page(index, ()))
-        cursor = start.cursor
-        if start.newest:
-            first = reader.start_of_newest(user, start.newest)
+        if request.backlog and request.newest:
+            backlog = tuple(post for post in reader.newest(user, request.newest).posts if post.position > cursor)
+            return Opening(token, authors, backlog, max(cursor, end_of(index)), Page(index, ()))
+        if request.newest:
+            first = reader.start_of_newest(user, request.newest)
             cursor = max(cursor, first - 1 if first else end_of(index))
-        return Opening(token, authors, (), cursor, reader.timeline(user, cursor, FIRST_PAGE_POSTS))
+        return Opening(token, authors, (), cursor, reader.timeline(user, cursor, FIRST_PAGE_POSTS, characters))

@@ -3,19 +3,25 @@
 After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
 whose client has left. When the queue is full, it gives each further client its own time to return. These times are as
 far apart as the queries are, so the clients find room.
+
+A page stays in memory until its stream has sent it. The more bytes wait, the shorter the next pages are. So clients
+that do not read make the others slower, but cannot stop them.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 
 import grpc
 
 from tinysns.rpc.failures import CallFailed
+from tinysns.storage.pages import PAGE_CHARACTERS
 
 MAX_RUNNING = 8  # twice the threads of queries.py: they stay busy, and other calls find a short queue there
 MAX_WAITING = 2_000  # a few seconds of work
 MAX_RETURN_SECONDS = 30.0  # clients that never return must not delay the others for longer
+MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams
+_MIN_PAGE_CHARACTERS = 4096  # beyond that limit
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 
 
@@ -27,10 +33,11 @@ class ReadQueue:
         self._admitted = 0  # running and waiting
         self._query_seconds = 0.005  # a moving average, including the wait for a thread
         self._last_return_at = 0.0
+        self._held_bytes = 0
 
     @asynccontextmanager
-    async def slot(self, *, may_refuse: bool = False) -> AsyncIterator[None]:
-        """Run the block after those that came earlier.
+    async def slot(self, *, may_refuse: bool = False) -> AsyncIterator[int]:
+        """Run the block after those that came earlier. Return the number of characters that its page may have.
 
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
         """
@@ -41,10 +48,20 @@ class ReadQueue:
         try:
             async with self._running:
                 began = loop.time()
-                yield
+                share_bytes = (MAX_HELD_BYTES - self._held_bytes) // MAX_RUNNING
+                yield min(max(share_bytes, _MIN_PAGE_CHARACTERS), PAGE_CHARACTERS)
                 self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
         finally:
             self._admitted -= 1
+
+    @contextmanager
+    def holding(self, size_bytes: int) -> Iterator[None]:
+        """Count a page until the end of the block."""
+        self._held_bytes += size_bytes
+        try:
+            yield
+        finally:
+            self._held_bytes -= size_bytes
 
     def _refusal(self, now: float) -> CallFailed:
         gap_seconds = self._query_seconds / MAX_RUNNING

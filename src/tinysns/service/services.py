@@ -18,9 +18,9 @@ from tinysns.service.call_limits import failed, time_limit
 from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
 from tinysns.service.fanout import Hub
+from tinysns.service.feed import Timelines
 from tinysns.service.pages import PageService
 from tinysns.service.queries import Queries
-from tinysns.service.timelines import Timelines
 from tinysns.storage.reader import Reader
 
 SESSION_KEY, NUMBER_KEY = "tinysns-session", "tinysns-number"
@@ -36,9 +36,9 @@ class Services:
         self.hub, self.counters = Hub(), Counters()
         self.reads = Queries(reader, submitter, self.counters)
         submitter.add_listener(self.hub)
-        timelines = self.timelines = Timelines(self.hub, self.reads, self.counters, settings.hold_seconds)
-        own = v1.SnsService(submitter, self.hub, self.reads, timelines, self.counters, settings.hold_seconds)
-        service = LocalService(submitter, self.reads, timelines, self.counters, settings.hold_seconds)
+        timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
+        own = v1.SnsService(submitter, timelines, settings.hold_seconds)
+        service = LocalService(submitter, timelines, settings.hold_seconds)
         self.gateway = MasterGateway(submitter, service, tasks, settings)
         pages = PageService(self.reads, settings.hold_seconds)
         server.add_generic_rpc_handlers((own.handlers(), pages.handlers(), *self.gateway.handlers()))

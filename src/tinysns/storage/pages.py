@@ -93,13 +93,16 @@ def token_of(view: ReadView, user: str) -> bytes | None:
     return found[0] if found else None
 
 
-def timeline(view: ReadView, user: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
+def timeline(
+    view: ReadView, user: str, cursor: int, limit: int, *, forwards: bool, characters: int = PAGE_CHARACTERS
+) -> tuple[list[PostRow], bool]:
     """Return the posts that the user sees next from a cursor, nearest first, and whether there are more.
 
     They include posts from follows that have ended. The cursor 0 is the start in either direction.
     """
     query = (_FORWARDS if forwards else _BACKWARDS).timeline
-    page, more = _page(view.database.execute(query, _parameters(view, user, cursor, limit + 1, forwards)), limit)
+    rows = view.database.execute(query, _parameters(view, user, cursor, limit + 1, forwards))
+    page, more = _page(rows, limit, characters)
     return _in_order(page, forwards), more
 
 
@@ -160,12 +163,12 @@ def _in_order(rows: list[PostRow], forwards: bool) -> list[PostRow]:
     return rows
 
 
-def _page(rows: Cursor, limit: int) -> tuple[list[PostRow], bool]:
+def _page(rows: Cursor, limit: int, max_characters: int = PAGE_CHARACTERS) -> tuple[list[PostRow], bool]:
     """Return the rows that fit on a page, and whether there are more."""
     page, characters = list[PostRow](), 0
     with closing(rows):  # an unfinished query would keep the transaction open
         for row in rows:
-            if len(page) == limit or characters > PAGE_CHARACTERS:
+            if len(page) == limit or characters > max_characters:
                 return page, True
             page.append(row)
             characters += len(row[3])

@@ -79,13 +79,13 @@ class Reader:
         """Open a read transaction, for several queries here or in pages.py that must see the same state."""
         return self._views.view(shared=True)
 
-    def timeline(self, user: str, after_position: int, limit: int) -> Page:
+    def timeline(self, user: str, after_position: int, limit: int, characters: int = pages.PAGE_CHARACTERS) -> Page:
         """Return the next posts after a cursor that the user sees, including those from follows that have ended.
 
-        Return fewer than `limit` if the posts are long.
+        Return fewer than `limit` once their texts have more than `characters`.
         """
         with self._views.view() as view:
-            rows, more = pages.timeline(view, user, after_position, limit, forwards=True)
+            rows, more = pages.timeline(view, user, after_position, limit, forwards=True, characters=characters)
             return Page(view.applied_index, tuple(map(StoredPost._make, rows)), complete=not more)
 
     def newest(self, user: str, limit: int) -> Page:

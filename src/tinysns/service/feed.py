@@ -1,0 +1,154 @@
+"""The timelines of one stream. The task that writes the stream pulls from those that are ready, in turns.
+
+    with timelines.feed(hold_seconds) as feed:
+        feed.open(1, request, proof)
+        while True:
+            number, news = await feed.next()
+            await send(number, news)
+
+The next call of `next` means that the stream has taken the last news. So a slow client stops its own queries.
+"""
+
+import asyncio
+from collections import OrderedDict, deque
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+
+import grpc
+
+from tinysns.rpc.failures import CallFailed
+from tinysns.runtime.alarm import Alarm
+from tinysns.runtime.waker import Waker
+from tinysns.service import read_queue
+from tinysns.service.counters import Counters
+from tinysns.service.fanout import Hub
+from tinysns.service.queries import Queries
+from tinysns.service.timeline import Delivery, Ended, News, Sources, Timeline
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
+
+MAX_TIMELINES = 100_000  # open at once on a master
+MAX_STREAM_TIMELINES = 50_000
+MAX_BACKLOG_POSTS = 50  # a backlog is one message, however long its posts are
+_MIN_HEARTBEAT_MS = 20  # with shorter intervals, hundreds of streams would take most of a master's time
+
+
+class Timelines:
+    """What the feeds of a master share."""
+
+    def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
+        self.hub, self.reads, self.counters = hub, reads, counters
+        self.queue, self.waker = read_queue.ReadQueue(), Waker()
+        self.count = 0
+
+    @contextmanager
+    def feed(self, hold_seconds: float | None, *, may_refuse: bool = True) -> Iterator["Feed"]:
+        """Return a feed, and close its timelines at the end of the block. Sources describes the parameters."""
+        turns = asyncio.Semaphore(read_queue.MAX_RUNNING)
+        feed = Feed(self, Sources(self.hub, self.reads, self.queue, turns, hold_seconds, may_refuse))
+        try:
+            yield feed
+        finally:
+            for number in [*feed.numbers]:
+                feed.close(number)
+
+
+@dataclass(slots=True)
+class _Open:
+    timeline: Timeline
+    is_live: bool  # a history is no load for routers to balance
+    heartbeat_seconds: float = 0.0
+    heartbeat: Alarm | None = None
+
+
+class Feed:
+    """Timelines by a number that the caller chooses. An `Ended` timeline is closed."""
+
+    def __init__(self, timelines: Timelines, sources: Sources) -> None:
+        self._all, self._sources = timelines, sources
+        self._open: dict[int, _Open] = {}
+        self.numbers = self._open.keys()
+        self._ready = OrderedDict[int, None]()
+        self._put = deque[tuple[int, News]]()
+        self._woken = asyncio.Event()
+
+    def open(self, number: int, request: TimelineRequest, proof: bytes) -> None:
+        """Open a timeline, which includes all posts that were acknowledged before this call. Raise CallFailed."""
+        self._check(request)
+        timeline = Timeline(self._sources, request, proof, partial(self._wake, number))
+        opened = self._open[number] = _Open(timeline, not request.until_now)
+        if request.heartbeat_ms and not request.quiet and opened.is_live:
+            opened.heartbeat_seconds = max(request.heartbeat_ms, _MIN_HEARTBEAT_MS) / 1000
+            opened.heartbeat = Alarm(partial(self._beat, number))
+        self._all.count += 1
+        if opened.is_live:
+            self._all.counters.stream_opened()
+
+    def close(self, number: int) -> None:
+        """Close a timeline. Do nothing if it has ended."""
+        if (opened := self._open.pop(number, None)) is None:
+            return
+        self._ready.pop(number, None)
+        opened.timeline.close()
+        if opened.heartbeat is not None:
+            opened.heartbeat.cancel()
+        self._all.count -= 1
+        if opened.is_live:
+            self._all.counters.stream_closed()
+
+    def put(self, number: int, news: News) -> None:
+        """Let `next` return these news first."""
+        self._put.append((number, news))
+        self._all.waker.wake(self._woken)
+
+    async def next(self) -> tuple[int, News]:
+        """Wait for the next news, and return them with the number of their timeline."""
+        while not self._put:
+            if not self._ready:
+                self._woken.clear()
+                await self._woken.wait()
+                continue
+            number, _ = self._ready.popitem(last=False)
+            opened = self._open[number]
+            if (news := opened.timeline.pull()) is not None:
+                self._note(number, opened, news)
+                return number, news
+        number, news = self._put.popleft()
+        if number in self._open:
+            self._note(number, self._open[number], news)
+        return number, news
+
+    def _note(self, number: int, opened: _Open, news: News) -> None:
+        if isinstance(news, Ended):
+            return self.close(number)
+        if isinstance(news, Delivery):
+            self._all.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
+        if opened.timeline.has_news:
+            self._ready[number] = None
+        if opened.heartbeat is not None:
+            opened.heartbeat.set(opened.heartbeat_seconds)
+
+    def _wake(self, number: int) -> None:
+        self._ready[number] = None
+        self._all.waker.wake(self._woken)
+
+    def _beat(self, number: int) -> None:
+        """Send a heartbeat if the timeline is idle. Clients take it for the end of the stored posts."""
+        opened = self._open[number]
+        assert opened.heartbeat is not None
+        if opened.timeline.is_behind or number in self._ready:
+            opened.heartbeat.set(opened.heartbeat_seconds)
+        else:
+            self.put(number, Delivery())
+
+    def _check(self, request: TimelineRequest) -> None:
+        if request.backlog and request.newest > MAX_BACKLOG_POSTS:
+            sentence = f"a backlog has {MAX_BACKLOG_POSTS} posts at most, not {request.newest}; or turn `backlog` off"
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "LONG_BACKLOG", sentence)
+        if len(self._open) >= MAX_STREAM_TIMELINES:
+            sentence = f"{MAX_STREAM_TIMELINES} timelines are open on this stream; open this one on another"
+            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
+        if self._all.count >= MAX_TIMELINES:
+            sentence = f"{MAX_TIMELINES} timelines are open on this master; open this one on another"
+            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)

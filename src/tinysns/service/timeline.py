@@ -1,0 +1,249 @@
+"""One timeline: all posts by the authors that a user follows, after a cursor, in log order, without gaps or duplicates.
+
+Terms: *stored* posts come from SQLite, in pages. *Live* posts come from the hub's queue (fanout.py). A timeline is
+*behind* while it needs stored posts.
+
+Invariant: each post after the cursor is in the queue, or has a log index up to `_stored_index`.
+
+1. One query opens the timeline, and includes its first page (opening.py). From then on, the hub queues new posts.
+2. While the timeline is behind, a task reads one page after the other. It reads the next page only after the stream has
+   sent the last one. Then the task ends: a timeline that has caught up has none.
+3. The stream pulls live posts (feed.py). Posts at or below the cursor are skipped.
+4. If the queue overflows, or if a snapshot replaces the state, the timeline is behind again.
+"""
+
+import asyncio
+import logging
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, TypeAlias
+
+import grpc
+
+from tinysns.domain.positions import end_of
+from tinysns.replication.interface import NotServing
+from tinysns.rpc.failures import CallFailed
+from tinysns.service.admission import check_cursor, check_token
+from tinysns.service.batches import Batch, split
+from tinysns.service.call_limits import time_limit
+from tinysns.service.fanout import Hub
+from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, read_opening
+from tinysns.service.queries import Queries
+from tinysns.service.read_queue import ReadQueue
+from tinysns.storage.reader import Reader, StoredPost
+from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
+
+log = logging.getLogger(__name__)
+
+# A page can have twice as many posts as the one before. So short posts need few queries. Long posts end a page early.
+# The next page is then small, and reads few posts in vain.
+_MAX_PAGE_POSTS = 512
+_MIN_PAGE_POSTS = 8
+
+
+class Opened:
+    """The timeline has its starting point: all later posts come after it."""
+
+
+class Delivery(NamedTuple):
+    """One `Posts` message of sns.proto. Without any field, it is a heartbeat."""
+
+    batches: Sequence[Batch] = ()
+    cursor: int = 0
+    caught_up: bool = False
+
+    def serialised(self) -> bytes:
+        posts = b"".join([batch.native for batch in self.batches])
+        if self.cursor or self.caught_up:
+            return posts + Posts(cursor=self.cursor, caught_up=self.caught_up).SerializeToString()
+        return posts
+
+
+class Ended(NamedTuple):
+    """The last news of a timeline. It has no error after the posts of `until_now`."""
+
+    error: CallFailed | NotServing | None = None
+
+
+News: TypeAlias = Opened | Delivery | Ended
+
+
+@dataclass(frozen=True, slots=True)
+class Sources:
+    """What the timelines of one stream read from.
+
+    `turns`: limits the pages that wait for this stream.
+    `hold_seconds`: the limit for each step of an opening; None: there is none.
+    `may_refuse`: whether the client can return later. Otherwise, a timeline waits even if many others are opening.
+    """
+
+    hub: Hub
+    reads: Queries
+    queue: ReadQueue
+    turns: asyncio.Semaphore
+    hold_seconds: float | None
+    may_refuse: bool
+
+
+class Timeline:
+    """Call `pull` at first, after each `on_news`, and after you have sent its result if `has_news`. End with `close`.
+
+    `proof`: the SHA-256 of the reader's token.
+    """
+
+    def __init__(self, sources: Sources, request: TimelineRequest, proof: bytes, on_news: Callable[[], None]) -> None:
+        self._sources, self._request, self._proof = sources, request, proof
+        self._subscription = sources.hub.open(request.user, on_news)
+        self._cursor = 0  # last position handled, whether sent or filtered out
+        self._stored_index: int | None = None  # None: no stored post is missing
+        self._page_posts = FIRST_PAGE_POSTS
+        self._unsent = deque[News]()
+        self._sent: asyncio.Future[None] | None = None  # on which the task waits for `_unsent`
+        self._is_starting = True  # until it has caught up for the first time
+        self._task: asyncio.Task[None] | None = asyncio.create_task(self._catch_up(is_new=True), name="open timeline")
+
+    @property
+    def has_news(self) -> bool:
+        return bool(self._unsent or self._sent or self._subscription.queued_bytes)
+
+    @property
+    def is_behind(self) -> bool:
+        return self._task is not None
+
+    def pull(self) -> News | None:
+        """Return the next news, or None if there is none at the moment."""
+        subscription = self._subscription
+        if subscription.ended:
+            return Ended(NotServing(subscription.ended))
+        if self._unsent:
+            return self._unsent.popleft()
+        if self._task is not None:
+            if self._sent is not None:
+                self._sent.set_result(None)
+                self._sent = None
+            return None
+        if not subscription.collecting:
+            self._task = asyncio.create_task(self._catch_up(is_new=False), name="catch up")
+            return None
+        while batches := subscription.take():
+            if batches := self._not_sent(batches):
+                return Delivery(batches)
+        return None
+
+    def close(self) -> None:
+        self._sources.hub.close(self._subscription)
+        self._unsent.clear()
+        if self._task is not None:
+            self._task.cancel()
+            self._task = None  # its traceback refers to this timeline. That must be no cycle (runtime/garbage.py)
+
+    async def _catch_up(self, *, is_new: bool) -> None:
+        sources, subscription = self._sources, self._subscription
+        try:
+            if is_new:
+                async with time_limit(None, sources.hold_seconds):
+                    await sources.reads.barrier()
+            elif subscription.admitted:
+                self._collect()
+            if not subscription.admitted:
+                async with sources.turns:
+                    await self._send(await self._open(is_new))
+            while self._stored_index is not None:
+                async with sources.turns:
+                    await self._send(await self._read_page())
+            self._task = None
+        except (CallFailed, NotServing) as e:
+            self._unsent.append(Ended(e))
+        except Exception:  # it must end this timeline, as gRPC would end a call
+            log.exception("a timeline failed")
+            failure = CallFailed(grpc.StatusCode.UNKNOWN, "FAILED", "this timeline failed; open it again")
+            self._unsent.append(Ended(failure))
+        subscription.on_news()
+
+    async def _send(self, news: Sequence[News]) -> None:
+        """Leave the news for `pull`. If they have posts, hold their bytes and wait until the stream has sent them."""
+        self._unsent += news
+        if size_bytes := sum(b.weight_bytes for one in news if isinstance(one, Delivery) for b in one.batches):
+            with self._sources.queue.holding(size_bytes):
+                sent = self._sent = asyncio.get_running_loop().create_future()
+                self._subscription.on_news()
+                await sent
+        elif news:
+            self._subscription.on_news()
+
+    async def _open(self, is_new: bool) -> list[News]:
+        """Check the reader's token, read the first page, and join the hub. Raise CallFailed."""
+        hub, subscription = self._sources.hub, self._subscription
+        request = self._request if is_new else TimelineRequest(user=self._request.user, after_position=self._cursor)
+        async with self._sources.queue.slot(may_refuse=is_new and self._sources.may_refuse) as characters:
+            opening, active = await self._read_opening(request, characters)
+        index = covered_index = opening.page.applied_index
+        check_token(request.user, opening.token, self._proof)
+        subscription.admit(self._proof, index)
+        check_cursor(request.after_position, index)
+        self._cursor, self._stored_index = opening.cursor, index
+        if not request.until_now:
+            hub.join(subscription, index, opening.authors)
+            self._collect()
+            # The hub has moved on during the query. If nothing in between concerns this user, the page covers that too.
+            following = subscription.following
+            if following.index <= index and request.user not in active and active.isdisjoint(following.authors):
+                covered_index = max(index, hub.index)
+        news: list[News] = [Opened()] if is_new else []
+        if request.backlog:
+            news.append(Delivery([Batch(opening.backlog)] if opening.backlog else (), self._cursor))
+        return news + self._deliveries(opening.page.posts, covered_index, opening.page.complete)
+
+    async def _read_opening(self, request: TimelineRequest, characters: int) -> tuple[Opening, set[str]]:
+        """Return the opening, and the users who were active during its query. Repeat it if the state is replaced."""
+        sources, subscription = self._sources, self._subscription
+        while True:
+            following = subscription.following
+            with_authors = not request.until_now and not following.known
+            with sources.hub.active_users() as active:
+                async with time_limit(None, sources.hold_seconds):
+                    opening = await sources.reads.run(read_opening, request, characters, with_authors)
+            if subscription.following is following:
+                return opening, active
+
+    async def _read_page(self) -> list[News]:
+        sources, user = self._sources, self._request.user
+        async with sources.queue.slot() as characters:
+            page = await sources.reads.run(Reader.timeline, user, self._cursor, self._page_posts, characters)
+        return self._deliveries(page.posts, page.applied_index, page.complete)
+
+    def _deliveries(self, posts: Sequence[StoredPost], applied_index: int, is_complete: bool) -> list[News]:
+        """Move the cursor over a page of stored posts, and return its messages."""
+        assert self._stored_index is not None
+        self._page_posts = min(max(_MIN_PAGE_POSTS, 2 * len(posts)), _MAX_PAGE_POSTS)
+        groups = [[batch] for batch in self._not_sent(split(posts))]
+        if applied_index >= self._stored_index and (is_complete or self._cursor >= end_of(self._stored_index)):
+            self._stored_index = None
+            if is_complete:
+                self._cursor = max(self._cursor, end_of(applied_index))
+        if self._stored_index is not None or not self._is_starting:
+            return [*map(Delivery, groups)]
+        self._is_starting, request = False, self._request
+        if request.until_now:
+            return [*map(Delivery, groups), Ended()]
+        # With `newest`, a client needs the cursor even if it has no post. Otherwise, it would ask the next master for
+        # the newest posts again, and miss those in between (G4).
+        cursor = self._cursor if request.newest and not request.backlog else 0
+        last = Delivery(groups.pop() if groups else (), cursor, request.quiet)
+        return [*map(Delivery, groups), *([last] if any(last) else [])]
+
+    def _collect(self) -> None:
+        """Let the hub queue all posts from here on."""
+        self._subscription.collect()
+        # The follows can be newer than the hub, which may then misroute posts up to their index.
+        self._stored_index = max(self._sources.hub.index, self._subscription.following.index)
+
+    def _not_sent(self, batches: Iterable[Batch]) -> list[Batch]:
+        """Return the posts after the cursor, and move the cursor to the last of them."""
+        found: list[Batch] = []
+        for batch in batches:
+            if rest := batch.after(self._cursor):
+                self._cursor = rest.last_position
+                found.append(rest)
+        return found
