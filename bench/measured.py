@@ -21,9 +21,9 @@ from chaos.local_inventory import inventory_of
 from chaos.preflight import check_healthy
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, complete, retry
-from tinysns.client import calls
-from tinysns.client.status import MasterState
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.operators.status import MasterState
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import master_pb2
 

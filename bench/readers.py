@@ -22,8 +22,9 @@ from bench.crowd.graph import STAR, fan
 from bench.http2 import Connection
 from bench.results import Lost
 from chaos.traffic.course_clients import CourseUser
-from tinysns.client import Client, Limits, calls
+from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import HOWEVER_SLOW
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 from tinysns.wire.v1.router_pb2 import RouteRequest

@@ -8,8 +8,8 @@ import grpc
 
 from chaos.inventory import Inventory
 from chaos.waiting import NotYet, complete
-from tinysns.client import calls
-from tinysns.client.status import ClusterStatus, Digest, MasterState, digest, master_state, router_state, slave_state
+from tinysns.operators.status import ClusterStatus, Digest, MasterState, digest, master_state, router_state, slave_state
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import router_pb2
 

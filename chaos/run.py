@@ -29,7 +29,7 @@ from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import Suspension
 from chaos.waiting import NotYet, complete, retry
 from chaos.window import HEALTHY_SECONDS, FaultWindow
-from tinysns.client.status import Digest
+from tinysns.operators.status import Digest
 
 RECOVER_SECONDS = 120.0  # by default
 _COMPARE_SECONDS = 60.0

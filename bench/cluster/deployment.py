@@ -14,7 +14,8 @@ from chaos.cluster import observe, routing_policy
 from chaos.inventory import Inventory, beside_python
 from chaos.remotes import Remotes
 from chaos.waiting import complete
-from tinysns.client import Client, calls
+from tinysns.client import Client
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import router_pb2, sns_pb2
 

@@ -12,8 +12,8 @@ from bench.crowd import roomy_master
 from bench.measured import Local
 from chaos.cannot_run import CannotRun
 from chaos.waiting import complete
-from tinysns.client import members
 from tinysns.domain import events
+from tinysns.operators import members
 
 _CLUSTER_ID = "crowd"
 _REBUILD_SECONDS = 900.0

@@ -15,8 +15,9 @@ from bench.crowd.cluster import CrowdCluster
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.waiting import complete
-from tinysns.client import Client, Session, UpgradeNeeded, calls
+from tinysns.client import Client, Session, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1.sns_pb2 import PostsRequest
 

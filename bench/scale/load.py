@@ -10,7 +10,7 @@ from bench.crowd import graph
 from bench.readers import Author, LibraryCrowd
 from bench.results import Lost
 from tinysns.client import Limits
-from tinysns.client.choosing import LINKS
+from tinysns.client._links.choosing import LINKS
 from tinysns.domain.paging import DEFAULT_LIMIT
 
 _TEXT = "x" * 140

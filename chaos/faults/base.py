@@ -8,7 +8,7 @@ from typing import ClassVar, TypeVar
 
 from chaos.cluster import ClusterView
 from chaos.remotes import Remotes
-from tinysns.client.status import MasterState, RouterState, SlaveState
+from tinysns.operators.status import MasterState, RouterState, SlaveState
 
 WRITE_SECONDS = 45.0  # how long a fault with `checks_writes` is prolonged at most
 

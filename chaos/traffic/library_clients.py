@@ -14,8 +14,9 @@ import grpc
 from chaos.history import READ_PAUSE_NS, Result, text_of
 from chaos.lines import Recorder
 from chaos.traffic.recorded_client import RecordedClient, cancel
-from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable, calls
+from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import sns_pb2
 

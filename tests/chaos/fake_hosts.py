@@ -9,7 +9,7 @@ from pathlib import Path
 from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
 from chaos.remotes import RemoteError, Running
-from tinysns.client.status import KnownMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.status import KnownMaster, MasterState, RouterState, SlaveState
 
 HOSTS = tuple(
     InventoryHost(

@@ -19,7 +19,7 @@ from chaos.faults.signals import KillAgain
 from chaos.preflight import read_faults
 from chaos.remotes import RemoteError
 from tests.chaos.fake_hosts import HOSTS, FakeHosts, cluster
-from tinysns.client.status import MasterState, RouterState, SlaveState
+from tinysns.operators.status import MasterState, RouterState, SlaveState
 
 
 def like_a_router(settings: str = "x.toml") -> "subprocess.Popen[bytes]":

@@ -10,7 +10,7 @@ from click.testing import CliRunner, Result
 from tests.client.double import Service
 from tinysns.cli import client_config
 from tinysns.cli.__main__ import main
-from tinysns.client import status
+from tinysns.operators import status
 
 Sns = Callable[..., Result]
 

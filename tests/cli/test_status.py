@@ -8,7 +8,8 @@ from google.protobuf.message import Message
 
 from tests.cli.conftest import Sns
 from tests.client.double import Service
-from tinysns.client import calls, status
+from tinysns.operators import status
+from tinysns.rpc import calls
 from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2
 
 

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tinysns.cli import status_table
-from tinysns.client.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 
 HOSTS = ("h1", "h2", "h3")
 ADDRESSES = {name: f"10.0.0.{i}" for i, name in enumerate(HOSTS, start=1)}

@@ -14,9 +14,9 @@ from tests.client.double import NOWHERE
 from tinysns.cli import client_config
 from tinysns.cli.causes import Unit, of_data_folder, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
-from tinysns.client.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.domain.events import Elected, Ended
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
+from tinysns.operators.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.recent_log import Entry
 
 NOW = 1_000_000.0

@@ -18,7 +18,7 @@ import grpc
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
-from tinysns.client.choosing import LINKS
+from tinysns.client._links.choosing import LINKS
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write

@@ -14,9 +14,10 @@ import pytest
 from tests.client.double import NOWHERE, Cluster, Service
 from tests.router.support import free_address
 from tests.waiting import until
-from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking, routes
+from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking
+from tinysns.client._links import routes
+from tinysns.client._links.routes import Routes
 from tinysns.client.blocking import BlockingClient
-from tinysns.client.routes import Routes
 
 
 @pytest.fixture(name="cluster")

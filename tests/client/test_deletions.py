@@ -4,7 +4,8 @@ import pytest
 from grpc import StatusCode
 
 from tests.client.double import Cluster, Context, Master
-from tinysns.client import Client, Definite, Indefinite, SnsError, retrying
+from tinysns.client import Client, Definite, Indefinite, SnsError
+from tinysns.client._links import retrying
 from tinysns.rpc.failures import CallFailed
 
 UNKNOWN_EFFECT = CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", "not applied yet", definite=False)

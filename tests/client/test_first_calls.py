@@ -29,7 +29,7 @@ from tinysns.client import (
     Unreachable,
     User,
 )
-from tinysns.client.writing import SessionStream
+from tinysns.client._writes.sender import SessionStream
 from tinysns.domain.pace import crowd_seconds
 
 

@@ -10,8 +10,9 @@ import pytest
 from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import Client, Limits, Session, timing
-from tinysns.client.backoff import Backoff, turn_in_crowd
+from tinysns.client import Client, Limits, Session
+from tinysns.client._links import timing
+from tinysns.client._links.backoff import Backoff, turn_in_crowd
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tinysns.client._writes.outbox import Item, Next, Outbox
 from tinysns.client.errors import Definite, Forgotten, Indefinite
-from tinysns.client.outbox import Item, Next, Outbox
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Answer, Login, Outcome
 

@@ -11,8 +11,8 @@ from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Definite, Limits
-from tinysns.client.choosing import MAX_KNOWN_MASTERS, Choice
-from tinysns.client.routes import Route
+from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
+from tinysns.client._links.routes import Route
 from tinysns.domain.writes import Follow, Login, Post
 
 

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from tinysns.client import timing
-from tinysns.client.retrying import Tries
-from tinysns.client.routes import Route
+from tinysns.client._links import timing
+from tinysns.client._links.retrying import Tries
+from tinysns.client._links.routes import Route
 
 
 async def factors(masters: int, tries: int, *, links_stay: bool) -> list[int]:

@@ -8,7 +8,8 @@ import pytest
 from tests.client.conftest import PATIENT
 from tests.client.double import NOWHERE, Cluster
 from tests.waiting import until
-from tinysns.client import Client, Limits, Unreachable, timing
+from tinysns.client import Client, Limits, Unreachable
+from tinysns.client._links import timing
 from tinysns.domain import pace
 from tinysns.domain.addresses import BadAddress
 

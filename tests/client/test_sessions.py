@@ -11,7 +11,8 @@ import uvloop
 from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import FULL_SECONDS, Cluster, Context, Master
 from tests.waiting import until
-from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable, timing
+from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable
+from tinysns.client._links import timing
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write

@@ -10,9 +10,10 @@ import pytest
 from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable, timing
+from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
+from tinysns.client._links import timing
+from tinysns.client._links.timeline_stream import SharedTimeline
 from tinysns.client.results import TimelinePost
-from tinysns.client.shared_timelines import SharedTimeline
 from tinysns.domain import pace
 
 

@@ -13,7 +13,7 @@ from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
 from tests.waiting import until
 from tinysns.client import Session
-from tinysns.client.shared_timelines import SharedTimeline
+from tinysns.client._links.timeline_stream import SharedTimeline
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
 

@@ -12,7 +12,7 @@ from google.protobuf import descriptor_pool, json_format, message_factory
 
 from tests.docs.newcomer import Newcomer, newcomer
 from tests.docs.pages import blocks, inline_code
-from tinysns.client import calls  # noqa: F401  # registers the messages
+from tinysns.rpc import calls  # noqa: F401  # registers the messages
 
 README, TUTORIAL, USING, GRPC = "README.md", "docs/tutorial.md", "docs/using.md", "docs/grpc.md"
 ACTIVATE = ". build/play/bin/activate"

@@ -5,8 +5,9 @@ import asyncio
 import grpc
 
 from tests.client.model import Model
-from tinysns.client import Client, calls
+from tinysns.client import Client
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
+from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import master_pb2

@@ -6,8 +6,8 @@ import pytest
 from tests import certificates
 from tests.integration.methods import answers, certified
 from tests.sockets import listening
-from tinysns.client.status import cluster_status
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.operators.status import cluster_status
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
 from tinysns.rpc.channels import open_channel
 from tinysns.rpc.tls import opener_for_clients

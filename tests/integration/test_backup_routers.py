@@ -8,8 +8,8 @@ import grpc
 
 from tests.integration.traffic import Traffic
 from tinysns.client import Client
-from tinysns.client.status import cluster_status
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.operators.status import cluster_status
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 
 

@@ -15,7 +15,8 @@ import grpc
 import pytest
 
 from tests.integration.course_clients import SNS, User
-from tinysns.client import Limits, timing
+from tinysns.client import Limits
+from tinysns.client._links import timing
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc

@@ -9,9 +9,10 @@ from contextlib import aclosing, contextmanager
 import pytest
 
 from tests.integration.forgiving_slave import FORGIVING
-from tinysns.client import Client, CursorAhead, timing
-from tinysns.client.status import transfer_leadership
+from tinysns.client import Client, CursorAhead
+from tinysns.client._links import timing
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.operators.status import transfer_leadership
 
 # The slave of a stopped master kills it only after that, so that here the client is on its own.
 PATIENT = {"silence_seconds": 600.0}

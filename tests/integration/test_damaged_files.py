@@ -10,8 +10,8 @@ import grpc
 import pytest
 
 from tinysns.cli import why
-from tinysns.client import status
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.operators import status
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
 
 TEXT = "a post that rots"

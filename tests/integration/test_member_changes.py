@@ -14,9 +14,10 @@ import pytest
 from tests.integration import conftest
 from tests.integration.traffic import Traffic
 from tinysns.cli import status_table, why
-from tinysns.client import Definite, Unreachable, members, status
+from tinysns.client import Definite, Unreachable
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.local_settings import Table, to_toml
+from tinysns.operators import members, status
 
 CLUSTER = conftest.CLUSTER | {"hosts": 3, "readers": 2}
 HOWEVER_SLOW_SECONDS = 300.0

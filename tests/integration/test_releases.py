@@ -10,8 +10,10 @@ import pytest
 from tests.integration.checks import digests_agree
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
-from tinysns.client import Client, Definite, UpgradeNeeded, members, retrying
+from tinysns.client import Client, Definite, UpgradeNeeded
+from tinysns.client._links import retrying
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
+from tinysns.operators import members
 from tinysns.storage.layout import database_in_force
 
 # These releases did not store their limit. They can hold far more posts than it, if it was set late.

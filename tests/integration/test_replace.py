@@ -13,8 +13,9 @@ from pathlib import Path
 import pytest
 
 from tests.integration.traffic import Traffic
-from tinysns.client import Definite, members, status
+from tinysns.client import Definite
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.operators import members, status
 
 HOWEVER_SLOW_SECONDS = 300.0
 

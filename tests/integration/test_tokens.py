@@ -12,7 +12,7 @@ from click.testing import CliRunner, Result
 from tests.integration.checks import digests_agree
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
-from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
+from tinysns.client._links.timeline_stream import SharedTimeline, SharedTimelines
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438 import sns_pb2 as course_pb2

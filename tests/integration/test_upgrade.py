@@ -16,9 +16,10 @@ from tests.integration.checks import digests_agree
 from tests.integration.test_releases import limit_is_stored
 from tests.storage.logs import lower_level
 from tinysns import __version__
-from tinysns.client import Client, Definite, members
+from tinysns.client import Client, Definite
 from tinysns.domain import levels
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.operators import members
 
 COMMIT, LIMIT = "909b368e", 300
 # Runs the code in the folder `release` beside the settings, if there is one.

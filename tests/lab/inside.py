@@ -17,8 +17,8 @@ import msgspec
 import uvloop
 
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
-from tinysns.client.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
 from tinysns.domain.writes import Answer, Outcome, Post
+from tinysns.operators.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 

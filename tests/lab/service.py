@@ -21,7 +21,7 @@ from tinylab import settings, ssh
 
 from chaos.checks.downtime import longest_ns
 from tests.lab.inside import Traffic
-from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LAB = str(REPOSITORY / "lab/hosts")

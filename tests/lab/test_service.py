@@ -15,7 +15,7 @@ from tests.lab.inside import MASTERS
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Load, Seen, Service, run
 from tests.lab.service import ROUTER as ROUTER_UNIT
-from tinysns.client.status import MasterState
+from tinysns.operators.status import MasterState
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test deploys
 

@@ -12,9 +12,10 @@ from tests.client.conftest import PATIENT
 from tests.client.double import Cluster
 from tests.router.support import Router, members, report, running, settings
 from tests.waiting import until
-from tinysns.client import Client, calls
+from tinysns.client import Client
 from tinysns.local.ports import free_ports
 from tinysns.router.addresses import Addresses
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.settings import Member
 from tinysns.wire.csce438.sns_pb2 import Reply

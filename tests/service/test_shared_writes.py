@@ -8,7 +8,7 @@ import pytest
 
 from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
-from tinysns.client.shared_writes import SharedCall, SharingUnsupported, WriteCalls
+from tinysns.client._links.write_stream import SharedCall, SharingUnsupported, WriteCalls
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS, open_channel
 from tinysns.rpc.failures import info
 from tinysns.runtime.tasks import Tasks

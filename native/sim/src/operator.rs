@@ -128,7 +128,7 @@ impl World {
         }
     }
 
-    /// Whether a majority of the voters reports the removal of this node, as src/tinysns/client/members.py requires.
+    /// Whether a majority of the voters reports the removal of this node, as src/tinysns/operators/members.py requires.
     fn may_destroy(&self, node: NodeId) -> bool {
         let Some(index) = self.checker.removed_at(node) else { return false };
         let voters = &self.checker.members().voters;

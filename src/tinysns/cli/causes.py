@@ -10,10 +10,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tinysns.client import health
-from tinysns.client.status import MasterState, RouterState, SlaveState
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.domain.events import Ended
+from tinysns.operators import health
+from tinysns.operators.status import MasterState, RouterState, SlaveState
 from tinysns.runtime import failed_starts, recent_log
 
 _SYSTEMCTL_SECONDS = 10.0

@@ -15,7 +15,7 @@ from tinysns.cli import client_config, options, running
 def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
     """Show all processes, the leader, and each problem with its next step. Exit with 3 if there is a problem."""
     from tinysns.cli import status_table
-    from tinysns.client.status import cluster_status
+    from tinysns.operators.status import cluster_status
 
     if watch and as_json:
         raise click.UsageError("--watch and --json cannot be combined")

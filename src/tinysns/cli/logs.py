@@ -18,7 +18,7 @@ from msgspec import to_builtins
 
 from tinysns.cli.client_config import host_settings
 from tinysns.client.errors import Unreachable
-from tinysns.client.status import recent_log_of
+from tinysns.operators.status import recent_log_of
 from tinysns.runtime import recent_log
 from tinysns.runtime.settings import SlaveSettings
 

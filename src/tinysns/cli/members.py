@@ -26,7 +26,7 @@ def members(
     has lost its data, use playbooks/replace.yml.
     """
     from tinysns.cli.members_table import show, to_masters
-    from tinysns.client import members as group
+    from tinysns.operators import members as group
 
     changes = ((group.dismiss, dismiss), (group.admit, admit), (group.make_reader, reader))
 
@@ -46,7 +46,7 @@ def members(
 def raise_level(routers: tuple[str, ...]) -> None:
     """Raise the level of the cluster, for playbooks/finish_upgrade.yml. Earlier releases then cannot open the data."""
     from tinysns.cli.members_table import to_masters
-    from tinysns.client import members as group
+    from tinysns.operators import members as group
 
     known, ca = client_config.endpoints(routers)
     running.run(group.raise_level(known, _RAISE_SECONDS, to_masters(), ca))

@@ -13,7 +13,7 @@ import click
 
 from tinysns.cli.lines import Line
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
-from tinysns.client.post_pipeline import PostPipeline, packed
+from tinysns.client._writes.pipeline import PostPipeline, packed
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:

@@ -15,8 +15,8 @@ from rich.text import Text
 
 from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
-from tinysns.client.health import problems_of
-from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
+from tinysns.operators.health import problems_of
+from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
 
 _COLUMNS = ("host", "process", "pid", "inc", "state", "term", "commit", "applied", "restarts", "up")
 _RIGHT = ("pid", "inc", "term", "commit", "applied", "restarts", "up")

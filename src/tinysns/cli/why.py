@@ -24,9 +24,9 @@ from tinysns.cli import causes
 from tinysns.cli.causes import Cause, Unit
 from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
-from tinysns.client.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
+from tinysns.operators.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
 from tinysns.runtime import recent_log
 from tinysns.runtime.access import no_address
 from tinysns.runtime.settings import MasterSettings, RouterSettings, SettingsError, SlaveSettings, load

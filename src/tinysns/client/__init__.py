@@ -1,5 +1,6 @@
 """The client library: writes that take effect once, timelines that resume, and errors that say what took effect."""
 
+from tinysns.client._links.routes import Route
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
@@ -16,7 +17,6 @@ from tinysns.client.errors import (
 from tinysns.client.limits import Limits
 from tinysns.client.pages import UpgradeNeeded
 from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
-from tinysns.client.routes import Route
 from tinysns.client.session import Session
 from tinysns.client.user import User
 from tinysns.client.waits import Wait

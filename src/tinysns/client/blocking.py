@@ -16,10 +16,10 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
+from tinysns.client._writes.pipeline import PostPipeline, packed
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
-from tinysns.client.post_pipeline import PostPipeline, packed
 from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.session import Session
 from tinysns.client.user import User

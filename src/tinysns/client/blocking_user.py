@@ -3,7 +3,7 @@
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import Any, Protocol, TypeVar
 
-from tinysns.client.post_pipeline import PostPipeline, packed
+from tinysns.client._writes.pipeline import PostPipeline, packed
 from tinysns.client.results import PostPage, TimelinePost, UserPage
 from tinysns.client.user import User
 from tinysns.domain.paging import DEFAULT_LIMIT

@@ -18,12 +18,12 @@ from types import TracebackType
 from typing import Literal, Self
 from weakref import WeakSet
 
+from tinysns.client._links.lookup import look_up
+from tinysns.client._links.masters import Masters
+from tinysns.client._links.routes import Route, Routes
+from tinysns.client._writes.outbox import Outbox
 from tinysns.client.limits import Limits
-from tinysns.client.lookup import look_up
-from tinysns.client.masters import Masters
-from tinysns.client.outbox import Outbox
 from tinysns.client.reads import Reads
-from tinysns.client.routes import Route, Routes
 from tinysns.client.session import Session
 from tinysns.client.user import User
 from tinysns.client.waits import Wait, Waits

@@ -14,11 +14,12 @@ from typing import TypeAlias, TypeVar
 
 import grpc
 
-from tinysns.client import calls, results
+from tinysns.client import results
 from tinysns.client.errors import Definite
 from tinysns.client.results import PostPage, UserPage
 from tinysns.domain.names import Refused
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
+from tinysns.rpc import calls
 from tinysns.rpc.failures import info
 from tinysns.wire.v1.sns_pb2 import PostsRequest, UsersRequest
 

@@ -5,16 +5,17 @@ import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 
-from tinysns.client import calls, results
+from tinysns.client import results
+from tinysns.client._links.masters import Masters
+from tinysns.client._links.retrying import Refusals, read
+from tinysns.client._reads.timeline import HEARTBEAT_MS, batches_of
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.limits import Limits
-from tinysns.client.masters import Masters
 from tinysns.client.pages import A, Method, Pages, Q, definite_errors
 from tinysns.client.results import Listing, TimelinePost
-from tinysns.client.retrying import Refusals, read
-from tinysns.client.timeline import HEARTBEAT_MS, batches_of
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import Refused, check_name
+from tinysns.rpc import calls
 from tinysns.wire.v1 import sns_pb2
 
 

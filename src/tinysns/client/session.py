@@ -15,17 +15,18 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import sha256
 
-from tinysns.client import results, timing
+from tinysns.client import results
+from tinysns.client._links import timing
+from tinysns.client._links.link import Link
+from tinysns.client._links.masters import Masters
+from tinysns.client._links.retrying import CALL_ERRORS, Tries
+from tinysns.client._links.write_stream import SharingUnsupported
+from tinysns.client._writes.outbox import Item, Next, Outbox
+from tinysns.client._writes.pipeline import PostPipeline, each_text, packed
+from tinysns.client._writes.sender import SessionStream
 from tinysns.client.errors import Definite, Unreachable, refusal
 from tinysns.client.limits import Limits
-from tinysns.client.links import Link
-from tinysns.client.masters import Masters
-from tinysns.client.outbox import Item, Next, Outbox
-from tinysns.client.post_pipeline import PostPipeline, each_text, packed
-from tinysns.client.retrying import CALL_ERRORS, Tries
-from tinysns.client.shared_writes import SharingUnsupported
 from tinysns.client.waits import Waits
-from tinysns.client.writing import SessionStream
 from tinysns.domain import pace
 from tinysns.domain.names import Refused
 from tinysns.domain.positions import entry_of

@@ -25,10 +25,11 @@ from typing import Self
 
 import grpc
 
-from tinysns.client import Client, Limits, calls
+from tinysns.client import Client, Limits
 from tinysns.local import keeper
 from tinysns.local.local_settings import LocalHost, Table, certificate, settings_files, to_toml
 from tinysns.local.ports import free_ports
+from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
 from tinysns.runtime import pidlock
 from tinysns.runtime.process import CannotStart

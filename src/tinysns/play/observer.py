@@ -11,11 +11,11 @@ from functools import partial
 
 import grpc
 
-from tinysns.client import calls
 from tinysns.domain.events import Event
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.slow_motion import Moment, StepKind
 from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report
+from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime import recent_log
 from tinysns.runtime.pidfd import open_process

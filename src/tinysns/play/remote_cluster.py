@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tinysns.client.errors import Unreachable
-from tinysns.client.status import ClusterStatus, MasterState, SlaveState, cluster_status, recent_log_of
 from tinysns.domain.events import Event
+from tinysns.operators.status import ClusterStatus, MasterState, SlaveState, cluster_status, recent_log_of
 from tinysns.play.live import PageState
 from tinysns.play.slow_motion import Failover, logged_failover
 from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report, overview

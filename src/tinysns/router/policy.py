@@ -1,7 +1,7 @@
 """Choose the masters for a client: the order in which it tries them, computed from their reports.
 
 A master that does not serve comes last, but stays in the list: there may be no other. Readers come after the voters
-that serve. The route also lists them separately, and each client chooses among them (client/spreading.py).
+that serve. The route also lists them separately, and each client chooses among them (client/_links/spreading.py).
 """
 
 import asyncio

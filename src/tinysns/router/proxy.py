@@ -12,20 +12,20 @@ from contextlib import aclosing
 
 import grpc
 
-from tinysns.client import calls
+from tinysns.client._links.link import Link
+from tinysns.client._links.masters import Masters
+from tinysns.client._links.retrying import CALL_ERRORS, answer_of, read
+from tinysns.client._links.routes import decode
+from tinysns.client._reads.timeline import batches_of
+from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
-from tinysns.client.links import Link
-from tinysns.client.masters import Masters
-from tinysns.client.outbox import Outbox
-from tinysns.client.retrying import CALL_ERRORS, answer_of, read
-from tinysns.client.routes import decode
 from tinysns.client.session import Session
-from tinysns.client.timeline import batches_of
 from tinysns.client.waits import Waits
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Write
 from tinysns.router.policy import Routing
+from tinysns.rpc import calls
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on

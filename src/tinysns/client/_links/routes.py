@@ -20,13 +20,14 @@ from dataclasses import dataclass, field, replace
 
 import grpc
 
-from tinysns.client import calls, timing
-from tinysns.client.backoff import Backoff, turn_in_crowd
+from tinysns.client._links import timing
+from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.reasons import NO_ANSWER, no_router_answers, reason
+from tinysns.client._links.watchdog import Watchdog
 from tinysns.client.errors import Unreachable
-from tinysns.client.reasons import NO_ANSWER, no_router_answers, reason
-from tinysns.client.watchdog import Watchdog
 from tinysns.domain import pace
 from tinysns.domain.addresses import check_address
+from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.failures import info
 from tinysns.runtime.tasks import Tasks, cancelled_from_outside

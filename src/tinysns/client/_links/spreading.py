@@ -9,10 +9,10 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from tinysns.client import timing
-from tinysns.client.backoff import Backoff, turn_in_crowd
-from tinysns.client.choosing import Choice
-from tinysns.client.links import Link
+from tinysns.client._links import timing
+from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.choosing import Choice
+from tinysns.client._links.link import Link
 from tinysns.domain import pace
 
 

@@ -8,13 +8,13 @@ import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 
-from tinysns.client import spreading, timing
-from tinysns.client.backoff import Backoff, turn_in_crowd
-from tinysns.client.choosing import LINKS, Choice
+from tinysns.client._links import spreading, timing
+from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.choosing import LINKS, Choice
+from tinysns.client._links.link import Link
+from tinysns.client._links.routes import Route
+from tinysns.client._links.watchdog import answer_seconds
 from tinysns.client.errors import Definite
-from tinysns.client.links import Link
-from tinysns.client.routes import Route
-from tinysns.client.watchdog import answer_seconds
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
 

@@ -12,12 +12,13 @@ from typing import Protocol
 import grpc
 from grpc import ChannelConnectivity
 
-from tinysns.client import calls, timing
-from tinysns.client.backoff import turn_in_crowd
-from tinysns.client.shared_timelines import SharedTimeline, SharedTimelines
-from tinysns.client.shared_writes import WriteCalls
-from tinysns.client.watchdog import Watchdog
+from tinysns.client._links import timing
+from tinysns.client._links.backoff import turn_in_crowd
+from tinysns.client._links.timeline_stream import SharedTimeline, SharedTimelines
+from tinysns.client._links.watchdog import Watchdog
+from tinysns.client._links.write_stream import WriteCalls
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
+from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest

@@ -6,10 +6,10 @@ from itertools import chain
 
 import grpc
 
-from tinysns.client import timing
-from tinysns.client.links import Link
-from tinysns.client.masters import Masters
-from tinysns.client.outbox import Item, Outbox
+from tinysns.client._links import timing
+from tinysns.client._links.link import Link
+from tinysns.client._links.masters import Masters
+from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command
 from tinysns.wire.v1 import sns_pb2

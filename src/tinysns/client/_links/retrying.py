@@ -13,11 +13,11 @@ from typing import TypeVar
 
 import grpc
 
-from tinysns.client import timing
-from tinysns.client.backoff import Backoff
+from tinysns.client._links import timing
+from tinysns.client._links.backoff import Backoff
+from tinysns.client._links.link import Link
+from tinysns.client._links.masters import Masters
 from tinysns.client.errors import CursorAhead, Definite, Unreachable
-from tinysns.client.links import Link
-from tinysns.client.masters import Masters
 from tinysns.client.waits import Waiting
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.failures import info, retry_seconds

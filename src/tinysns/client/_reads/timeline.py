@@ -8,10 +8,10 @@ from collections.abc import AsyncGenerator, Sequence
 from grpc.aio import AioRpcError
 
 from tinysns.client import results
-from tinysns.client.masters import Masters
+from tinysns.client._links.masters import Masters
+from tinysns.client._links.retrying import CALL_ERRORS, Tries, raise_if_final
+from tinysns.client._links.timeline_stream import OpenAgain
 from tinysns.client.results import TimelinePost
-from tinysns.client.retrying import CALL_ERRORS, Tries, raise_if_final
-from tinysns.client.shared_timelines import OpenAgain
 from tinysns.client.waits import Waiting
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc.failures import info

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from tinysns.client.status import ClusterStatus, MasterState, RouterState, SlaveState
+    from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
 
 FINISH = "run the interrupted playbook again, or else ansible-playbook deploy.yml"
 _AGAIN = "run `sns status` again; if this stays, "

@@ -14,7 +14,7 @@ from typing import NamedTuple, Self
 import grpc
 from grpc.aio import AioRpcError, Metadata, StreamStreamCall
 
-from tinysns.client import calls
+from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.runtime.tasks import Tasks

@@ -11,12 +11,12 @@ from typing import Self
 
 import grpc
 
-from tinysns.client import calls
+from tinysns.client._links.reasons import reason
+from tinysns.client._links.retrying import Refusals
 from tinysns.client.errors import Definite, Indefinite, Unreachable
-from tinysns.client.reasons import reason
-from tinysns.client.retrying import Refusals
-from tinysns.client.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
 from tinysns.domain.membership import Part
+from tinysns.operators.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
+from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.failures import info
 from tinysns.wire.v1 import master_pb2

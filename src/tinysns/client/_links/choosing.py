@@ -11,7 +11,7 @@ clients that only read cost the voters nothing.
 import random
 from collections.abc import Collection, Sequence
 
-from tinysns.client.routes import Route
+from tinysns.client._links.routes import Route
 
 LINKS = 2
 MAX_KNOWN_MASTERS = 24  # twice the largest cluster; the masters that routes have not named for longest are dropped

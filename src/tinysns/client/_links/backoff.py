@@ -6,7 +6,7 @@ of retries for each second (domain/pace.py). Timeouts double as well, so that a 
 
 import random
 
-from tinysns.client import timing
+from tinysns.client._links import timing
 from tinysns.domain import pace
 
 

@@ -9,7 +9,7 @@ from typing import Self
 import grpc
 from grpc.aio import AioRpcError, Metadata
 
-from tinysns.client import calls
+from tinysns.rpc import calls
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineNews, TimelineOrder, TimelineRequest
 

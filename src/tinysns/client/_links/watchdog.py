@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 
 import grpc
 
-from tinysns.client import timing
+from tinysns.client._links import timing
 
 
 class Watchdog:

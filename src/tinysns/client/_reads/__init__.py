@@ -1,0 +1,1 @@
+"""Repeat a read, or resume a timeline, on one master after the other."""

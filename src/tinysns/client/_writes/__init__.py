@@ -1,0 +1,1 @@
+"""Number the writes of a session, and send them until they are answered."""

@@ -1,0 +1,1 @@
+"""What operators ask of a cluster: its status, its health, and changes of its members."""
