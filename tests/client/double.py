@@ -24,7 +24,7 @@ from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
-from tinysns.rpc.failures import CallFailed, abort, sends_errors
+from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.server import Server
 from tinysns.service.shared_stream import SharedStream
 from tinysns.service.timeline import Delivery, Ended
@@ -40,7 +40,6 @@ from tinysns.wire.v1 import (
 )
 
 Context = Any  # grpc.aio.ServicerContext[Any, Any]
-Commands = AsyncIterator[sns_pb2.Command]
 
 
 _never_listens = socket.socket()
@@ -156,7 +155,7 @@ class _Feed:
 
 
 class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
-    """`faults` decides per command what goes wrong: see `Write`."""
+    """`faults` decides per command what goes wrong: see `Writes`."""
 
     def __init__(self, address: str, name: str, cluster: "Cluster") -> None:
         super().__init__(address)
@@ -173,9 +172,10 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.beating = set[SharedStream]()
         self.course_reads = 0
         self.lists = 0
-        self.is_older = False  # it does not know List
         self.answers_reads = asyncio.Event()  # cleared: it computes
         self.answers_reads.set()
+        self.takes_writes = asyncio.Event()  # cleared: it runs, but commits nothing
+        self.takes_writes.set()
 
     def add_services(self, server: grpc.aio.Server) -> None:
         sns_pb2_grpc.add_SnsServicer_to_server(self, server)
@@ -185,22 +185,21 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         course = {"List": grpc.unary_unary_rpc_method_handler(self._course_list)}
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("csce438.SNSService", course),))
 
-    async def Write(self, requests: Commands, context: Context) -> None:
-        await self._write(requests, context, may_lose=True)
-
     async def Writes(self, requests: AsyncIterator[sns_pb2.Commands], context: Context) -> None:
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
-        # Every command of this stream gets an answer, because the client matches them by their order.
-        await self._write((c async for message in requests for c in message.commands), context, may_lose=False)
-
-    async def _write(self, requests: Commands, context: Context, *, may_lose: bool) -> None:
         self.streams += 1
-        async for command in requests:
+        async for command in (c async for message in requests for c in message.commands):
             await self._may_serve(context)
+            await self.takes_writes.wait()
             fault = self.cluster.fault()
-            if fault == "lose the command" and may_lose:
+            if fault == "lose the command":  # on its way to the leader; it still gets an answer
                 self.cluster.lost += 1
+                expected = (
+                    self.model.sessions[command.session].last + 1 if command.session in self.model.sessions else 1
+                )
+                gap = sns_pb2.Answer(number=command.number, outcome=Outcome.GAP, expected=min(expected, command.number))
+                await context.write(sns_pb2.Answers(answers=[gap]))
                 continue
             if fault == "refuse":
                 self.cluster.refused += 1
@@ -228,11 +227,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             answer.outcome = 99
         return answer
 
-    @sends_errors
-    async def Timeline(self, request: sns_pb2.TimelineRequest, context: Context) -> None:
-        async for posts in self.posts_of(request):
-            await context.write(posts)
-
     async def posts_of(self, request: sns_pb2.TimelineRequest) -> AsyncIterator[sns_pb2.Posts]:
         if self.full:
             self.turned_away += 1
@@ -251,7 +245,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             cursor = self.model.cursor
             yield sns_pb2.Posts(posts=posts, cursor=cursor)
             self.sent += len(posts)
-        is_quiet, has_caught_up = request.quiet and not self.cluster.is_older, False
+        has_caught_up = False
         while True:
             grown = self.model.grown
             # Now and then a batch begins before the cursor, as a real one that straddles it does.
@@ -263,17 +257,11 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
                 self.sent += len(posts)
             elif request.until_now:
                 return
-            elif is_quiet:
+            else:
                 if not has_caught_up:
                     has_caught_up = True
                     yield sns_pb2.Posts(caught_up=True, cursor=self.model.cursor if request.newest else 0)
                 await grown.wait()
-            else:
-                try:
-                    async with asyncio.timeout((request.heartbeat_ms or 60_000) / 1000):
-                        await grown.wait()
-                except TimeoutError:
-                    yield sns_pb2.Posts()
             await self._may_serve()
 
     async def _share(self, _: object, context: Context) -> None:
@@ -291,8 +279,6 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         self.lists += 1
-        if self.is_older:
-            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         await self._may_serve(context)
         if request.user not in self.model.users:
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -414,10 +400,10 @@ class Cluster:
         self.random = random.Random(seed)
         self.model = Model()
         self.unruly = False  # whether timelines repeat posts and commands meet `faults`
-        self.faults: dict[str, float] = {}  # name (see Master.Write) -> probability for each command
+        self.faults: dict[str, float] = {}  # name (see Master.Writes) -> probability for each command
         self.lost = 0  # commands
         self.refused = 0  # commands
-        self.is_older = False  # of a release that does not know Timelines
+        self.is_older = False  # of a release that knows neither Writes nor Timelines
         self.forgotten: set[int] = set()
         self.forgotten_long_ago = False  # so long that nobody knows what became of a write
         self.invalid_text = ""

@@ -7,7 +7,6 @@ import sys
 import typing
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 
@@ -29,7 +28,6 @@ from tinysns.client import (
     Unreachable,
     User,
 )
-from tinysns.client._writes.sender import SessionStream
 from tinysns.domain.pace import crowd_seconds
 
 
@@ -129,14 +127,12 @@ async def test_a_user_reads_the_newest_posts_and_then_new_ones(cluster: Cluster)
             await anext(client.timeline("bob", newest=-1))
 
 
-async def test_in_a_burst_of_users_each_write_waits_for_its_turn(
-    client: Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    streams = Mock(wraps=SessionStream)
-    monkeypatch.setattr("tinysns.client.session.SessionStream", streams)
-    await asyncio.gather(*(client.user(f"user{n}").login() for n in range(51)))
-    first, last = (streams.call_args_list[n].args[3] for n in (0, 50))
-    assert (first, last) == (Limits().try_seconds, crowd_seconds(50))
+async def test_in_a_burst_of_users_a_master_that_runs_gets_more_time(cluster: Cluster, client: Client) -> None:
+    """Each retry would only add to the writes that wait."""
+    cluster.leader.takes_writes.clear()
+    began = asyncio.get_running_loop().time()
+    await asyncio.gather(*(client.user(f"user{n}").login() for n in range(50)))
+    assert asyncio.get_running_loop().time() - began >= 0.9 * crowd_seconds(50) > 4 * Limits().try_seconds
 
 
 def test_a_token_that_cannot_be_sent_is_refused_before_any_call() -> None:

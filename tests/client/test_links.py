@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import Counter
-from contextlib import AsyncExitStack, aclosing
+from contextlib import AsyncExitStack, aclosing, suppress
 
 import pytest
 
@@ -103,17 +103,13 @@ async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(clu
     await until(lambda: not cluster.leader.beating)
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: Client, is_older: bool) -> None:
-    cluster.is_older = is_older
+async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"))
     async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
         assert [await anext(batches) for _ in range(5)] == [[]] * 5
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-async def test_a_silent_reader_leaves_a_master_that_hangs(cluster: Cluster, client: Client, is_older: bool) -> None:
-    cluster.is_older = is_older
+async def test_a_silent_reader_leaves_a_master_that_hangs(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"), Post("ada", ("before",)))
     async with aclosing(client.timeline("bob")) as posts:
         assert (await anext(posts)).text == "before"
@@ -127,9 +123,39 @@ async def test_a_client_that_was_stopped_does_not_blame_its_master(cluster: Clus
     async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
         await anext(batches)
         (link,) = (link for link in client._masters.connected() if link.timelines)
-        link.probe()
+        link._watchdog.probe()
         for _ in range(3):  # until the question is on its way
             await asyncio.sleep(0)
         time.sleep(1.0)  # noqa: ASYNC251  # the client does not run: that is the test
-        await until(lambda: link.over or link._watchdog.messages > 2)
+        await until(lambda: not link.ready or link._watchdog.messages > 2)
         assert link.ready
+
+
+async def test_a_lost_link_is_no_cancellation_for_a_task_that_has_handled_one(cluster: Cluster, client: Client) -> None:
+    cluster.write(Login("ada"))
+
+    async def read() -> tuple[str, ...]:
+        asyncio.current_task().cancel()  # like a TaskGroup of Python 3.11, this leaves `cancelling()` above 0
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(0)
+        cluster.leader.hang()
+        return (await client.list("ada")).users
+
+    assert await asyncio.create_task(read()) == ("ada",)
+
+
+@pytest.mark.parametrize("turns", range(3))
+async def test_a_client_works_after_a_cancelled_connect(cluster: Cluster, turns: int) -> None:
+    async with AsyncExitStack() as stack:
+        client = Client(cluster.router_addresses, limits=PATIENT)
+        stack.push_async_callback(client.close)
+        connecting = asyncio.create_task(client.connect())
+        while not client._masters._links:  # noqa: ASYNC110  # `until` would miss this turn of the loop
+            await asyncio.sleep(0)
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        connecting.cancel()
+        await asyncio.gather(connecting, return_exceptions=True)
+        await client.connect()
+        await until(lambda: cluster.leader.address in client.connected)
+        await client.session().login("ada")

@@ -6,20 +6,29 @@ import pytest
 
 from tests.client.conftest import patient
 from tests.client.double import Cluster
-from tinysns.client import Client
+from tests.waiting import until
+from tinysns.client import Client, UpgradeNeeded
 
 SESSIONS, POSTS = 8, 10
 
 
 @patient
-@pytest.mark.parametrize(("is_older", "streams"), [(False, 2), (True, SESSIONS)])
-async def test_sessions_share_a_stream_unless_the_master_is_older(
-    cluster: Cluster, client: Client, is_older: bool, streams: int
-) -> None:
-    cluster.is_older = is_older
-    sessions = [client.session() for _ in range(SESSIONS)]
+async def test_all_sessions_share_one_stream_and_have_no_task(cluster: Cluster, client: Client) -> None:
+    await client.session().login("first")
+    tasks, sessions = len(asyncio.all_tasks()), [client.session() for _ in range(SESSIONS)]
     await asyncio.gather(*(session.login(f"user{n}") for n, session in enumerate(sessions)))
-    assert sum(master.streams for master in cluster.masters) == streams
+    assert sum(master.streams for master in cluster.masters) == 1
+    await until(lambda: len(asyncio.all_tasks()) <= tasks)
+
+
+@patient
+async def test_servers_that_are_too_old_are_named_at_once(cluster: Cluster, client: Client) -> None:
+    cluster.is_older, ada = True, client.user("ada")
+    for call in (ada.login(), ada.history(), anext(ada.timeline()), ada.timeline_page()):
+        with pytest.raises(UpgradeNeeded, match=r"0\.3\.0"):
+            await call
+    cluster.is_older = False
+    await ada.login()
 
 
 @patient

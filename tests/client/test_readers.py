@@ -5,12 +5,10 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 
-import pytest
-
 from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Master
 from tests.waiting import until
-from tinysns.client import Client, Definite, Limits
+from tinysns.client import Client, Limits
 from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
 from tinysns.client._links.routes import Route
 from tinysns.domain.writes import Follow, Login, Post
@@ -137,16 +135,3 @@ async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) ->
     server = await asyncio.start_server(lambda *_: None, host, int(port))
     async with server, Client(cluster.router_addresses, limits=Limits(deadline_seconds=60.0)) as client:
         assert (await client.list("ada")).users == ("ada",)
-
-
-async def test_a_call_that_a_master_does_not_know_goes_to_each_other_master_once(
-    cluster: Cluster, client: Client
-) -> None:
-    cluster.write(Login("ada"))
-    for master in cluster.masters:
-        master.is_older = True
-    with pytest.raises(Definite, match="Method not found"):
-        await client.list("ada")
-    assert [master.lists for master in cluster.masters] == [1, 1, 1]
-    cluster.masters[2].is_older = False
-    assert (await client.list("ada")).users == ("ada",)

@@ -1,6 +1,5 @@
 """The time that a slow cluster needs to get a long enough timeout does not grow with its hosts."""
 
-import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -9,6 +8,7 @@ import pytest
 from tinysns.client._links import timing
 from tinysns.client._links.retrying import Tries
 from tinysns.client._links.routes import Route
+from tinysns.client._links.stream import Late, LinkLost
 
 
 async def factors(masters: int, tries: int, *, links_stay: bool) -> list[int]:
@@ -18,7 +18,7 @@ async def factors(masters: int, tries: int, *, links_stay: bool) -> list[int]:
     found = []
     for number in range(tries):
         found.append(calls.backoff.timeout_factor)
-        await calls.failed(links[number % masters], asyncio.CancelledError())
+        await calls.failed(links[number % masters], (Late if links_stay else LinkLost)("does not answer"))
     calls.backoff.succeeded()
     assert calls.backoff.timeout_factor == 1
     return found

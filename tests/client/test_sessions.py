@@ -16,6 +16,7 @@ from tinysns.client._links import timing
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
+from tinysns.runtime.alarm import Alarm
 from tinysns.wire.v1 import sns_pb2
 
 QUICK = Limits(deadline_seconds=2.0, try_seconds=0.1)  # for what must give up
@@ -135,9 +136,11 @@ async def test_hung_leader_is_left_after_one_try() -> None:
         session = client.session()
         await session.login("ada")
         cluster.leader.hang()
-        session._limits = PATIENT  # from the next try on
         began = asyncio.get_running_loop().time()
-        await session.post("ada", ["after"])
+        posting = asyncio.create_task(session.post("ada", ["after"]))
+        await until(lambda: session._outbox.on_the_way or posting.done())
+        session._sender._try_seconds = PATIENT.try_seconds  # from the next try on
+        await posting
         assert asyncio.get_running_loop().time() - began >= limits.try_seconds
         assert [master.streams for master in cluster.masters] == [1, 1, 0], "nobody is asked twice"
         assert session.master == cluster.masters[1].address
@@ -229,48 +232,44 @@ async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_
 
 
 async def test_an_unreferenced_session_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "IDLE_SESSION_SECONDS", 0.05)
+    monkeypatch.setattr(timing, "IDLE_STREAM_SECONDS", 0.05)
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         for _ in range(10):
             await client.session().login("ada")
         await until(lambda: gc.collect() >= 0 and not len(client._sessions))
 
 
-async def test_an_idle_session_rests_and_writes_again() -> None:
-    limits = Limits(deadline_seconds=60.0, try_seconds=0.2, connect_seconds=60.0)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
-        session, loop = client.session(), asyncio.get_running_loop()
-        await session.login("ada")
-        await until(lambda: session._stream is None or session._stream._watch_at > loop.time() + 1.0)
-        await session.login("ada")
-        cluster.leader.hang()
-        await session.login("ada")
-        assert session.master != cluster.leader.address
+async def test_an_idle_stream_is_closed_and_the_next_one_is_watched(
+    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "IDLE_STREAM_SECONDS", 0.01)
+    await session.login("ada")
+    await until(lambda: session._sender._stream.over)
+    monkeypatch.undo()
+    await session.login("ada")
+    cluster.leader.hang()
+    await session.login("ada")
+    assert session.master != cluster.leader.address
 
 
-def test_a_session_can_write_at_the_very_moment_when_it_would_rest() -> None:
+def test_an_alarm_can_be_moved_at_the_very_moment_when_it_is_due() -> None:
     """The time that is left is then too short for a timer of uvloop, which returns another kind of handle."""
 
-    async def write() -> None:
-        async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-            session = client.session()
-            await session.login("ada")
-            stream = session._stream
-            assert stream is not None
-            stream._waiting_since = asyncio.get_running_loop().time() - stream._rest_seconds + 0.0004
-            stream._watch()
-            assert (await session.login("ada")).outcome is Outcome.WELCOME_BACK
+    async def ring() -> None:
+        due = asyncio.Event()
+        alarm = Alarm(due.set)
+        for seconds in (3600, 0.0004, 3600, 0.0004):
+            alarm.set(seconds)
+        await asyncio.wait_for(due.wait(), SOON_SECONDS)
 
-    uvloop.run(write())
+    uvloop.run(ring())
 
 
 @patient
-async def test_lost_command_is_sent_again_as_soon_as_its_successor_is_refused(
-    cluster: Cluster, session: Session
-) -> None:
+async def test_a_command_that_was_lost_on_its_way_is_sent_again(cluster: Cluster, session: Session) -> None:
     cluster.faults = {"lose the command": 1.0}
     lost = session.submit(Post("ada", ("lost",)))
-    await until(lambda: cluster.lost == 1)
+    await until(lambda: cluster.lost)
     cluster.faults = {}
     async with asyncio.timeout(SOON_SECONDS):
         await asyncio.gather(lost, session.submit(Post("ada", ("next",))))

@@ -12,7 +12,6 @@ from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client._links import timing
-from tinysns.client._links.timeline_stream import SharedTimeline
 from tinysns.client.results import TimelinePost
 from tinysns.domain import pace
 
@@ -172,8 +171,7 @@ async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
         opened = [m.timelines for m in cluster.masters]  # one, unless the machine stood still
         await until(lambda: not any(m.shared_timelines for m in cluster.masters))  # the client has closed it
         await client.list("bob")  # a client that opens it again has done so before this answer
-        calls = [call for link in client._masters.connected() for call in link.calls]
-        unread = [len(call._unread) for call in calls if isinstance(call, SharedTimeline)]
+        unread = [len(timeline._unread) for link in client._masters.connected() for timeline in link.movable]
         assert max(unread, default=0) <= 2, "the client holds 150 posts at most, and drops what was on the way"
         assert sum(m.sent for m in cluster.masters) <= 300 * sum(opened)
         assert [m.timelines for m in cluster.masters] == opened

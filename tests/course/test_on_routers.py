@@ -13,7 +13,6 @@ from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
 from tests.waiting import until
 from tinysns.client import Session
-from tinysns.client._links.timeline_stream import SharedTimeline
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
 
@@ -317,15 +316,6 @@ async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
         assert await reader.read(1) == ["one"]
 
 
-async def test_masters_of_an_older_release_serve_each_timeline_by_itself(
-    cluster: Cluster, client: CourseClient
-) -> None:
-    cluster.is_older = True
-    async with client.timeline("reader") as reader, client.timeline("reader") as other:
-        cluster.write(Post("ann", ("one", "two")))
-        assert await reader.read(2) == await other.read(2) == ["one", "two"]
-
-
 @impatient
 async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     cluster: Cluster, router: Router, client: CourseClient
@@ -342,7 +332,7 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     await cluster.start_masters()
     await until(lambda: cluster.posted == ["one\n", "two\n"])
     await until(lambda: not streams._pool.writers)
-    await until(lambda: not any(link.timelines or link.calls for link in router.proxy._masters._links.values()))
+    await until(lambda: not any(link.is_busy for link in router.proxy._masters._links.values()))
     assert not waits._long
 
 
@@ -364,9 +354,8 @@ async def test_an_idle_timeline_opens_no_write_stream(
             await until(lambda n=n: len(cluster.posted) == 2 * n + 2 and not router.gateway.streams._pool.writers)
             assert master.streams == n + 1
             (session,) = sessions
-            session._stream._rest_seconds = 0.0  # the time in which it might have been used is over
-            session._stream._watch()
-            await until(lambda: all(isinstance(call, SharedTimeline) for call in open_calls(router)))
+            session._sender._stream._on_due()  # the time in which it might have been used is over
+            assert session._sender._stream.over
         assert len(cluster.model.sessions) == 3 + 1, "the session stays the same"
 
 

@@ -12,7 +12,6 @@ from click.testing import CliRunner, Result
 from tests.integration.checks import digests_agree
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
-from tinysns.client._links.timeline_stream import SharedTimeline, SharedTimelines
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438 import sns_pb2 as course_pb2
@@ -65,8 +64,9 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
         timelines = [user.timeline() for user in users]
         await author.post("hello")
         assert {(await anext(timeline)).text for timeline in timelines} == {"hello"}
-        calls = [call for link in client._masters.connected() for call in link.calls]
-        assert sum(isinstance(call, SharedTimeline) for call in calls) == len(users)
+        links = client._masters.connected()
+        assert sum(link.timelines for link in links) == len(users)
+        assert {token for link in links for token in (*link._writes, *link._timelines)} == {""}
         assert (await users[0].following_page()).users == (author.name,)
         assert await users[0].delete_post(await users[0].post("mine"))
         for token in ("", f"token of {users[1].name}", "too long for a shared stream " * 50 + "!"):
@@ -76,25 +76,6 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
                     await refused
         await author.post("again")
         assert {(await anext(timeline)).text for timeline in timelines} == {"again"}
-
-
-async def test_a_registered_user_reads_from_a_master_that_ignores_tokens_in_requests(
-    service: LocalCluster, tag: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Release 0.2.0 does not know that field."""
-    open_shared = SharedTimelines.open
-
-    def without_token(stream: SharedTimelines, request: sns_pb2.TimelineRequest, idle: float | None) -> SharedTimeline:
-        return open_shared(stream, sns_pb2.TimelineRequest(user=request.user), idle)
-
-    monkeypatch.setattr(SharedTimelines, "open", without_token)
-    async with service.client() as client:
-        author, reader = client.user(f"{tag}author"), client.user(f"{tag}reader")
-        await author.login()
-        await reader.register("token")
-        await reader.follow(author.name)
-        await author.post("hello")
-        assert (await anext(reader.timeline())).text == "hello"
 
 
 async def test_course_clients_are_refused_a_registered_name_in_their_dialect(service: LocalCluster) -> None:

@@ -1,15 +1,15 @@
 """tinysns.v1.Sns.Writes and its client: many sessions on one stream."""
 
-import asyncio
+from collections import deque
 from collections.abc import AsyncIterator
 
-import grpc
 import pytest
 
 from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
-from tinysns.client._links.write_stream import SharedCall, SharingUnsupported, WriteCalls
-from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS, open_channel
+from tinysns.client._links.write_stream import WriteStream
+from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
+from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import info
 from tinysns.runtime.tasks import Tasks
 from tinysns.service import write_stream
@@ -18,100 +18,108 @@ from tinysns.wire.v1.sns_pb2 import Answer, Command, Commands, Login, Post
 
 
 @pytest.fixture
-async def tasks() -> AsyncIterator[Tasks]:
+async def stream(master: Member) -> AsyncIterator[WriteStream]:
     crashes: list[BaseException] = []
-    started = Tasks(crashes.append)
-    yield started
-    await started.stop()
+    tasks = Tasks(crashes.append)
+    yield WriteStream(master.channel, tasks, "", lambda: None)
+    await tasks.stop()
     assert not crashes
 
 
-def shared_calls(channel: grpc.aio.Channel, tasks: Tasks, count: int) -> list[SharedCall]:
-    calls = WriteCalls(channel, tasks)
-    first, *others = (calls.open("") for _ in range(count + 1))
-    first.cancel()
-    assert all(isinstance(call, SharedCall) for call in others)
-    return others
+class Writer:
+    """Sends these commands, and records what comes back."""
+
+    token, is_one_of_many, attempt, try_seconds = "", False, 0, 60.0
+
+    def __init__(self, stream: WriteStream, *commands: Command) -> None:
+        self.unsent, self.answers, self.error = deque(commands), list[Answer](), None
+        stream.wake(self)
+
+    def next_command(self, _: WriteStream) -> Command | None:
+        return self.unsent.popleft() if self.unsent else None
+
+    def on_answer(self, answer: Answer) -> None:
+        self.answers.append(answer)
+
+    def on_end(self, _: WriteStream, error: Exception) -> None:
+        self.error = error
 
 
 def login(session: int, number: int = 1) -> Command:
     return Command(session=session, number=number, login=Login(user=f"user{session}"))
 
 
-async def answers(call: SharedCall, count: int) -> list[Answer]:
-    found: list[Answer] = []
-    async with asyncio.timeout(60):
-        while len(found) < count:
-            found += (await anext(call)).answers
-    return found
-
-
-async def test_each_session_gets_its_own_answers(master: Member, tasks: Tasks) -> None:
-    calls = shared_calls(master.channel, tasks, MAX_MESSAGE_COMMANDS)
-    commands = (login, lambda session: login(session, 2), lambda session: Command(session=session, number=3))
+async def test_each_session_gets_its_own_answers(stream: WriteStream) -> None:
     outcomes = (sns_pb2.DONE, sns_pb2.WELCOME_BACK, sns_pb2.INVALID)
-    for session, call in enumerate(calls, 1):
-        for command in commands[: 1 + session % 3]:
-            await call.write(command(session))
-    for session, call in enumerate(calls, 1):
-        expected = list(enumerate(outcomes[: 1 + session % 3], 1))
-        assert [(a.number, a.outcome) for a in await answers(call, len(expected))] == expected
+    writers = {
+        session: Writer(
+            stream, *(login(session), login(session, 2), Command(session=session, number=3))[: 1 + session % 3]
+        )
+        for session in range(1, MAX_MESSAGE_COMMANDS + 1)
+    }
+    await until(lambda: not stream.is_busy)
+    for session, writer in writers.items():
+        assert [(a.number, a.outcome) for a in writer.answers] == list(enumerate(outcomes[: 1 + session % 3], 1))
 
 
-async def test_a_cancelled_call_leaves_the_answers_of_the_others_intact(master: Member, tasks: Tasks) -> None:
-    sent, unsent, staying = shared_calls(master.channel, tasks, 3)
+async def test_answers_to_an_earlier_attempt_are_dropped_and_the_others_stay_intact(
+    master: Member, stream: WriteStream
+) -> None:
     master.submitter.stop_applying()
-    await sent.write(login(1))
+    leaving = Writer(stream, login(1))
     await until(lambda: master.submitter.waits == 1)
-    await unsent.write(login(2))
-    await staying.write(Command(session=3, number=1, post=Post(author="user2", texts=["x"])))
-    sent.cancel()
-    unsent.cancel()
+    staying = Writer(stream, Command(session=3, number=1, post=Post(author="user2", texts=["x"])))
+    leaving.attempt += 1
     master.submitter.go_on()
-    assert [answer.outcome for answer in await answers(staying, 1)] == [sns_pb2.UNKNOWN_USER]
-    with pytest.raises(asyncio.CancelledError):
-        await anext(sent)
+    await until(lambda: not stream.is_busy)
+    assert ([answer.outcome for answer in staying.answers], leaving.answers) == ([sns_pb2.UNKNOWN_USER], [])
 
 
-async def test_a_short_write_does_not_wait_for_all_long_writes_of_another_session(master: Member, tasks: Tasks) -> None:
+async def test_a_short_write_does_not_wait_for_all_long_writes_of_another_session(
+    master: Member, stream: WriteStream
+) -> None:
     await master.login("ann")
-    long, short = shared_calls(master.channel, tasks, 2)
-
-    async def send_long() -> None:
-        for number in range(1, 9):
-            await long.write(Command(session=1, number=number, post=Post(author="ann", texts=["x" * 50_000] * 4)))
-
-    await asyncio.gather(send_long(), short.write(login(2)))
-    (answer,) = await answers(short, 1)
-    assert answer.position < (await answers(long, 8))[1].position
+    post = Post(author="ann", texts=["x" * 50_000] * 4)
+    long = Writer(stream, *(Command(session=1, number=number, post=post) for number in range(1, 9)))
+    short = Writer(stream, login(2))
+    await until(lambda: not stream.is_busy)
+    assert short.answers[0].position < long.answers[1].position
 
 
-async def test_the_error_of_the_stream_reaches_every_call(master: Member, tasks: Tasks) -> None:
-    calls = shared_calls(master.channel, tasks, 2)
+async def test_the_longest_write_fits_into_a_message_behind_others(master: Member, stream: WriteStream) -> None:
+    await master.login("a" * MAX_NAME_CHARACTERS)
+    posts = (["x" * 16_000], ["x" * (MAX_BATCH_BYTES // MAX_BATCH_POSTS)] * MAX_BATCH_POSTS)
+    commands = [
+        Command(session=1, number=n, post=Post(author="a" * MAX_NAME_CHARACTERS, texts=texts))
+        for n, texts in enumerate(posts, 1)
+    ]
+    writer = Writer(stream, *commands)
+    await until(lambda: not stream.is_busy)
+    assert [answer.outcome for answer in writer.answers] == [sns_pb2.DONE] * 2
+
+
+async def test_the_error_of_the_stream_reaches_every_session(master: Member, stream: WriteStream) -> None:
     master.submitter.refuse("the disk is full")
-    await calls[0].write(login(1))
-    for call in calls:
-        with pytest.raises(grpc.aio.AioRpcError, match="the disk is full") as raised:
-            await answers(call, 1)
-        assert info(raised.value) == ("NOT_SERVING", False)
+    writers = [Writer(stream, login(session)) for session in range(1, 101)]
+    await until(lambda: stream.over)
+    for writer in writers:
+        assert (info(writer.error), writer.error.details()) == (("NOT_SERVING", False), "the disk is full")
 
 
-async def test_sessions_get_streams_of_their_own_from_a_master_without_writes(tasks: Tasks) -> None:
-    server = grpc.aio.server()
-    port = server.add_insecure_port("127.0.0.1:0")
-    await server.start()
-    async with open_channel(f"127.0.0.1:{port}") as channel:
-        calls = WriteCalls(channel, tasks)
-        _, shared = calls.open(""), calls.open("")
-        with pytest.raises(SharingUnsupported):
-            await answers(shared, 1)
-        assert not any(isinstance(calls.open(""), SharedCall) for _ in range(2))
-    await server.stop(0)
-
-
-async def test_a_session_with_a_token_shares_no_stream(master: Member, tasks: Tasks) -> None:
-    calls = WriteCalls(master.channel, tasks)
-    assert [isinstance(calls.open(token), SharedCall) for token in ("", "", "secret")] == [False, True, False]
+@pytest.mark.parametrize(
+    ("message", "code", "reason"),
+    [
+        (Commands(with_tokens=[login(1)]), "INVALID_ARGUMENT", "TOKEN_COUNT"),
+        (Commands(commands=[login(1)], tokens=["secret"]), "INVALID_ARGUMENT", "TOKEN_COUNT"),
+        (Commands(commands=[login(1)], with_tokens=[login(2)], tokens=[""]), "INVALID_ARGUMENT", "TOKEN_COUNT"),
+        (Commands(with_tokens=[login(1), login(2)], tokens=["", "secret"]), "PERMISSION_DENIED", "TOKEN_WITHOUT_TLS"),
+    ],
+)
+async def test_a_message_with_unusable_tokens_has_no_effect(master: Member, message, code: str, reason: str) -> None:
+    call = master.sns.Writes(timeout=60)
+    await call.write(message)
+    assert (await fails(call, code))[0] == reason
+    assert master.submitter.waits == 0
 
 
 @pytest.mark.parametrize("count", [0, MAX_MESSAGE_COMMANDS + 1])

@@ -13,9 +13,9 @@ from tinysns.client.errors import (
     SnsError,
     UnknownOutcome,
     Unreachable,
+    UpgradeNeeded,
 )
 from tinysns.client.limits import Limits
-from tinysns.client.pages import UpgradeNeeded
 from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.session import Session
 from tinysns.client.user import User

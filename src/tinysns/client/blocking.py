@@ -16,16 +16,15 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
+from tinysns.client._deriving import blocking
 from tinysns.client._writes.pipeline import PostPipeline, packed
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
-from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
+from tinysns.client.results import TimelinePost
 from tinysns.client.session import Session
 from tinysns.client.user import User
 from tinysns.client.waits import Wait
-from tinysns.domain.paging import DEFAULT_LIMIT
-from tinysns.domain.writes import Answer
 
 T = TypeVar("T")
 
@@ -41,6 +40,14 @@ def _loop_of(_pid: int, thread_name: str = "tinysns clients") -> asyncio.Abstrac
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
     return loop
+
+
+def _session(client: "BlockingClient") -> Session:
+    return client._session
+
+
+def _reads(client: "BlockingClient") -> Client:
+    return client._client
 
 
 class BlockingClient:
@@ -98,21 +105,19 @@ class BlockingClient:
         self._check_process()
         return BlockingUser(self._run(create()), self._wait, self._each_post)
 
-    def login(self, user: str) -> Answer:
-        return self._wait(self._session.login(user))
-
-    def register(self, user: str, token: str) -> Answer:
-        return self._wait(self._session.register(user, token))
-
-    def follow(self, user: str, target: str) -> Answer:
-        return self._wait(self._session.follow(user, target))
-
-    def unfollow(self, user: str, target: str) -> Answer:
-        return self._wait(self._session.unfollow(user, target))
-
-    def post(self, author: str, texts: str | Sequence[str]) -> int:
-        """Post one text, or all of `texts` or none. Return the position of the first."""
-        return self._wait(self._session.post(author, texts))
+    login = blocking(_session, Session.login)
+    register = blocking(_session, Session.register)
+    follow = blocking(_session, Session.follow)
+    unfollow = blocking(_session, Session.unfollow)
+    post = blocking(_session, Session.post)
+    history = blocking(_reads, Client.history)
+    timeline_page = blocking(_reads, Client.timeline_page)
+    author_page = blocking(_reads, Client.author_page)
+    users_page = blocking(_reads, Client.users_page)
+    followers_page = blocking(_reads, Client.followers_page)
+    following_page = blocking(_reads, Client.following_page)
+    delete_post = blocking(_reads, Client.delete_post)
+    list = blocking(_reads, Client.list)
 
     def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, and return how many.
@@ -124,48 +129,11 @@ class BlockingClient:
             self._wait(flow.add(batch))
         return self._wait(flow.finish())
 
-    def history(
-        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
-    ) -> list[TimelinePost]:
-        """Return all posts of the timeline up to now. With `newest`, start about that many posts before its end."""
-        return self._wait(self._client.history(user, after_position, newest=newest, only=only))
-
     def timeline(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> Iterator[TimelinePost]:
         """Yield all posts, or the `newest` ones. Then wait for new ones. Leave the loop to end the timeline."""
         return self._each_post(self._client.timeline_batches(user, after_position, newest=newest, only=only))
-
-    def timeline_page(
-        self, user: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
-    ) -> PostPage:
-        return self._wait(self._client.timeline_page(user, cursor, limit=limit, forwards=forwards))
-
-    def author_page(
-        self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
-    ) -> PostPage:
-        return self._wait(self._client.author_page(author, cursor, limit=limit, forwards=forwards))
-
-    def users_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return self._wait(self._client.users_page(cursor, limit=limit, prefix=prefix, count=count))
-
-    def followers_page(
-        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return self._wait(self._client.followers_page(user, cursor, limit=limit, prefix=prefix, count=count))
-
-    def following_page(
-        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return self._wait(self._client.following_page(user, cursor, limit=limit, prefix=prefix, count=count))
-
-    def delete_post(self, author: str, position: int) -> bool:
-        return self._wait(self._client.delete_post(author, position))
-
-    def list(self, user: str) -> Listing:
-        return self._wait(self._client.list(user))
 
     def _notify(self, on_wait: Callable[[Wait], None], wait: Wait) -> None:
         """Call `on_wait` on another thread. On the clients' event loop, a blocking call would wait for itself."""

@@ -3,17 +3,20 @@
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import Any, Protocol, TypeVar
 
+from tinysns.client._deriving import blocking
 from tinysns.client._writes.pipeline import PostPipeline, packed
-from tinysns.client.results import PostPage, TimelinePost, UserPage
+from tinysns.client.results import TimelinePost
 from tinysns.client.user import User
-from tinysns.domain.paging import DEFAULT_LIMIT
-from tinysns.domain.writes import Answer
 
 T = TypeVar("T")
 
 
 class _Wait(Protocol):
     def __call__(self, work: Coroutine[Any, Any, T], /) -> T: ...
+
+
+def _user(user: "BlockingUser") -> User:
+    return user._user
 
 
 class BlockingUser:
@@ -31,20 +34,16 @@ class BlockingUser:
         self.name = user.name
         self._user, self._wait, self._each_post = user, wait, each_post
 
-    def login(self) -> Answer:
-        return self._wait(self._user.login())
-
-    def register(self, token: str) -> Answer:
-        return self._wait(self._user.register(token))
-
-    def follow(self, target: str) -> Answer:
-        return self._wait(self._user.follow(target))
-
-    def unfollow(self, target: str) -> Answer:
-        return self._wait(self._user.unfollow(target))
-
-    def post(self, texts: str | Sequence[str]) -> int:
-        return self._wait(self._user.post(texts))
+    login = blocking(_user, User.login)
+    register = blocking(_user, User.register)
+    follow = blocking(_user, User.follow)
+    unfollow = blocking(_user, User.unfollow)
+    post = blocking(_user, User.post)
+    delete_post = blocking(_user, User.delete_post)
+    history = blocking(_user, User.history)
+    timeline_page = blocking(_user, User.timeline_page)
+    followers_page = blocking(_user, User.followers_page)
+    following_page = blocking(_user, User.following_page)
 
     def post_all(self, texts: str | Iterable[str]) -> int:
         pipeline = PostPipeline(self._user.session, self.name)
@@ -52,24 +51,5 @@ class BlockingUser:
             self._wait(pipeline.add(batch))
         return self._wait(pipeline.finish())
 
-    def delete_post(self, position: int) -> bool:
-        return self._wait(self._user.delete_post(position))
-
     def timeline(self, after_position: int = 0, *, newest: int = 0) -> Iterator[TimelinePost]:
         return self._each_post(self._user.timeline_batches(after_position, newest=newest))
-
-    def history(self, after_position: int = 0, *, newest: int = 0) -> list[TimelinePost]:
-        return self._wait(self._user.history(after_position, newest=newest))
-
-    def timeline_page(self, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False) -> PostPage:
-        return self._wait(self._user.timeline_page(cursor, limit=limit, forwards=forwards))
-
-    def followers_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return self._wait(self._user.followers_page(cursor, limit=limit, prefix=prefix, count=count))
-
-    def following_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return self._wait(self._user.following_page(cursor, limit=limit, prefix=prefix, count=count))

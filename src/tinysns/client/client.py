@@ -153,7 +153,7 @@ class Client(Reads):
         self._state = "connected"
 
     def _calls_with(self, token: str) -> tuple[Reads, Session]:
-        """Return what a User needs. Its session closes its stream soon, because there can be thousands."""
+        """Return what a User needs."""
         self._check_token(token)
         reads = Reads(self._masters, self._limits, self._waits, token, self._require_connected)
         return reads, self._new_session(SESSION_WINDOW, token, rests=True)

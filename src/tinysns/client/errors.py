@@ -54,6 +54,10 @@ class CursorAhead(Definite):
     """The cursor is ahead of all posts, so it comes from another cluster or from lost data. Start again from 0."""
 
 
+class UpgradeNeeded(Definite):
+    """A master runs an older release, which does not have this call."""
+
+
 class Refusal(Definite):
     """The service rejected the write. `outcome` is the reason."""
 

@@ -8,28 +8,17 @@ while page.more:
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeAlias, TypeVar
-
-import grpc
 
 from tinysns.client import results
+from tinysns.client._links.link import A, Method, Q
 from tinysns.client.errors import Definite
 from tinysns.client.results import PostPage, UserPage
 from tinysns.domain.names import Refused
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc import calls
-from tinysns.rpc.failures import info
 from tinysns.wire.v1.sns_pb2 import PostsRequest, UsersRequest
-
-Q = TypeVar("Q")
-A = TypeVar("A")
-Method: TypeAlias = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Q, A]"]
-
-
-class UpgradeNeeded(Definite):
-    """The master runs an older release, which does not have this call."""
 
 
 class Pages(ABC):
@@ -46,7 +35,7 @@ class Pages(ABC):
         `cursor`: that of the previous page, or the position of any post; 0 for the first page.
         Raise CursorAhead for a position that this cluster has not reached.
         """
-        with definite_errors("read pages"):
+        with definite_errors():
             check_post_page(user, cursor, limit)
             return await self._posts(PostsRequest(timeline_of=user, cursor=cursor, limit=limit, forwards=forwards))
 
@@ -54,7 +43,7 @@ class Pages(ABC):
         self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
     ) -> PostPage:
         """Return posts of one author, with the arguments of `timeline_page`. This needs no token and no follow."""
-        with definite_errors("read pages"):
+        with definite_errors():
             check_post_page(author, cursor, limit)
             return await self._posts(PostsRequest(author=author, cursor=cursor, limit=limit, forwards=forwards))
 
@@ -65,7 +54,7 @@ class Pages(ABC):
 
         `count`: also return the total. The master reads all names with the prefix for it, so ask on one page only.
         """
-        with definite_errors("read pages"):
+        with definite_errors():
             check_user_page(None, cursor, limit, prefix)
             return await self._users(UsersRequest(cursor=cursor, limit=limit, prefix=prefix, count=count))
 
@@ -73,7 +62,7 @@ class Pages(ABC):
         self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that follow `user`, with the arguments of `users_page`."""
-        with definite_errors("read pages"):
+        with definite_errors():
             check_user_page(user, cursor, limit, prefix)
             request = UsersRequest(followers_of=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
             return await self._users(request)
@@ -82,7 +71,7 @@ class Pages(ABC):
         self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that `user` follows, with the arguments of `users_page`."""
-        with definite_errors("read pages"):
+        with definite_errors():
             check_user_page(user, cursor, limit, prefix)
             request = UsersRequest(followed_by=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
             return await self._users(request)
@@ -102,16 +91,9 @@ class Pages(ABC):
 
 
 @contextmanager
-def definite_errors(action: str) -> Iterator[None]:
-    """Convert wrong arguments, and the answer of servers that are too old for `action`, to errors of the client."""
+def definite_errors() -> Iterator[None]:
+    """Convert wrong arguments to an error of the client."""
     try:
         yield
     except Refused as e:
         raise Definite(str(e)) from None
-    except Definite as e:
-        reason = info(e.__cause__)[0] if isinstance(e.__cause__, grpc.aio.AioRpcError) else ""
-        if reason == "UNIMPLEMENTED":
-            raise UpgradeNeeded(f"the servers cannot {action}; upgrade all of them to release 0.3.0 or later") from e
-        if reason == "UPGRADE_NEEDED":
-            raise UpgradeNeeded(str(e)) from e
-        raise

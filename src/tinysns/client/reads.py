@@ -6,17 +6,22 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 
 from tinysns.client import results
+from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Refusals, read
-from tinysns.client._reads.timeline import HEARTBEAT_MS, batches_of
+from tinysns.client._links.retrying import Refusals
+from tinysns.client._reads.calls import read
+from tinysns.client._reads.timeline import batches_of
 from tinysns.client.errors import Definite, Indefinite, Unreachable
 from tinysns.client.limits import Limits
-from tinysns.client.pages import A, Method, Pages, Q, definite_errors
+from tinysns.client.pages import Pages, definite_errors
 from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.waits import Waiting, Waits
-from tinysns.domain.names import Refused, check_name
+from tinysns.domain.names import check_name
+from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.wire.v1 import sns_pb2
+
+HEARTBEAT_MS = round(1000 * MASTER_HEARTBEAT_SECONDS)
 
 
 class Reads(Pages):
@@ -99,7 +104,7 @@ class Reads(Pages):
         after_position: int,
         only: Sequence[str],
         *,
-        idle_ms: int | None = None,
+        idle_ms: int = 0,
         until_now: bool = False,
         newest: int = 0,
         waiting: Waiting | None = None,
@@ -109,7 +114,6 @@ class Reads(Pages):
         if not 0 <= newest < 1 << 32:
             raise Definite(f"newest is a number of posts, or 0 for all, not {newest}")
         request = sns_pb2.TimelineRequest(user=user, after_position=after_position, until_now=until_now, newest=newest)
-        request.heartbeat_ms = HEARTBEAT_MS if idle_ms is None else idle_ms  # only older masters use it
         idle_seconds = idle_ms / 1000 if idle_ms else None
         with waiting or self._waiting_for(user) as waiting:
             reading = batches_of(self._masters, waiting, request, only, idle_seconds, self._token)
@@ -138,8 +142,7 @@ class Reads(Pages):
         request = sns_pb2.DeletePostRequest(author=author, position=position)
         refusals = Refusals(self._limits.deadline_seconds)
         try:
-            with definite_errors("delete posts"):
-                return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found
+            return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found
         except Unreachable as e:
             raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
 
@@ -169,7 +172,5 @@ class Reads(Pages):
 
 
 def _check_name(user: str) -> None:
-    try:
+    with definite_errors():
         check_name(user)
-    except Refused as e:
-        raise Definite(str(e)) from None

@@ -1,35 +1,18 @@
-"""Send writes so that each takes effect exactly once and in order, whichever masters fail.
-
-A session uses one stream at a time, with several writes in flight:
-
-    stream ends, or master refuses    send all unanswered writes to the next master, in order and with the same numbers
-    silence for try_seconds           do the same, and check the health of the silent master (links.py)
-    answer GAP                        open a new stream to the same master
-    another leader is ready           wait for the answers, then move there: a standby would have to forward the writes
-
-During an election, masters hold writes. Two masters may hold the same one, because it takes effect only once.
-"""
+"""A sequence of writes that take effect exactly once and in order. _writes/sender.py brings them to the masters."""
 
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import sha256
 
-from tinysns.client import results
-from tinysns.client._links import timing
-from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import CALL_ERRORS, Tries
-from tinysns.client._links.write_stream import SharingUnsupported
-from tinysns.client._writes.outbox import Item, Next, Outbox
+from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client._writes.pipeline import PostPipeline, each_text, packed
-from tinysns.client._writes.sender import SessionStream
+from tinysns.client._writes.sender import Sender
 from tinysns.client.errors import Definite, Unreachable, refusal
 from tinysns.client.limits import Limits
 from tinysns.client.waits import Waits
-from tinysns.domain import pace
 from tinysns.domain.names import Refused
-from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import (
     SESSION_WINDOW,
     Answer,
@@ -43,16 +26,15 @@ from tinysns.domain.writes import (
     check_write,
 )
 from tinysns.rpc.bearer import check_token
-from tinysns.runtime.tasks import Tasks, cancelled_from_outside
+from tinysns.runtime.tasks import Tasks
 
 
 class Session:
     """Writes that take effect in the order of the calls. `Client.session` creates it, for one event loop.
 
-    The methods that write raise SnsError. After 10 s without writes, the session closes its stream until the next one.
+    The methods that write raise SnsError.
 
-    `rests`: close the stream after `Limits.try_seconds` instead, and give a master more time while it has many calls
-    of this client. For processes with thousands of sessions.
+    `rests`: give a master more time while it has the writes of many sessions. For processes with thousands of them.
     `on_submit`: called before each write. It can reject the write by raising an error.
     `token`: that of a registered name. All writes of a session have the same one.
     """
@@ -72,23 +54,19 @@ class Session:
     ) -> None:
         if not 1 <= window <= SESSION_WINDOW:
             raise ValueError(f"window must be 1 to {SESSION_WINDOW} writes, not {window}")
-        self._masters, self._tasks, self._limits, self._outbox, self._window = masters, tasks, limits, outbox, window
-        self._on_submit, self._token = on_submit, token
+        self._masters, self._limits, self._outbox, self._window = masters, limits, outbox, window
+        self._on_submit = on_submit
         self._waiting = waits.waiting("a write")
-        self._tries = Tries(masters, self._waiting)
-        self._runner: asyncio.Task[None] | None = None
-        self._rests = rests
-        self._rest_seconds = limits.try_seconds if rests else timing.IDLE_SESSION_SECONDS
+        self._sender = Sender(masters, tasks, outbox, self._waiting, limits.try_seconds, token, is_one_of_many=rests)
         self._closed = False
-        self._window_changed = asyncio.Event()
+        self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
         self._queued = 0  # callers that wait in `room`
-        self._stream: SessionStream | None = None
 
     @property
     def master(self) -> str:
         """The address of the master that receives the writes; empty if there is none."""
-        return self._stream.link.address if self._stream else ""
+        return self._sender.link.address if self._sender.link else ""
 
     async def login(self, user: str) -> Answer:
         """Log in. The outcome is DONE the first time, and WELCOME_BACK later."""
@@ -132,11 +110,14 @@ class Session:
         return await flow.finish()
 
     async def _call(self, write: Write) -> Answer:
-        _check(write)
-        loop = asyncio.get_running_loop()
-        end = loop.time() + self._limits.deadline_seconds
-        await self.room()
-        answer = await self.submit(write, end - loop.time())
+        seconds = self._limits.deadline_seconds
+        if self._queued or len(self._outbox) >= self._window:
+            _check(write)
+            loop = asyncio.get_running_loop()
+            end = loop.time() + seconds
+            await self.room()
+            seconds = end - loop.time()
+        answer = await self.submit(write, seconds)
         if answer.outcome is not Outcome.DONE and (error := refusal(write, answer.outcome)):
             raise error
         return answer
@@ -188,10 +169,7 @@ class Session:
         if not self._outbox.awaited:
             self._waiting.begin()
         self._outbox.add(item)
-        if self._stream:
-            self._stream.pump()
-        if self._runner is None or self._runner.done():
-            self._runner = self._tasks.start("session", self._run())
+        self._sender.wake()
         return item.future
 
     async def drain(self) -> None:
@@ -203,14 +181,13 @@ class Session:
     async def close(self) -> None:
         """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
         self.fail("the session was closed before the answer")
-        if self._runner:
-            await asyncio.gather(self._runner, return_exceptions=True)
+        if self._sender.finding is not None:
+            await asyncio.gather(self._sender.finding, return_exceptions=True)
 
     def fail(self, sentence: str) -> None:
         """Close the session without waiting for its task. Unanswered writes fail with this sentence."""
         self._closed = True
-        if self._runner:
-            self._runner.cancel()
+        self._sender.close()
         self._outbox.close(sentence)
         self._settled()
 
@@ -226,53 +203,6 @@ class Session:
     def _because(self) -> str:
         reason = self._waiting.reason or self._masters.problem
         return f" ({reason})" if reason else ""
-
-    async def _run(self) -> None:
-        """Open one stream after the other while there are writes. The next `submit` starts this again."""
-        link = None
-        while len(self._outbox):
-            if link is None or not link.ready:
-                link = await self._masters.pick(self._tries.avoid)
-            link = await self._write(link)
-
-    async def _write(self, link: Link) -> Link | None:
-        """Write on one stream until it ends. Return the link if the next stream should use it again."""
-        try_seconds = self._limits.try_seconds * self._tries.backoff.timeout_factor
-        if self._rests:  # the calls of the other sessions come first, and retries would only add to them
-            queued_seconds = pace.crowd_seconds(len(link.calls) - link.timelines)
-            try_seconds = max(try_seconds, min(queued_seconds, timing.MAX_ANSWER_SECONDS))
-        stream = SessionStream(link, self._outbox, self._masters, try_seconds, self._rest_seconds, self._token)
-        self._stream = stream
-        error: BaseException | None = None
-        try:
-            with link.carrying(stream.call):
-                async for answers in stream.call:
-                    stream.note_progress()
-                    self._tries.backoff.succeeded()
-                    for a in answers.answers:
-                        self._masters.note_log_index(entry_of(a.position))
-                        if self._outbox.answered(a.number, results.decode_answer(a), a.detail) is Next.NEW_STREAM:
-                            return link
-                    self._waiting.begin()
-                    self._settled()
-                    stream.pump()
-                    if stream.moved:
-                        break
-        except SharingUnsupported:
-            return link
-        except CALL_ERRORS as e:
-            if cancelled_from_outside():
-                raise asyncio.CancelledError from e  # gRPC can replace it with an error of the call
-            error = e
-        finally:
-            self._stream = None
-            self._window_changed.set()
-            stream.close()
-        if stream.moved:
-            self._tries.avoid.clear()
-        else:
-            await self._tries.failed(link, error)
-        return None
 
 
 def _check(write: Write) -> None:

@@ -1,12 +1,20 @@
 """The calls of one user, whose name and token are given once."""
 
-from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable
 
+from tinysns.client._deriving import for_user
 from tinysns.client.reads import Reads
-from tinysns.client.results import PostPage, TimelinePost, UserPage
+from tinysns.client.results import TimelinePost
 from tinysns.client.session import Session
-from tinysns.domain.paging import DEFAULT_LIMIT
 from tinysns.domain.writes import Answer
+
+
+def _session(user: "User") -> Session:
+    return user.session
+
+
+def _reads(user: "User") -> Reads:
+    return user._reads
 
 
 class User:
@@ -27,9 +35,16 @@ class User:
         """The session of this user's writes, for `room`, `submit` and `drain`."""
         return self._session
 
-    async def login(self) -> Answer:
-        """Log in. The first login creates the user."""
-        return await self._session.login(self.name)
+    login = for_user(_session, Session.login)
+    follow = for_user(_session, Session.follow)
+    unfollow = for_user(_session, Session.unfollow)
+    post = for_user(_session, Session.post)
+    post_all = for_user(_session, Session.post_all)
+    delete_post = for_user(_reads, Reads.delete_post)
+    history = for_user(_reads, Reads.history)
+    timeline_page = for_user(_reads, Reads.timeline_page)
+    followers_page = for_user(_reads, Reads.followers_page)
+    following_page = for_user(_reads, Reads.following_page)
 
     async def register(self, token: str) -> Answer:
         """Protect the name with this token, and send it with all later calls. An empty token frees the name.
@@ -41,23 +56,6 @@ class User:
         self._reads, self._session = with_token
         return answer
 
-    async def follow(self, target: str) -> Answer:
-        return await self._session.follow(self.name, target)
-
-    async def unfollow(self, target: str) -> Answer:
-        return await self._session.unfollow(self.name, target)
-
-    async def post(self, texts: str | Sequence[str]) -> int:
-        """Post one text, or all of `texts` or none. Return the position of the first."""
-        return await self._session.post(self.name, texts)
-
-    async def post_all(self, texts: str | Iterable[str]) -> int:
-        """Post any number of texts in order, and return how many."""
-        return await self._session.post_all(self.name, texts)
-
-    async def delete_post(self, position: int) -> bool:
-        return await self._reads.delete_post(self.name, position)
-
     def timeline(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[TimelinePost]:
         """Yield the posts of the authors that this user follows. Then wait for new ones."""
         return self._reads.timeline(self.name, after_position, newest=newest)
@@ -65,20 +63,3 @@ class User:
     def timeline_batches(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `timeline` in batches. No batch is empty: for heartbeats, use the method of Client."""
         return self._reads.timeline_batches(self.name, after_position, newest=newest, heartbeat_ms=0)
-
-    async def history(self, after_position: int = 0, *, newest: int = 0) -> list[TimelinePost]:
-        """Return the posts of the timeline up to now."""
-        return await self._reads.history(self.name, after_position, newest=newest)
-
-    async def timeline_page(self, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False) -> PostPage:
-        return await self._reads.timeline_page(self.name, cursor, limit=limit, forwards=forwards)
-
-    async def followers_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return await self._reads.followers_page(self.name, cursor, limit=limit, prefix=prefix, count=count)
-
-    async def following_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
-    ) -> UserPage:
-        return await self._reads.following_page(self.name, cursor, limit=limit, prefix=prefix, count=count)

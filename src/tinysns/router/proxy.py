@@ -14,8 +14,9 @@ import grpc
 
 from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import CALL_ERRORS, answer_of, read
 from tinysns.client._links.routes import decode
+from tinysns.client._links.stream import FAILURES
+from tinysns.client._reads.calls import read
 from tinysns.client._reads.timeline import batches_of
 from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Definite, SnsError
@@ -30,7 +31,7 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
 from tinysns.rpc.tls import opener_to_members
-from tinysns.runtime.tasks import Tasks, cancelled_from_outside
+from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
 
 # Limit for a health check. A link that exceeds it is closed with all its calls, so it is longer than any busy master
@@ -87,12 +88,10 @@ class Proxy:
         """Ask all masters, because timelines stay on a master when another one leads."""
 
         async def ask(link: Link) -> bool:
-            call = calls.has_timeline(link.channel)(HasTimelineRequest(user=user), timeout=seconds)
             try:
-                return (await answer_of(call, link, _READ_SECONDS)).is_open
-            except CALL_ERRORS:  # a lost master has no timelines, and an older one cannot tell
-                if cancelled_from_outside():
-                    raise
+                async with asyncio.timeout(seconds):
+                    return (await link.call(calls.has_timeline, HasTimelineRequest(user=user), _READ_SECONDS)).is_open
+            except (*FAILURES, TimeoutError):  # a lost master has no timelines
                 return False
 
         await self.connect()
@@ -172,7 +171,7 @@ class Proxy:
 
 
 class _ProxySession:
-    """A course.backend.WriteSession for routers. It closes its stream to a master while it is idle."""
+    """A course.backend.WriteSession for routers."""
 
     def __init__(self, connect: Callable[[], Awaitable[None]], session: Session) -> None:
         self._connect, self._session = connect, session

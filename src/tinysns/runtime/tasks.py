@@ -49,12 +49,6 @@ async def cancel(*tasks: asyncio.Task[Any]) -> None:
         await asyncio.wait(running, timeout=CANCEL_AGAIN_SECONDS)
 
 
-def cancelled_from_outside() -> bool:
-    """Return whether this task was cancelled. A CancelledError can also come from a gRPC call that was cancelled."""
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
-
-
 async def readable(descriptor: int) -> None:
     """Wait for data on a pipe or terminal, or for the end of the process of a pidfd."""
     loop, ready = asyncio.get_running_loop(), asyncio.Event()

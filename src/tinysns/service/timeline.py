@@ -52,11 +52,13 @@ class Delivery(NamedTuple):
     batches: Sequence[Batch] = ()
     cursor: int = 0
     caught_up: bool = False
+    end_position: int = 0
 
     def serialised(self) -> bytes:
         posts = b"".join([batch.native for batch in self.batches])
-        if self.cursor or self.caught_up:
-            return posts + Posts(cursor=self.cursor, caught_up=self.caught_up).SerializeToString()
+        if self.cursor or self.caught_up or self.end_position:
+            fields = Posts(cursor=self.cursor, caught_up=self.caught_up, end_position=self.end_position)
+            return posts + fields.SerializeToString()
         return posts
 
 
@@ -222,11 +224,14 @@ class Timeline:
             self._stored_index = None
             if is_complete:
                 self._cursor = max(self._cursor, end_of(applied_index))
+        request = self._request
+        if request.until_now:
+            if self._stored_index is None:
+                return [*map(Delivery, groups), Ended()]
+            return [Delivery(group, end_position=end_of(self._stored_index)) for group in groups]
         if self._stored_index is not None or not self._is_starting:
             return [*map(Delivery, groups)]
-        self._is_starting, request = False, self._request
-        if request.until_now:
-            return [*map(Delivery, groups), Ended()]
+        self._is_starting = False
         # With `newest`, a client needs the cursor even if it has no post. Otherwise, it would ask the next master for
         # the newest posts again, and miss those in between (G4).
         cursor = self._cursor if request.newest and not request.backlog else 0

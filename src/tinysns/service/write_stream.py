@@ -3,6 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import Sequence
+from itertools import zip_longest
 from typing import NamedTuple
 
 import grpc
@@ -101,22 +102,27 @@ class WriteStream:
             self._submit(command, len(raw) // len(commands))
 
     def _parse_shared(self, raw: bytes) -> Sequence[sns_pb2.Command]:
-        commands = parse(sns_pb2.Commands, raw).commands
+        message = parse(sns_pb2.Commands, raw)
+        commands = message.with_tokens or message.commands
+        if len(message.with_tokens) != len(message.tokens) or (message.with_tokens and message.commands):
+            text = "a message has either `commands`, or `with_tokens` and as many `tokens`"
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "TOKEN_COUNT", text)
         if not 1 <= len(commands) <= MAX_MESSAGE_COMMANDS:
             text = f"a message has 1 to {MAX_MESSAGE_COMMANDS} commands, not {len(commands)}"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "COMMAND_COUNT", text)
-        return commands
+        for command, token in zip_longest(commands[:], message.tokens[:]):
+            command.proof = proof_of(self._context, token) if token else self._proof
+        return commands[:]
 
     def _parse_single(self, raw: bytes) -> Sequence[sns_pb2.Command]:
         command = parse(sns_pb2.Command, raw)
         if self._session and command.session != self._session:
             text = "a Write stream carries the writes of one session; open another stream, or use Writes"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "SECOND_SESSION", text)
-        self._session = command.session
+        self._session, command.proof = command.session, self._proof
         return (command,)
 
     def _submit(self, message: sns_pb2.Command, size_bytes: int) -> None:
-        message.proof = self._proof
         answer: asyncio.Future[Answer]
         try:
             answer = self._submitter.submit(command_from_wire(message))

@@ -1,44 +1,48 @@
-"""One connection to a master, from its start until it is lost.
+"""One connection to a master, with one stream for writes and one for timelines.
+
+    CONNECTING ---> READY ---> OVER
+         +----------------------^
 
 gRPC would reconnect by itself, but it waits at least 100 ms. If a process is stopped, gRPC shows its channel as ready
 for a minute. So a link ends at the first failure or silence, and masters.py opens the next one.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Protocol
+from enum import Enum, auto
+from typing import Any, TypeAlias, TypeVar
 
 import grpc
 from grpc import ChannelConnectivity
 
 from tinysns.client._links import timing
 from tinysns.client._links.backoff import turn_in_crowd
-from tinysns.client._links.timeline_stream import SharedTimeline, SharedTimelines
+from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, LinkLost
+from tinysns.client._links.timeline_stream import OpenTimeline, TimelineStream
 from tinysns.client._links.watchdog import Watchdog
-from tinysns.client._links.write_stream import WriteCalls
+from tinysns.client._links.write_stream import WriteStream
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
+
+Q = TypeVar("Q")
+A = TypeVar("A")
+Method: TypeAlias = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Q, A]"]
 
 
-class Cancellable(Protocol):
-    def cancel(self) -> bool: ...
-
-
-class TimelineCall(Cancellable, Protocol):
-    """The part of a timeline's call that its reader uses. Timelines on a shared stream have it as well."""
-
-    def __aiter__(self) -> AsyncIterator[Posts]: ...
+class State(Enum):
+    CONNECTING = auto()
+    READY = auto()
+    OVER = auto()
 
 
 class Link:
     """The channel to one master. It connects at once.
 
-    `on_change`: called with this link when it becomes `ready`, and when it is `over`.
-    Watchdog describes the last three parameters.
+    `on_change`: called with this link after each change of its state. Watchdog describes the last three parameters.
     """
 
     def __init__(
@@ -51,119 +55,147 @@ class Link:
         crowd_seconds: Callable[[], float],
         timeout_factor: int,
     ) -> None:
-        self.address, self.channel = address, channel
-        self.writes = WriteCalls(channel, tasks)
-        self.ready = False
+        self.address, self.state = address, State.CONNECTING
         self.has_worked = False
         """whether it was connected, and did not end in silence before any message"""
         self.timelines = 0  # number of open ones
-        self.movable = set[SharedTimeline]()  # those that may continue on another master
-        self.calls = set[Cancellable]()  # all open ones, which `lose` cancels
+        self.movable = set[OpenTimeline]()  # those that may continue on another master
+        self.calls = set[grpc.aio.UnaryUnaryCall[Any, Any]]()
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
-        """when it was opened, or when its last call ended"""
-        self._tasks, self._on_change, self._crowd_seconds = tasks, on_change, crowd_seconds
-        self._ended = asyncio.Event()
-        self._shared: SharedTimelines | None = None
+        """when it was opened, or when a call last used it"""
+        self._channel, self._tasks, self._on_change, self._crowd_seconds = channel, tasks, on_change, crowd_seconds
+        # The streams, by the token in their metadata. That is empty, unless a token cannot travel in messages.
+        self._writes: dict[str, WriteStream] = {}
+        self._timelines: dict[str, TimelineStream] = {}
+        self._takes_tokens = True
         self._watchdog = Watchdog(
-            channel, self._ask, MASTER_HEARTBEAT_SECONDS, answer_seconds, crowd_seconds, timeout_factor
+            channel,
+            tasks,
+            lambda: calls.health(channel)(b""),
+            self._on_silence,
+            MASTER_HEARTBEAT_SECONDS,
+            answer_seconds,
+            crowd_seconds,
+            timeout_factor,
         )
-        self._following = tasks.start(f"link to {address}", self._follow())
-        self._watching = tasks.start(f"watchdog of {address}", self._watch())
-        tasks.start(f"channel to {address}", self._close_at_end())
+        self._running = tasks.start(f"link to {address}", self._run())
+        self._running.add_done_callback(lambda _: self._end())  # it can be cancelled before it starts
 
     @property
-    def over(self) -> bool:
-        return self._ended.is_set()
+    def ready(self) -> bool:
+        return self.state is State.READY
+
+    @property
+    def is_busy(self) -> bool:
+        return bool(self.calls or self.timelines or any(stream.is_busy for stream in self._writes.values()))
+
+    def writes(self, token: str) -> WriteStream:
+        """Return the stream for a session with this token. Open it if there is none."""
+        self.used_at = self._loop.time()
+        stream = self._writes.get("")
+        if stream is not None and stream.rejects_tokens:
+            self._takes_tokens = False
+        key = "" if self._takes_tokens and len(token) <= MAX_MESSAGE_TOKEN_CHARACTERS else token
+        if (stream := self._writes.get(key)) is None or stream.over:
+            stream = self._writes[key] = WriteStream(self._channel, self._tasks, key, self._watchdog.probe)
+        return stream
+
+    def timeline_stream(self, token: str = "") -> TimelineStream:
+        """Return the stream with this token in its metadata. Open it if there is none."""
+        if (stream := self._timelines.get(token)) is None or stream.over:
+            stream = TimelineStream(self._channel, self._tasks, token, self._watchdog.note_message)
+            self._timelines[token] = stream
+        return stream
 
     @contextmanager
-    def carrying(self, call: Cancellable) -> Iterator[None]:
-        """Cancel the call if the master is lost, and at the end of the block."""
-        self.calls.add(call)
+    def timeline(self, request: TimelineRequest, token: str, *, may_move: bool) -> Iterator[OpenTimeline]:
+        """Open a timeline until the end of the block. `may_move`: whether spreading.py may close it."""
+        is_long = len(token) > MAX_MESSAGE_TOKEN_CHARACTERS
+        request.token = "" if is_long else token
+        timeline = self.timeline_stream(token if is_long else "").open(request)
+        if may_move:
+            self.movable.add(timeline)
+        self.timelines += 1
+        self._watchdog.expect_heartbeats(True)
         try:
-            yield
+            yield timeline
+        finally:
+            timeline.close()
+            self.movable.discard(timeline)
+            self.timelines -= 1
+            self._watchdog.expect_heartbeats(self.timelines > 0)
+            self.used_at = self._loop.time()
+
+    async def call(self, method: "Method[Q, A]", request: Q, try_seconds: float, token: str = "") -> A:
+        """Return the answer to a read. Raise one of FAILURES.
+
+        Wait as long as the master runs, and check that every `try_seconds`. Another master would need the same time.
+        """
+        call, ended = method(self._channel)(request, metadata=bearer(token)), asyncio.Event()
+        call.add_done_callback(lambda _: ended.set())
+        self.calls.add(call)
+        self._watchdog.expect_answer(try_seconds)
+        try:
+            await ended.wait()  # not the call itself: it raises CancelledError when the link is lost
         finally:
             call.cancel()
             self.calls.discard(call)
+            if not self.calls:
+                self._watchdog.expect_no_answer()
             self.used_at = self._loop.time()
-
-    @contextmanager
-    def timeline(
-        self, request: TimelineRequest, idle_seconds: float | None, token: str = "", *, may_move: bool = True
-    ) -> Iterator[TimelineCall]:
-        """Open a timeline, and watch the master until the end of the block. SharedTimeline describes `idle_seconds`.
-
-        A history gets a call of its own. It is read in one go, so gRPC's flow control should set its pace.
-        `token`: send it as metadata, which also needs a call of its own.
-        `may_move`: whether spreading.py may close it with OpenAgain.
-        """
-        shared = None if request.until_now or token else self.shared_timelines()
-        call: TimelineCall
-        if shared is None or shared.unknown:
-            call = calls.timeline(self.channel)(request, metadata=bearer(token))
-        else:
-            call = shared.open(request, idle_seconds)
-            if may_move:
-                self.movable.add(call)
-        self.timelines += 1
-        self._watchdog.watch(True)
-        try:
-            with self.carrying(call):
-                yield call
-        finally:
-            self.timelines -= 1
-            self.movable -= {call}
-            self._watchdog.watch(self.timelines > 0)
-
-    def shared_timelines(self) -> SharedTimelines:
-        """Return the stream of all timelines. Open it if there is none."""
-        if self._shared is None or self._shared.over:
-            self._shared = SharedTimelines(self.channel, self._tasks, self._watchdog.note_message)
-        return self._shared
-
-    def probe(self) -> None:
-        """Check that the master still runs, and end the link otherwise. Call this when an answer is late."""
-        self._watchdog.probe()
+        if call.cancelled():
+            raise LinkLost("does not answer")
+        answer = await call
+        self._watchdog.note_answer()
+        return answer
 
     def lose(self) -> None:
         """End the link and its calls at once. The master is silent or reported dead, so its sockets may stay open."""
+        if self.state is not State.OVER:
+            self._running.cancel()
         self._end()
-        if self._shared is not None:
-            self._shared.cancel()
+        for writes in self._writes.values():
+            writes.end(LinkLost("does not answer"))
+        for timelines in self._timelines.values():
+            timelines.end(LinkLost("does not answer"))
         for call in tuple(self.calls):
             call.cancel()
 
-    def _end(self) -> None:
-        if not self.over:
-            self.ready = False
-            self._ended.set()
-            self._following.cancel()
-            self._watching.cancel()
-            self._on_change(self)
+    def close(self) -> None:
+        """End the link, and close its channel without a delay."""
+        self.has_worked = False
+        self.lose()
 
-    async def _follow(self) -> None:
-        state = self.channel.get_state(try_to_connect=True)
-        while state in (ChannelConnectivity.IDLE, ChannelConnectivity.CONNECTING):
-            await self.channel.wait_for_state_change(state)
-            state = self.channel.get_state(try_to_connect=True)
-        if state is ChannelConnectivity.READY:
-            self.ready = self.has_worked = True
-            self._on_change(self)
-            await self.channel.wait_for_state_change(state)
-        self._end()  # the calls end by themselves, with their reasons
-
-    async def _watch(self) -> None:
-        await self._watchdog.silence()
+    def _on_silence(self) -> None:
         self.has_worked = self._watchdog.messages > 0
         self.lose()
 
-    async def _close_at_end(self) -> None:
-        try:
-            await self._ended.wait()
-            if self.has_worked:  # otherwise, gRPC would go on dialing
-                await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._crowd_seconds()))
-        finally:
-            await self.channel.close()
+    def _end(self) -> None:
+        if self.state is not State.OVER:
+            self.state = State.OVER
+            self._watchdog.close()
+            self._on_change(self)
 
-    async def _ask(self) -> None:
-        await calls.health(self.channel)(b"")
+    async def _run(self) -> None:
+        try:
+            await self._follow()
+        finally:
+            self._end()  # if the connection has failed, its calls end by themselves, with their reasons
+            try:
+                if self.has_worked:  # otherwise, gRPC would go on dialing
+                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._crowd_seconds()))
+            finally:
+                self.lose()
+                await self._channel.close()
+
+    async def _follow(self) -> None:
+        """Return when the connection has failed."""
+        state = self._channel.get_state(try_to_connect=True)
+        while state in (ChannelConnectivity.IDLE, ChannelConnectivity.CONNECTING):
+            await self._channel.wait_for_state_change(state)
+            state = self._channel.get_state(try_to_connect=True)
+        if state is ChannelConnectivity.READY:
+            self.state, self.has_worked = State.READY, True
+            self._on_change(self)
+            await self._channel.wait_for_state_change(state)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Sequence
 from tinysns.client._links import spreading, timing
 from tinysns.client._links.backoff import Backoff, turn_in_crowd
 from tinysns.client._links.choosing import LINKS, Choice
-from tinysns.client._links.link import Link
+from tinysns.client._links.link import Link, State
 from tinysns.client._links.routes import Route
 from tinysns.client._links.watchdog import answer_seconds
 from tinysns.client.errors import Definite
@@ -42,7 +42,6 @@ class Masters:
         self._backoffs = defaultdict[str, Backoff](lambda: Backoff(timing.DIAL_PAUSES_SECONDS))
         self._paused: dict[str, asyncio.TimerHandle] = {}  # masters that are not dialed until their timer ends
         self._reads_timelines = False
-        self._listeners = set[Callable[[], None]]()
         self._changed = asyncio.Event()
         self._left = ""
         self._choice = Choice()
@@ -69,19 +68,12 @@ class Masters:
         """Make pending and later calls of `pick` raise Definite with this sentence, and end all links."""
         self._left = sentence
         for link in tuple(self._links.values()):
-            link.lose()
+            link.close()
         self._notify()
 
     def note_log_index(self, log_index: int) -> None:
         """Record that the log has reached this index."""
         self.log_index = max(self.log_index, log_index)
-
-    def add_listener(self, listener: Callable[[], None]) -> None:
-        """Call `listener` on each change of the route or of a link."""
-        self._listeners.add(listener)
-
-    def remove_listener(self, listener: Callable[[], None]) -> None:
-        self._listeners.discard(listener)
 
     @property
     def route(self) -> Route:
@@ -118,11 +110,11 @@ class Masters:
                 await self._connect_to_wanted(self._answer_seconds)
         return (await self._candidates(avoid, ()))[0]
 
-    async def pick_for_read(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
+    async def pick_for_read(self, avoid: Collection[Link] = ()) -> Link:
         """Return the link for a page or list. Wait while no master is connected."""
-        if not only and (readers := await self._reader_links(avoid)):
-            return min(readers, key=lambda link: len(link.calls) - link.timelines)
-        return (await self._candidates(avoid, only))[0]
+        if readers := await self._reader_links(avoid):
+            return min(readers, key=lambda link: len(link.calls))
+        return (await self._candidates(avoid, ()))[0]
 
     async def pick_for_timeline(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
         """Return the link for a timeline. Wait while no master is connected.
@@ -149,10 +141,9 @@ class Masters:
         """Keep a stream for timelines open on each link. After a failover, a crowd then needs no new calls."""
         if not self._reads_timelines:
             self._reads_timelines = True
-            self.add_listener(self._mover.wake)
             self._tasks.start("move timelines", self._mover.run())
             for link in self.connected():
-                link.shared_timelines()
+                link.timeline_stream()
 
     def dial_another(self, only: Collection[str] = ()) -> None:
         """Connect to one more master, because the connected ones do not help. Do nothing while a new link connects."""
@@ -251,14 +242,14 @@ class Masters:
     def _wanted(self) -> list[str]:
         if self._primary is not None:
             return [a for a in self._choice.preferred(self.route.order, self._links) if a not in self._paused]
-        return self._choice.wanted(self._links, [a for a, link in self._links.items() if link.calls], self._paused)
+        return self._choice.wanted(self._links, [a for a, link in self._links.items() if link.is_busy], self._paused)
 
     def _close_idle(self) -> None:
         wanted = self._wanted()
         if len(self.connected(wanted)) >= LINKS:
             since = asyncio.get_running_loop().time() - timing.IDLE_LINK_SECONDS
             for link in tuple(self._links.values()):
-                if link.address not in wanted and not link.calls and link.used_at <= since:
+                if link.address not in wanted and not link.is_busy and link.used_at <= since:
                     link.lose()
 
     def _dial(self, address: str) -> None:
@@ -275,7 +266,7 @@ class Masters:
             )
 
     def _link_changed(self, link: Link) -> None:
-        if link.over:
+        if link.state is State.OVER:
             del self._links[link.address]
             backoff = self._backoffs[link.address]
             if link.has_worked:
@@ -285,7 +276,7 @@ class Masters:
         else:
             self._choice.readers_silent &= link.address not in self._choice.readers
             if self._reads_timelines:
-                link.shared_timelines()
+                link.timeline_stream()
         self._notify()
 
     def _end_pause(self, address: str) -> None:
@@ -295,5 +286,4 @@ class Masters:
     def _notify(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()
-        for listener in tuple(self._listeners):
-            listener()
+        self._mover.wake()

@@ -30,7 +30,7 @@ from tinysns.domain.addresses import check_address
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.failures import info
-from tinysns.runtime.tasks import Tasks, cancelled_from_outside
+from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2
 
 _KNOWS_NO_MASTER = "it knows no master"
@@ -174,34 +174,29 @@ class Routes:
             answer = await calls.route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
             self._on_route(replace(self.current, log_index=answer.log_index))
 
-        watchdog = Watchdog(
-            channel,
-            ask,
-            pace.ROUTER_HEARTBEAT_SECONDS,
-            timing.ROUTER_ANSWER_SECONDS,
-            lambda: self.current.crowd_seconds,
-            timeout_factor,
-        )
-        watchdog.watch(True)
-        request = router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True, router=router)
-        call = calls.watch_route(channel)(request)
-        watching = self._tasks.start("watchdog of the router", watchdog.silence())
-        watching.add_done_callback(lambda _: call.cancel())
         loop, answered, leave_at = asyncio.get_running_loop(), False, math.inf
-        try:
-            async for message in call:
-                leave_at = math.inf if message.leader else min(leave_at, loop.time() + timing.LEADERLESS_SECONDS)
-                if not self._take(decode(message)) or loop.time() >= leave_at:
-                    break
-                answered = True
-                watchdog.note_message(message.heartbeat_ms / 1000)
-        except grpc.aio.AioRpcError:
-            pass  # the router is lost; the caller tries the next one
-        except asyncio.CancelledError:
-            if cancelled_from_outside():
-                raise
-        finally:
-            watching.cancel()
+        request = router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True, router=router)
+        with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):  # it is lost; the caller tries the next router
+            async with asyncio.timeout(None) as silence:
+                watchdog = Watchdog(
+                    channel,
+                    self._tasks,
+                    ask,
+                    lambda: silence.reschedule(0),
+                    pace.ROUTER_HEARTBEAT_SECONDS,
+                    timing.ROUTER_ANSWER_SECONDS,
+                    lambda: self.current.crowd_seconds,
+                    timeout_factor,
+                )
+                watchdog.expect_heartbeats(True)
+                with contextlib.closing(watchdog):
+                    async for message in calls.watch_route(channel)(request):
+                        leaderless_until = min(leave_at, loop.time() + timing.LEADERLESS_SECONDS)
+                        leave_at = math.inf if message.leader else leaderless_until
+                        if not self._take(decode(message)) or loop.time() >= leave_at:
+                            break
+                        answered = True
+                        watchdog.note_message(message.heartbeat_ms / 1000)
         return answered
 
     def _take(self, route: Route) -> bool:

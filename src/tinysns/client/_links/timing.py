@@ -17,7 +17,8 @@ FAILOVER_SECONDS = 0.05  # for so long after a loss, links are not opened or clo
 PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred master once another one is connected
 MAX_ANSWER_SECONDS = 5.0  # limits the time that a crowd gives a server for a health check
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
-IDLE_SESSION_SECONDS = 10.0  # its stream is closed: that takes 30 KiB on each side, and opens in less than 1 ms
+IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
+AVOID_LEADER_SECONDS = 10.0  # a session does not return to a leader that has failed it, unless the term changes
 BLOCKED_SEND_SECONDS = 0.01  # a send that takes longer was delayed by flow control
 
 # -- routers -----------------------------------------------------------------------------------------------------------

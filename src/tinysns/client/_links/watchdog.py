@@ -1,8 +1,8 @@
 """Notice a master or router that has stopped while its connection stays open.
 
-Each message of the server says when the next one is due. If that one is late, the watchdog asks the server a question.
-The server has stopped if neither the answer nor any other message arrives in time. So a server that sends no
-heartbeats is asked at intervals, and a busy one that still sends anything keeps its clients.
+Each message of the server says when the next one is due. If that one is late, or the answer to a call, the watchdog
+asks the server a question. The server has stopped if neither the answer nor any other message arrives in time. So a
+busy server that still sends anything keeps its clients.
 """
 
 import asyncio
@@ -13,12 +13,15 @@ from collections.abc import Awaitable, Callable
 import grpc
 
 from tinysns.client._links import timing
+from tinysns.runtime.alarm import Alarm
+from tinysns.runtime.tasks import Tasks
 
 
 class Watchdog:
-    """Watches one connection.
+    """Watches one connection, until `close`.
 
     `ask`: makes a cheap call to the server, on `channel`. An error counts as an answer.
+    `on_silence`: called when the server has stopped.
     `heartbeat_seconds`: the shortest interval of this kind of server.
     `answer_seconds`: how long a server with few clients may take to answer.
     `crowd_seconds`: returns the current `Route.crowd_seconds`. A crowd allows its servers more time.
@@ -28,80 +31,98 @@ class Watchdog:
     def __init__(
         self,
         channel: grpc.aio.Channel,
+        tasks: Tasks,
         ask: Callable[[], Awaitable[object]],
+        on_silence: Callable[[], None],
         heartbeat_seconds: float,
         answer_seconds: float,
         crowd_seconds: Callable[[], float],
-        timeout_factor: int = 1,
+        timeout_factor: int,
     ) -> None:
-        self._channel, self._ask, self._crowd_seconds = channel, ask, crowd_seconds
+        self._channel, self._tasks, self._ask, self._on_silence = channel, tasks, ask, on_silence
         self._heartbeat_seconds, self._answer_seconds = heartbeat_seconds, answer_seconds
-        self._timeout_factor = timeout_factor
-        self._loop = asyncio.get_running_loop()
-        self._watching = False
-        self._due = math.inf  # when to ask
-        self._due_sooner = asyncio.Event()
+        self._crowd_seconds, self._timeout_factor = crowd_seconds, timeout_factor
+        self._alarm = Alarm(self.probe)
+        self._heartbeat_due = self._answer_due = math.inf
+        self._call_seconds = math.inf  # the time for the answer to a call
+        self._checking: asyncio.Task[None] | None = None
+        self._closed = False
         self.messages = 0
         """how many messages and answers have arrived"""
 
-    def watch(self, watching: bool) -> None:
-        """Start or stop to expect messages."""
-        if watching != self._watching:
-            self._watching = watching
-            self._expect(0.0)
+    def expect_heartbeats(self, expects: bool) -> None:
+        if expects != (self._heartbeat_due < math.inf):
+            self._heartbeat_due = self._next_heartbeat(0.0) if expects else math.inf
+            self._plan()
+
+    def expect_answer(self, seconds: float) -> None:
+        """Record a call. Ask after each `seconds` without any answer."""
+        self._call_seconds = seconds
+        self._answer_due = min(self._answer_due, self._alarm.now() + seconds)
+        self._plan()
+
+    def expect_no_answer(self) -> None:
+        self._answer_due = math.inf
+        self._plan()
 
     def note_message(self, next_seconds: float = 0.0) -> None:
         """Record a message. `next_seconds`: the time until the next one; 0 if the server does not say."""
+        if self._heartbeat_due < math.inf:
+            self._heartbeat_due = self._next_heartbeat(next_seconds)
+        self.note_answer()
+
+    def note_answer(self) -> None:
         self.messages += 1
         self._timeout_factor = 1
-        self._expect(next_seconds)
+        if self._answer_due < math.inf:
+            self._answer_due = self._alarm.now() + self._call_seconds
+        self._plan()
 
     def probe(self) -> None:
-        """Ask at once, because a call is late."""
-        self._due = self._loop.time()
-        self._due_sooner.set()
+        """Ask at once, unless a question is on its way."""
+        if self._checking is None and not self._closed:
+            self._checking = self._tasks.start("health check", self._check())
 
-    async def silence(self) -> None:
-        """Return when the server has stopped."""
-        while True:
-            while (left_seconds := self._due - self._loop.time()) > 0:
-                self._due_sooner.clear()
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(None if left_seconds == math.inf else left_seconds):
-                        await self._due_sooner.wait()
-            if not await self._answers():
-                return
+    def close(self) -> None:
+        self._closed = True
+        self._alarm.cancel()
+        if self._checking is not None:
+            self._checking.cancel()
 
-    def _expect(self, next_seconds: float) -> None:
+    def _next_heartbeat(self, next_seconds: float) -> float:
         slack_seconds = max(self._heartbeat_seconds, self._crowd_seconds())
-        seconds = (next_seconds or self._heartbeat_seconds) + slack_seconds
-        self._set_due(self._loop.time() + seconds if self._watching else math.inf)
+        return self._alarm.now() + (next_seconds or self._heartbeat_seconds) + slack_seconds
 
-    def _set_due(self, due: float) -> None:
-        # Most messages move the time to a later moment, or hardly at all. They need no new timer.
-        if due < self._due - self._heartbeat_seconds / 2:
-            self._due_sooner.set()
-        self._due = due
+    def _plan(self) -> None:
+        due = min(self._heartbeat_due, self._answer_due)
+        if due == math.inf or self._closed:
+            self._alarm.cancel()
+        else:
+            self._alarm.set(due - self._alarm.now())
 
-    async def _answers(self) -> bool:
+    async def _check(self) -> None:
         before = self.messages
         seconds = answer_seconds(self._answer_seconds * self._timeout_factor, self._crowd_seconds())
-        asking = asyncio.ensure_future(self._note_answer())
+        asking = asyncio.ensure_future(self._note_reply())
         try:
             while self.messages == before:
-                began = self._loop.time()
+                began = self._alarm.now()
                 if (await asyncio.wait((asking,), timeout=seconds))[0]:
                     break
                 # If this process is late or busy itself, the answer may be waiting for it. The next line needs no
                 # server, but gRPC completes it only after all events that came before.
                 await self._channel.wait_for_state_change(grpc.ChannelConnectivity.SHUTDOWN)
-                if self._loop.time() - began < 1.25 * seconds:
+                if self._alarm.now() - began < 1.25 * seconds:
                     break
-            return self.messages > before
         finally:
             asking.cancel()
+            self._checking = None
+        if self.messages == before:
+            self._on_silence()
+        else:
+            self._plan()
 
-    async def _note_answer(self) -> None:
+    async def _note_reply(self) -> None:
         with contextlib.suppress(grpc.aio.AioRpcError):  # a reply, or a lost connection that its owner notices as well
             await self._ask()
         self.note_message()

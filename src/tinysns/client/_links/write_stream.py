@@ -1,188 +1,140 @@
-"""Carry the writes of many sessions to a master on one stream (`Writes` in sns.proto).
+"""Carry the writes of all sessions to a master on one stream (`Writes` in sns.proto).
 
-A gRPC message costs more than the write in it. So writes that wait at the same moment share a message. None is delayed
-for that.
+A gRPC message costs more than the write in it. So writes that wait at the same moment share a message, and the sessions
+take turns with one write each. No write is delayed for that. The master answers in the order of the writes.
 """
 
-import asyncio
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable
-from contextlib import suppress
-from functools import partial
-from typing import NamedTuple, Self
+from typing import Protocol
 
 import grpc
-from grpc.aio import AioRpcError, Metadata, StreamStreamCall
 
+from tinysns.client._links import timing
+from tinysns.client._links.stream import Failure, Late, LinkLost, OpenAgain, Stream
+from tinysns.domain import pace
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
-from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
+from tinysns.rpc.failures import info
+from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Answer, Answers, Command, Commands
 
-# Only a message with a single command is longer. If more bytes wait, the sessions take turns with one command each.
-_MESSAGE_BYTES = 64 * 1024
-
-# A stored exception would form a cycle with its traceback (runtime/garbage.py).
-_MakeError = Callable[[], BaseException]
+# A message ends after so many commands. With all writes in one, this client and its master would wait for each other.
+_MESSAGE_COMMANDS = 32
+_MESSAGE_BYTES = 64 * 1024  # only a message with a single command is longer
 
 
-class SharingUnsupported(Exception):
-    """The master runs a release without shared streams. Open another call on the same link."""
+class Writer(Protocol):
+    """A session, as its stream uses it."""
+
+    token: str
+    is_one_of_many: bool
+    attempt: int
+    """It changes when the session sends its writes again. Answers to an earlier attempt are dropped."""
+
+    @property
+    def try_seconds(self) -> float: ...
+
+    def next_command(self, stream: "WriteStream") -> Command | None: ...
+
+    def on_answer(self, answer: Answer) -> None: ...
+
+    def on_end(self, stream: "WriteStream", error: Failure | OpenAgain) -> None: ...
 
 
-class WriteCalls:
-    """Opens the calls for the sessions of one channel."""
+class WriteStream(Stream[Commands, Answers]):
+    """It ends if an answer is late, and after some time without writes.
 
-    def __init__(self, channel: grpc.aio.Channel, tasks: Tasks) -> None:
-        self._channel, self._tasks = channel, tasks
-        self._first: StreamStreamCall[Command, Answers] | None = None
-        self._shared: _SharedStream | None = None
+    `token`: the stream's metadata. Other tokens travel in the messages.
+    `on_late`: called when an answer is late.
+    """
 
-    def open(self, token: str) -> "StreamStreamCall[Command, Answers] | SharedCall":
-        """Return a call for one session. It shares a stream, unless it is the first or has a token."""
-        if token or (self._shared and self._shared.unsupported):
-            return calls.write(self._channel)(metadata=bearer(token))
-        if self._first is None or self._first.done():
-            self._first = calls.write(self._channel)()
-            return self._first
-        if self._shared is None or self._shared.over:
-            self._shared = _SharedStream(self._channel, self._tasks)
-        return SharedCall(self._shared)
+    def __init__(self, channel: grpc.aio.Channel, tasks: Tasks, token: str, on_late: Callable[[], None]) -> None:
+        super().__init__(calls.writes(channel)(metadata=bearer(token)), tasks, "writes")
+        self.rejects_tokens = False
+        """Whether the stream has ended because the master runs release 0.3.0, which takes tokens only as metadata."""
+        self._token, self._on_late = token, on_late
+        self._ready = OrderedDict[Writer, None]()
+        self._unanswered = deque[tuple[Writer, int]]()  # for each command: its writer, and the attempt
+        self._taken = deque[tuple[Command, str]]()  # with its token: those of `_unanswered` that are not sent
+        self._alarm = Alarm(self._on_due)
+        self._is_extended = False
 
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._unanswered or self._ready)
 
-class _Unsent(NamedTuple):
-    call: "SharedCall"
-    command: Command
-    size_bytes: int
-    dequeued: asyncio.Event | None  # if its session waits
+    def wake(self, writer: Writer) -> None:
+        """Take commands from this writer, until it has none."""
+        self._ready[writer] = None
+        self._send_soon()
 
+    def _next_message(self) -> Commands | None:
+        was_idle, commands, tokens, free_bytes = not self._unanswered, list[Command](), list[str](), _MESSAGE_BYTES
+        while len(commands) < _MESSAGE_COMMANDS and (self._taken or self._take()):
+            command, token = self._taken[0]
+            free_bytes -= command.ByteSize() + len(token)
+            if commands and free_bytes < 0:
+                break
+            self._taken.popleft()
+            commands.append(command)
+            tokens.append(token)
+        if was_idle:
+            self._note_progress()
+        if any(tokens):
+            return Commands(with_tokens=commands, tokens=tokens)
+        return Commands(commands=commands) if commands else None
 
-class _SharedStream:
-    """A Writes stream. It ends with its last call. If it fails, each of its calls fails."""
+    def _take(self) -> bool:
+        """Take a command from the writer whose turn it is. Return False if no writer has one."""
+        while self._ready:
+            writer = next(iter(self._ready))
+            if (command := writer.next_command(self)) is not None:
+                self._ready.move_to_end(writer)
+                self._unanswered.append((writer, writer.attempt))
+                self._taken.append((command, "" if writer.token == self._token else writer.token))
+                return True
+            del self._ready[writer]
+        return False
 
-    def __init__(self, channel: grpc.aio.Channel, tasks: Tasks) -> None:
-        self.over = False
-        self.unsupported = False
-        self._calls = set[SharedCall]()
-        self._unsent = deque[_Unsent]()
-        self._unsent_bytes = 0
-        self._has_unsent = asyncio.Event()
-        self._unanswered = deque[SharedCall]()  # one for each command, in the order of the answers
-        self._stream = calls.writes(channel)()
-        self._sending = tasks.start("send shared writes", self._send())
-        tasks.start("read shared answers", self._read())
+    async def _write(self, message: Commands) -> None:
+        began = self._alarm.now()
+        await self._call.write(message)
+        # Flow control has delayed this message, so the master is alive and reads. Long posts take time, and another
+        # master would not be faster.
+        if self._alarm.now() - began > timing.BLOCKED_SEND_SECONDS:
+            self._note_progress()
 
-    def add(self, call: "SharedCall") -> None:
-        self._calls.add(call)
+    def _received(self, message: Answers) -> None:
+        for answer in message.answers[:]:  # an iterator over the field is slower
+            writer, attempt = self._unanswered.popleft()
+            if attempt == writer.attempt:
+                writer.on_answer(answer)
+        self._note_progress()
 
-    def remove(self, call: "SharedCall") -> None:
-        """Drop the unsent commands of this call, and the answers to the others."""
-        self._calls.discard(call)
-        if not self._calls:
-            self._end(StopAsyncIteration)
+    def _note_progress(self) -> None:
+        if not self.over:
+            self._is_extended = False
+            self._alarm.set(self._unanswered[0][0].try_seconds if self._unanswered else timing.IDLE_STREAM_SECONDS)
 
-    async def write(self, call: "SharedCall", command: Command) -> None:
-        size_bytes = command.ByteSize()
-        self._unsent_bytes += size_bytes
-        dequeued = asyncio.Event() if self._unsent_bytes > _MESSAGE_BYTES else None
-        self._unsent.append(_Unsent(call, command, size_bytes, dequeued))
-        self._has_unsent.set()
-        if dequeued:
-            await dequeued.wait()
+    def _on_due(self) -> None:
+        if not self._unanswered:
+            return self._note_progress() if self._ready else self.end(LinkLost("is not used"))
+        self._on_late()
+        first = self._unanswered[0][0]
+        if first.is_one_of_many and not self._is_extended:  # retries would only add to the writes of the others
+            queued_seconds = pace.crowd_seconds(len({writer for writer, _ in self._unanswered}))
+            if (more_seconds := min(queued_seconds, timing.MAX_ANSWER_SECONDS) - first.try_seconds) > 0:
+                self._is_extended = True
+                return self._alarm.set(more_seconds)
+        self.end(Late("does not answer"))
 
-    async def _send(self) -> None:
-        with suppress(AioRpcError, asyncio.InvalidStateError):  # the stream has ended, and `_read` learns why
-            while True:
-                await self._has_unsent.wait()
-                if commands := self._next_commands():
-                    await self._stream.write(Commands(commands=commands))
-
-    def _next_commands(self) -> list[Command]:
-        commands: list[Command] = []
-        free_bytes = _MESSAGE_BYTES
-        while self._unsent:
-            call, command, size_bytes, dequeued = self._unsent[0]
-            if commands and (size_bytes > free_bytes or len(commands) == MAX_MESSAGE_COMMANDS):
-                return commands
-            self._unsent.popleft()
-            self._unsent_bytes -= size_bytes
-            if dequeued:
-                dequeued.set()
-            if call in self._calls:
-                free_bytes -= size_bytes
-                commands.append(command)
-                self._unanswered.append(call)
-        self._has_unsent.clear()
-        return commands
-
-    async def _read(self) -> None:
-        error: _MakeError = StopAsyncIteration
-        try:
-            async for message in self._stream:
-                if self.over:  # the message was received before the last call left
-                    break
-                for answer in message.answers:
-                    if (call := self._unanswered.popleft()) in self._calls:
-                        call.deliver(answer)
-        except AioRpcError as e:
-            self.unsupported = e.code() is grpc.StatusCode.UNIMPLEMENTED
-            error = partial(AioRpcError, e.code(), Metadata(), e.trailing_metadata(), e.details())
-        finally:
-            self._end(SharingUnsupported if self.unsupported else error)
-
-    def _end(self, error: _MakeError) -> None:
-        self.over = True
-        self._stream.cancel()
-        self._sending.cancel()
-        for call in self._calls:
-            call.end(error)
-        self._calls.clear()
-        self._unsent.clear()
+    def _ended(self, error: Failure) -> None:
+        self._alarm.cancel()
+        self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
+        writers = dict.fromkeys([*(writer for writer, _ in self._unanswered), *self._ready])
         self._unanswered.clear()
-
-
-class SharedCall:
-    """One session on a shared stream. It has the methods of a Write call that a session uses."""
-
-    def __init__(self, stream: _SharedStream) -> None:
-        self._stream = stream
-        self._unread = Answers()
-        self._end: _MakeError | None = None  # raised after the unread answers
-        self._reader: asyncio.Future[None] | None = None
-        stream.add(self)
-
-    async def write(self, command: Command) -> None:
-        """Queue a command. Wait if the stream is congested."""
-        if self._end is None:
-            await self._stream.write(self, command)
-
-    def cancel(self) -> bool:
-        """Leave the stream. After the unread answers, the reader gets a CancelledError, as from a gRPC call."""
-        self.end(asyncio.CancelledError)
-        self._stream.remove(self)
-        return True
-
-    def __aiter__(self) -> Self:
-        return self
-
-    async def __anext__(self) -> Answers:
-        while not self._unread.answers:
-            if self._end is not None:
-                raise self._end()
-            self._reader = asyncio.get_running_loop().create_future()
-            await self._reader
-        unread, self._unread = self._unread, Answers()
-        return unread
-
-    def deliver(self, answer: Answer) -> None:
-        self._unread.answers.append(answer)
-        self._wake()
-
-    def end(self, error: _MakeError) -> None:
-        self._end = self._end or error
-        self._wake()
-
-    def _wake(self) -> None:
-        if self._reader is not None and not self._reader.done():
-            self._reader.set_result(None)
+        self._ready.clear()
+        for writer in writers:
+            writer.on_end(self, OpenAgain() if self.rejects_tokens else error)

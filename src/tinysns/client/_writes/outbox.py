@@ -65,6 +65,10 @@ class Outbox:
         return len(self._on_the_way)
 
     @property
+    def has_waiting(self) -> bool:
+        return bool(self._waiting)
+
+    @property
     def awaited(self) -> bool:
         """Whether a caller still waits for an answer."""
         return any(not item.future.done() for items in (self._on_the_way.values(), self._waiting) for item in items)
@@ -134,6 +138,13 @@ class Outbox:
             _fail(item, Indefinite(f"{sentence}; it may take effect"))
         self._waiting.clear()
         self._on_the_way.clear()
+
+    def refuse(self, error: Definite) -> None:
+        """Fail all unanswered writes, none of which was executed. Later ones start a new session."""
+        self._refused_number = 0
+        self._start_session([], error)
+        while self._waiting:
+            _fail(self._waiting.popleft(), error)
 
     def _gap(self, number: int, expected: int) -> Next:
         if self._refused_number and number > self._refused_number:

@@ -59,10 +59,14 @@ class Command(_message.Message):
     def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ...) -> None: ...
 
 class Commands(_message.Message):
-    __slots__ = ("commands",)
+    __slots__ = ("commands", "with_tokens", "tokens")
     COMMANDS_FIELD_NUMBER: _ClassVar[int]
+    WITH_TOKENS_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_FIELD_NUMBER: _ClassVar[int]
     commands: _containers.RepeatedCompositeFieldContainer[Command]
-    def __init__(self, commands: _Optional[_Iterable[_Union[Command, _Mapping]]] = ...) -> None: ...
+    with_tokens: _containers.RepeatedCompositeFieldContainer[Command]
+    tokens: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, commands: _Optional[_Iterable[_Union[Command, _Mapping]]] = ..., with_tokens: _Optional[_Iterable[_Union[Command, _Mapping]]] = ..., tokens: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Login(_message.Message):
     __slots__ = ("user",)
@@ -155,14 +159,16 @@ class TimelinePost(_message.Message):
     def __init__(self, position: _Optional[int] = ..., author: _Optional[str] = ..., text: _Optional[str] = ..., time_unix_ns: _Optional[int] = ...) -> None: ...
 
 class Posts(_message.Message):
-    __slots__ = ("posts", "cursor", "caught_up")
+    __slots__ = ("posts", "cursor", "caught_up", "end_position")
     POSTS_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     CAUGHT_UP_FIELD_NUMBER: _ClassVar[int]
+    END_POSITION_FIELD_NUMBER: _ClassVar[int]
     posts: _containers.RepeatedCompositeFieldContainer[TimelinePost]
     cursor: int
     caught_up: bool
-    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ...) -> None: ...
+    end_position: int
+    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ..., end_position: _Optional[int] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
     __slots__ = ("timeline", "open", "heartbeats")
