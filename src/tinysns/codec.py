@@ -48,7 +48,8 @@ def write_from_wire(message: sns_pb2.Command) -> Write | None:
     """Convert a write without validation. Return None for a kind of write that this version does not know."""
     match message.WhichOneof("write"):
         case "post":
-            return Post(message.post.author, tuple(message.post.texts))
+            post = message.post
+            return Post(post.author, tuple(post.texts[:]))  # an iterator over the field is slower
         case "login":
             return Login(message.login.user)
         case "follow":

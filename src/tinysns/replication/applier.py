@@ -25,7 +25,9 @@ from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
 ON_LOOP_BYTES = 16 * 1024
-# A transaction stays open for so long, or until it has ON_LOOP_BYTES. Only other processes can notice this delay.
+# A commit writes a page for each author, however few posts it has. So many busy authors need long transactions.
+OPEN_BYTES = 128 * 1024
+# A transaction stays open for so long, or until it has OPEN_BYTES. Only other processes can notice this delay.
 COMMIT_SECONDS = 0.1
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
@@ -112,7 +114,7 @@ class Applier:
         return self.disk_is_good and not self._checkpointing and not self._closed and self._idle.is_set()
 
     def _apply_on_loop(self, batch: Committed, size_bytes: int) -> None:
-        is_full = self._open_bytes + size_bytes > ON_LOOP_BYTES
+        is_full = self._open_bytes + size_bytes > OPEN_BYTES
         effects = self._state.apply(batch.entries, batch.index, commit=is_full)
         self._open_bytes = 0 if is_full else self._open_bytes + size_bytes
         if self._commit_timer is None:

@@ -368,7 +368,7 @@ class Replica:
 
     def _applied(self, effects: Sequence[Effect], index: int) -> None:
         self._visible = max(self._visible, index)  # an installed snapshot can be ahead of the next entries
-        for effect in effects:
+        for effect in effects if self._pending.size_bytes else ():
             if not self._pending.settle(effect):
                 self._again.append((effect.command.session, effect.command.number))
         if self._again:

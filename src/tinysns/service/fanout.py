@@ -122,7 +122,7 @@ class Hub:
     # -- methods of Listener -------------------------------------------------------------------------------------------
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
-        for effect in effects:
+        for effect in effects if self._by_user else ():
             if not effect.fresh or effect.answer.outcome is not Outcome.DONE:
                 continue
             for active in self._active.values():

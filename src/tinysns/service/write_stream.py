@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Sequence
 from itertools import zip_longest
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import grpc
 
@@ -129,7 +129,8 @@ class WriteStream:
         except (Refused, NotServing) as e:
             answer = self._loop.create_future()
             answer.set_exception(e)
-        answer.add_done_callback(self._wake)
+        if not self._waiting:  # answers leave in order, so only the first one is news
+            answer.add_done_callback(self._wake)
         self._waiting.append(_Submitted(message.number, answer, self._loop.time(), size_bytes))
         self._size_bytes += size_bytes
         if self._hold_seconds is not None and self._timer is None:
@@ -168,6 +169,8 @@ class WriteStream:
             self._waiting.popleft()
             self._size_bytes -= size_bytes
         if message.answers:
+            if self._waiting:
+                self._waiting[0].answer.add_done_callback(self._wake)
             await self._context.write(message.SerializeToString())
             self._answered.set()
         if isinstance(error, Overloaded) and len(self._waiting) > 1:
@@ -179,7 +182,7 @@ class WriteStream:
 def _add_answer(message: sns_pb2.Answers, number: int, answer: Answer) -> None:
     message.answers.add(
         number=number,
-        outcome=answer.outcome.name,
+        outcome=cast(sns_pb2.Outcome, int(answer.outcome)),
         position=answer.position,
         expected=answer.expected,
         detail=_DETAILS.get(answer.outcome),

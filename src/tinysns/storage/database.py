@@ -46,7 +46,9 @@ _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING
 _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
 
 _POSTS_PER_STATEMENT = 128
-_INSERT_MANY = "INSERT INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
+# Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.
+# A failed commit ends the process anyway.
+_INSERT_MANY = "INSERT OR FAIL INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
 
 
 class Database:

@@ -152,7 +152,8 @@ class Ledger:
             case Post(author, texts):
                 if self.users[author] is None:
                     return Outcome.UNKNOWN_USER
-                changes.posts.extend((author, position + i, time_unix_ns, text) for i, text in enumerate(texts))
+                for at, text in enumerate(texts, position):
+                    changes.posts.append((author, at, time_unix_ns, text))
                 return Outcome.DONE
             case Login(user):
                 if user in self.users:
