@@ -95,8 +95,7 @@ class SnsServicer:
 
     def Writes(self, request_iterator, context):
         """Carries the writes of many sessions, up to 256 in a message, which costs far less than a Write stream for each.
-        Each write gets one answer, in the order of the writes. A session can have up to 64 unanswered writes. Release 0.2.0
-        answers UNIMPLEMENTED.
+        Each write gets one answer, in the order of the writes. A session can have up to 64 unanswered writes.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
