@@ -89,7 +89,7 @@ class Sources:
 
 
 class Timeline:
-    """Call `pull` at first, after each `on_news`, and after you have sent its result if `has_news`. End with `close`.
+    """Call `pull` after each `on_news`, and after you have sent its result if `has_news`. End with `close`.
 
     `proof`: the SHA-256 of the reader's token.
     """
@@ -107,7 +107,8 @@ class Timeline:
 
     @property
     def has_news(self) -> bool:
-        return bool(self._unsent or self._sent or self._subscription.queued_bytes)
+        """Whether `pull` has work. That includes a dropped queue, for which the hub calls `on_news` only once."""
+        return bool(self._unsent or self._sent or self._subscription.queued_bytes) or not self._subscription.collecting
 
     @property
     def is_behind(self) -> bool:

@@ -1,0 +1,46 @@
+"""The feed of a stream, pulled by the test: it decides when the stream is slow."""
+
+import asyncio
+
+import pytest
+
+from tests.service.support import Member
+from tests.waiting import until
+from tinysns.service import fanout
+from tinysns.service.feed import Feed
+from tinysns.service.timeline import Delivery
+from tinysns.wire.v1.sns_pb2 import TimelineRequest
+
+
+@pytest.fixture
+async def master(master: Member) -> Member:
+    await master.login("ann", "reader")
+    await master.follow("reader", "ann")
+    return master
+
+
+async def next_texts(feed: Feed) -> list[str]:
+    """Return the texts of the next news; none for other news than posts."""
+    _, news = await asyncio.wait_for(feed.next(), 60)
+    return [post.text for batch in news.batches for post in batch.posts] if isinstance(news, Delivery) else []
+
+
+def has_caught_up(feed: Feed) -> bool:
+    return not any(opened.timeline.is_behind for opened in feed._open.values())
+
+
+@pytest.mark.parametrize("cause", ["overflow", "snapshot"])
+async def test_a_timeline_continues_if_its_queue_is_dropped_before_its_opening_is_sent(
+    master: Member, monkeypatch: pytest.MonkeyPatch, cause: str
+) -> None:
+    with master.services.timelines.feed(None) as feed:
+        feed.open(1, TimelineRequest(user="reader", quiet=True), b"")
+        await until(lambda: has_caught_up(feed))
+        if cause == "overflow":
+            monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", 0)
+        else:
+            master.hub.installed(master.hub.index)
+        await master.post("ann", "hello")
+        while not (texts := await next_texts(feed)):
+            pass
+        assert texts == ["hello"]
