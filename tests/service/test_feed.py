@@ -44,3 +44,21 @@ async def test_a_timeline_continues_if_its_queue_is_dropped_before_its_opening_i
         while not (texts := await next_texts(feed)):
             pass
         assert texts == ["hello"]
+
+
+async def test_heartbeats_that_fill_a_stream_take_turns_with_posts(master: Member) -> None:
+    idle = range(1, 4)
+    with master.services.timelines.feed(None) as feed:
+        feed.open(0, TimelineRequest(user="reader"), b"")
+        for number in idle:
+            feed.open(number, TimelineRequest(user="ann", heartbeat_ms=1), b"")
+        await until(lambda: has_caught_up(feed))
+        for _ in range(3 * len(idle)):  # the openings, and heartbeats
+            await feed.next()
+        await asyncio.sleep(0.05)
+        await master.post("ann", "hello")
+        texts: list[str] = []
+        for _ in range(len(idle) + 1):
+            texts += await next_texts(feed)
+            await asyncio.sleep(0.05)  # the stream is so slow that the next heartbeat is always due
+        assert texts == ["hello"]

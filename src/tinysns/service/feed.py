@@ -60,6 +60,7 @@ class _Open:
     is_live: bool  # a history is no load for routers to balance
     heartbeat_seconds: float = 0.0
     heartbeat: Alarm | None = None
+    is_heartbeat_due: bool = False
 
 
 class Feed:
@@ -98,7 +99,7 @@ class Feed:
             self._all.counters.stream_closed()
 
     def put(self, number: int, news: News) -> None:
-        """Let `next` return these news first."""
+        """Let `next` return these news first. `number` is not that of an open timeline."""
         self._put.append((number, news))
         self._all.waker.wake(self._woken)
 
@@ -111,13 +112,13 @@ class Feed:
                 continue
             number, _ = self._ready.popitem(last=False)
             opened = self._open[number]
-            if (news := opened.timeline.pull()) is not None:
+            news = opened.timeline.pull()
+            if news is None and opened.is_heartbeat_due and not opened.timeline.is_behind:
+                news = Delivery()  # clients take a heartbeat for the end of the stored posts
+            if news is not None:
                 self._note(number, opened, news)
                 return number, news
-        number, news = self._put.popleft()
-        if number in self._open:
-            self._note(number, self._open[number], news)
-        return number, news
+        return self._put.popleft()
 
     def _note(self, number: int, opened: _Open, news: News) -> None:
         if isinstance(news, Ended):
@@ -127,6 +128,7 @@ class Feed:
         if opened.timeline.has_news:
             self._ready[number] = None
         if opened.heartbeat is not None:
+            opened.is_heartbeat_due = False
             opened.heartbeat.set(opened.heartbeat_seconds)
 
     def _wake(self, number: int) -> None:
@@ -134,13 +136,8 @@ class Feed:
         self._all.waker.wake(self._woken)
 
     def _beat(self, number: int) -> None:
-        """Send a heartbeat if the timeline is idle. Clients take it for the end of the stored posts."""
-        opened = self._open[number]
-        assert opened.heartbeat is not None
-        if opened.timeline.is_behind or number in self._ready:
-            opened.heartbeat.set(opened.heartbeat_seconds)
-        else:
-            self.put(number, Delivery())
+        self._open[number].is_heartbeat_due = True
+        self._wake(number)
 
     def _check(self, request: TimelineRequest) -> None:
         if request.backlog and request.newest > MAX_BACKLOG_POSTS:
