@@ -78,6 +78,19 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
         assert {(await anext(timeline)).text for timeline in timelines} == {"again"}
 
 
+async def test_the_stream_of_a_long_token_ends_with_its_last_timeline(service: LocalCluster, tag: str) -> None:
+    async with service.client() as client:
+        author, user = client.user(f"{tag}author"), client.user(f"{tag}reader")
+        await author.login()
+        await user.register("long" * 200)
+        await user.follow(author.name)
+        async with aclosing(user.timeline()) as timeline:
+            for text in ("before a history", "after it"):
+                await author.post(text)
+                assert (await anext(timeline)).text == (await user.history())[-1].text == text
+        assert {token for link in client._masters.connected() for token in link._timelines} == {""}
+
+
 async def test_course_clients_are_refused_a_registered_name_in_their_dialect(service: LocalCluster) -> None:
     async with service.client() as client:
         await client.session().register("kim", "token")

@@ -111,9 +111,9 @@ class Link:
     @contextmanager
     def timeline(self, request: TimelineRequest, token: str, *, may_move: bool) -> Iterator[OpenTimeline]:
         """Open a timeline until the end of the block. `may_move`: whether spreading.py may close it."""
-        is_long = len(token) > MAX_MESSAGE_TOKEN_CHARACTERS
-        request.token = "" if is_long else token
-        timeline = self.timeline_stream(token if is_long else "").open(request)
+        key = token if len(token) > MAX_MESSAGE_TOKEN_CHARACTERS else ""
+        request.token = "" if key else token
+        timeline = self.timeline_stream(key).open(request)
         if may_move:
             self.movable.add(timeline)
         self.timelines += 1
@@ -122,6 +122,8 @@ class Link:
             yield timeline
         finally:
             timeline.close()
+            if key and key in self._timelines and not self._timelines[key].is_busy:
+                self._timelines.pop(key).end(LinkLost("is not used"))
             self.movable.discard(timeline)
             self.timelines -= 1
             self._watchdog.expect_heartbeats(self.timelines > 0)

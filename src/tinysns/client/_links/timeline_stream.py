@@ -37,6 +37,10 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._orders = deque[TimelineOrder]()
         self._order(TimelineOrder(heartbeats=True))
 
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._open)
+
     def open(self, request: TimelineRequest) -> "OpenTimeline":
         self._last += 1
         timeline = self._open[self._last] = OpenTimeline(self, self._last)
