@@ -189,7 +189,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         self.streams += 1
-        async for command in (c async for message in requests for c in message.commands):
+        async for command in self._commands(requests, context):
             await self._may_serve(context)
             await self.takes_writes.wait()
             fault = self.cluster.fault()
@@ -213,6 +213,18 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             if fault == "be late":
                 await asyncio.sleep(0.05)
             await context.write(sns_pb2.Answers(answers=[answer]))
+
+    async def _commands(
+        self, requests: AsyncIterator[sns_pb2.Commands], context: Context
+    ) -> AsyncIterator[sns_pb2.Command]:
+        """Yield the commands as release 0.3.0 does, which takes a token only as metadata."""
+        bearer = dict(context.invocation_metadata()).get("authorization", "")
+        async for message in requests:
+            if not message.commands:
+                await abort(context, grpc.StatusCode.INVALID_ARGUMENT, "COMMAND_COUNT", "a message has no commands")
+            for command in message.commands:
+                self.cluster.tokens[command.login.user] = bearer.removeprefix("Bearer ")
+                yield command
 
     def _apply(self, command: sns_pb2.Command) -> sns_pb2.Answer:
         self.since = command.since
@@ -404,6 +416,7 @@ class Cluster:
         self.lost = 0  # commands
         self.refused = 0  # commands
         self.is_older = False  # of a release that knows neither Writes nor Timelines
+        self.tokens: dict[str, str] = {}  # with which each user has logged in
         self.forgotten: set[int] = set()
         self.forgotten_long_ago = False  # so long that nobody knows what became of a write
         self.invalid_text = ""

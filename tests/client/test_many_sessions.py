@@ -4,10 +4,11 @@ import asyncio
 
 import pytest
 
-from tests.client.conftest import patient
+from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Client, UpgradeNeeded
+from tinysns.rpc.channels import open_channel
 
 SESSIONS, POSTS = 8, 10
 
@@ -29,6 +30,13 @@ async def test_servers_that_are_too_old_are_named_at_once(cluster: Cluster, clie
             await call
     cluster.is_older = False
     await ada.login()
+
+
+async def test_each_user_keeps_its_token_on_servers_that_take_tokens_only_as_metadata(cluster: Cluster) -> None:
+    tokens = {f"user{n}": f"token{n}" if n % 2 else "" for n in range(SESSIONS)}
+    async with Client(cluster.router_addresses, limits=PATIENT, to_master=open_channel) as client:
+        await asyncio.gather(*(client.user(name, token=token).login() for name, token in tokens.items()))
+    assert cluster.tokens == tokens
 
 
 @patient
