@@ -69,7 +69,7 @@ class Session:
         return self._sender.link.address if self._sender.link else ""
 
     async def login(self, user: str) -> Answer:
-        """Log in. The outcome is DONE the first time, and WELCOME_BACK later."""
+        """Log in. The first login creates the user, with the outcome DONE. Later ones have WELCOME_BACK."""
         return await self._call(Login(user))
 
     async def register(self, user: str, token: str) -> Answer:

@@ -170,7 +170,7 @@ class Routes:
         """Watch a router until it fails, hangs or is outdated. Return whether it sent a usable route."""
 
         async def ask() -> None:
-            # Older routers send no heartbeats. A client that rarely writes then gets the log index only here.
+            # While heartbeats are late, a client that rarely writes gets the log index only here.
             answer = await calls.route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
             self._on_route(replace(self.current, log_index=answer.log_index))
 

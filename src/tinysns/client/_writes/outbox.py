@@ -1,6 +1,6 @@
 """The outbox of a session: numbers writes, and decides what each answer means. No IO, clock or randomness.
 
-A write gets its number when it is first sent, and keeps it until it is answered. Each new stream starts with all
+A write gets its number when it is first sent, and keeps it until it is answered. Each new attempt starts with all
 unanswered writes, in order. If one were missing, the service would answer GAP to all later ones. So a write stays in
 flight even if its caller has given up.
 
@@ -21,10 +21,10 @@ from tinysns.domain.writes import Answer, Outcome, Write
 
 
 class Next(Enum):
-    """The next step of the stream after an answer."""
+    """The next step of the sender after an answer."""
 
     GO_ON = auto()
-    NEW_STREAM = auto()  # send all writes in flight again, to the same master
+    SEND_AGAIN = auto()  # send all writes in flight again, to the same master
 
 
 @dataclass(slots=True, eq=False)
@@ -77,7 +77,7 @@ class Outbox:
         self._waiting.append(item)
 
     def again(self) -> Iterator[Item]:
-        """Yield the writes with which a new stream starts: all in flight, but none after a refused one. Count the
+        """Yield the writes with which a new attempt starts: all in flight, but none after a refused one. Count the
         tries."""
         for item in self._on_the_way.values():
             if self._refused_number and item.number > self._refused_number:
@@ -114,7 +114,7 @@ class Outbox:
             return self._gap(number, answer.expected)
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
             self._renew(answer)
-            return Next.NEW_STREAM
+            return Next.SEND_AGAIN
         del self._on_the_way[number]
         if answer is None:
             _fail(
@@ -153,7 +153,7 @@ class Outbox:
             # The service has lost writes that it acknowledged. Report that to the callers, unless the outbox insists.
             keep = list(self._on_the_way.values()) if self._insists else []
             self._start_session(keep, Indefinite(f"the service has no record of the acknowledged write {expected}"))
-        return Next.NEW_STREAM
+        return Next.SEND_AGAIN
 
     def _renew(self, answer: Answer) -> None:
         """Start a new session, because the service has dropped this one.
@@ -171,7 +171,7 @@ class Outbox:
         """Send all later writes in a new session. They were not executed, because a refused number is not used up."""
         self._refused_number = 0
         self._start_session(list(self._on_the_way.values()), None)
-        return Next.NEW_STREAM
+        return Next.SEND_AGAIN
 
     def _start_session(self, keep: list[Item], error: SnsError | None) -> None:
         for item in self._on_the_way.values():

@@ -105,7 +105,7 @@ class Sender:
         outbox = self._outbox
         self._tries.backoff.succeeded()
         self._masters.note_log_index(entry_of(answer.position))
-        if outbox.answered(answer.number, results.decode_answer(answer), answer.detail) is Next.NEW_STREAM:
+        if outbox.answered(answer.number, results.decode_answer(answer), answer.detail) is Next.SEND_AGAIN:
             self._start_again()
         self._may_have_applied &= outbox.on_the_way > 0
         self.progress.set()
