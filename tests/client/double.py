@@ -296,6 +296,17 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
         return self.model.listing(request.user)
 
+    async def GetUsers(self, request: sns_pb2.UsersRequest, context: Context) -> sns_pb2.UserPage:
+        if self.cluster.is_older:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+        await self._may_serve(context)
+        names = self.model.users
+        if user := request.followers_of or request.followed_by:
+            listing = await self.List(sns_pb2.ListRequest(user=user), context)
+            names = set(listing.followers if request.followers_of else listing.following) - {user}
+        found = sorted(name for name in names if name.startswith(request.prefix) and name > request.cursor)
+        return sns_pb2.UserPage(users=found[: request.limit], more=len(found) > request.limit)
+
     async def _course_list(self, _: bytes, context: Context) -> bytes:
         self.course_reads += 1
         await self._may_serve(context)

@@ -147,18 +147,19 @@ async def test_completion_fetches_only_names_with_the_typed_prefix(
         await names.close()
 
 
-async def test_old_commands_work_on_servers_without_pages_and_new_ones_explain(sns) -> None:
+async def test_commands_ask_for_an_upgrade_of_servers_without_pages(sns) -> None:
     async with Cluster() as cluster:
         cluster.write(Login("ann"), Login("bob"), Follow("bob", "ann"))
+        cluster.is_older = True
         (router,) = cluster.router_addresses
-        assert (await sns(router, "list bob")).stdout == "users:     ann bob\nfollowers: bob\nfollowing: ann\n"
-        for line in ("users", "posts ann", "timeline bob --newest-first"):
+        for line in ("list bob", "users", "posts ann", "timeline bob --newest-first"):
             result = await sns(router, line)
             assert (result.exit_code, "upgrade" in result.stderr) == (1, True)
 
 
 async def test_the_library_says_when_the_servers_have_no_pages() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=HOWEVER_SLOW) as client:
+        cluster.is_older = True
         for call in (client.timeline_page("ann"), client.users_page()):
             with pytest.raises(UpgradeNeeded, match=r"0\.3\.0"):
                 await call

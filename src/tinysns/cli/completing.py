@@ -62,23 +62,12 @@ def _addresses(routers: Sequence[str]) -> Iterator[str]:
 
 def _names(master: "grpc.Channel", prefix: str) -> list[str]:
     """Raise grpc.RpcError."""
-    import grpc
-
-    from tinysns.wire.csce438.sns_pb2 import MapReply, Request
     from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
 
     if not prefix.isascii():  # no name is, and it may not even be UTF-8
         return []
-    try:
-        page = master.unary_unary("/tinysns.v1.Sns/GetUsers", UsersRequest.SerializeToString, UserPage.FromString)
-        return list(page(UsersRequest(prefix=prefix, limit=_MAX_NAMES), timeout=_ANSWER_SECONDS).users)
-    except grpc.RpcError as e:
-        if e.code() is not grpc.StatusCode.UNIMPLEMENTED:
-            raise
-    # A master of release 0.2.0 has no pages, and its List needs a user.
-    graph = master.unary_unary("/csce438.SNSService/GetFollowerInfo", Request.SerializeToString, MapReply.FromString)
-    names = graph(Request(), timeout=_ANSWER_SECONDS).info
-    return sorted(name for name in names if name.startswith(prefix))[:_MAX_NAMES]
+    page = master.unary_unary("/tinysns.v1.Sns/GetUsers", UsersRequest.SerializeToString, UserPage.FromString)
+    return list(page(UsersRequest(prefix=prefix, limit=_MAX_NAMES), timeout=_ANSWER_SECONDS).users)
 
 
 def _channel(address: str, role: str, endpoints: client_config.Endpoints) -> "grpc.Channel":

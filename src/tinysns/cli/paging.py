@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Awaitable
 from functools import partial
 from typing import Protocol
 
-from tinysns.client import Client, Listing, PostPage, UpgradeNeeded, UserPage
+from tinysns.client import Client, Listing, PostPage, UserPage
 from tinysns.domain.paging import MAX_PAGE_POSTS, MAX_PAGE_USERS
 
 
@@ -38,10 +38,7 @@ async def users(read: ReadUsers, cursor: str = "", limit: int | None = None, pre
 
 async def listing(client: Client, user: str) -> Listing:
     """Return what `Client.list` does, however long the lists are. Raise SnsError."""
-    try:
-        followers = await users(partial(client.followers_page, user))
-        following = await users(partial(client.following_page, user))
-        everyone = await users(client.users_page)  # last, so that it includes all names of the other lists
-    except UpgradeNeeded:
-        return await client.list(user)
+    followers = await users(partial(client.followers_page, user))
+    following = await users(partial(client.following_page, user))
+    everyone = await users(client.users_page)  # last, so that it includes all names of the other lists
     return Listing(everyone.users, tuple(sorted((*followers.users, user))), following.users)

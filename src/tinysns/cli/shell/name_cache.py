@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from tinysns.client import Client, Listing, SnsError, UpgradeNeeded
+from tinysns.client import Client, Listing, SnsError
 
 _FRESH_SECONDS = 2.0
 # If more names match, none is offered: Tab would insert the common beginning of only some of them.
@@ -72,12 +72,8 @@ class Names:
                 self._store(await self._fetch(self._wanted_prefix))
 
     async def _fetch(self, prefix: str) -> _Known:
-        try:
-            users = await self._client.users_page(prefix=prefix, limit=_MAX_NAMES)
-            following = await self._client.following_page(self._user, prefix=prefix, limit=_MAX_NAMES)
-        except UpgradeNeeded:
-            listing = await self._client.list(self._user)
-            return _Known("", listing.users, listing.following)
+        users = await self._client.users_page(prefix=prefix, limit=_MAX_NAMES)
+        following = await self._client.following_page(self._user, prefix=prefix, limit=_MAX_NAMES)
         return _Known(prefix, None if users.more else users.users, None if following.more else following.users)
 
     def _store(self, known: _Known) -> None:
