@@ -1,5 +1,6 @@
 # Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
 # It adds new hosts of the inventory. Confirm other changes with -e remove_hosts=h4,h5 or -e move_hosts=h4.
+# If a release before 0.3.0 runs, all processes stop and then start together.
 #
 # In all playbooks, a play that must not fail has two keywords. With `any_errors_fatal`, an unreachable host counts as
 # failed. With `max_fail_percentage: 0`, one failed host ends the playbook, and not only the play.
@@ -7,6 +8,17 @@
   ansible.builtin.import_playbook: preflight.yml
   vars:
     members_may_change: true
+
+- name: Check the running release
+  hosts: taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  max_fail_percentage: 0
+  tasks:
+    - name: Announce a stop
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: announce_stop.yml
 
 - name: Build
   ansible.builtin.import_playbook: parts/build_releases.yml
@@ -16,6 +28,19 @@
 
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
+
+- name: Replace a release before 0.3.0
+  hosts: taking_part
+  gather_facts: false
+  any_errors_fatal: true
+  max_fail_percentage: 0
+  become: true
+  tasks:
+    - name: Stop and start all processes
+      ansible.builtin.include_role:
+        name: tinysns.cluster.release
+        tasks_from: switch.yml
+      when: release_needs_stop
 
 - name: Add replaced voters, and clean the hosts of former members
   ansible.builtin.import_playbook: parts/exchange_members.yml

@@ -2,6 +2,7 @@
 # It upgrades one voter at a time, the leader last, and then the readers.
 # A probe client measures how long requests wait. If one waits longer than upgrade_budget_ms, or a master does not come
 # back, all hosts return to the previous release.
+# If a release before 0.3.0 runs, all processes stop and then start together, without a probe client.
 # It first gives up the rollback of the upgrade before, as finish_upgrade.yml does, unless the hosts have this release.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
@@ -28,6 +29,11 @@
         that: inventory_hostname not in groups['router'] or not cluster_seen.has_backup_router
         fail_msg: "Nothing was changed: move the router to {{ inventory_hostname }} with deploy.yml, before or after."
         quiet: true
+
+    - name: Announce a stop
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: announce_stop.yml
 
 - name: Build
   ansible.builtin.import_playbook: parts/build_releases.yml
@@ -70,12 +76,39 @@
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
 
+- name: Replace a release before 0.3.0
+  hosts: taking_part
+  gather_facts: false
+  become: true
+  tasks:
+    - name: Switch all hosts, or abort
+      when: release_needs_stop
+      block:
+        - name: Stop and start all processes
+          ansible.builtin.include_role:
+            name: tinysns.cluster.release
+            tasks_from: switch.yml
+
+        - name: Wait for the master
+          ansible.builtin.include_role:
+            name: tinysns.cluster.slave
+            tasks_from: wait.yml
+          when: inventory_hostname in groups['masters']
+      rescue:
+        - name: Abort the upgrade
+          ansible.builtin.import_role:
+            name: tinysns.cluster.release
+            tasks_from: give_up.yml
+          vars:
+            release_reason: the new release did not serve; run `journalctl --unit='tinysns-*'` there.
+
 - name: Start the probe client and upgrade the router
   hosts: router:&taking_part
   gather_facts: false
   become: true
   tasks:
     - name: Upgrade the router, or abort
+      when: not release_needs_stop
       block:
         - name: Stop the probe client of an interrupted upgrade
           ansible.builtin.systemd_service:
@@ -109,6 +142,7 @@
 
 - name: Restart outdated masters that do not serve, and find the leader
   ansible.builtin.import_playbook: parts/revive_masters.yml
+  when: not release_needs_stop
 
 - name: Upgrade the masters, the leader last
   hosts: "{{ slave_turns }}"
@@ -118,7 +152,9 @@
   serial: 1
   tasks:
     - name: Upgrade this master unless an earlier step failed
-      when: groups['upgrade_failed'] is not defined and inventory_hostname in members_plan.voters
+      when:
+        - not release_needs_stop and groups['upgrade_failed'] is not defined
+        - inventory_hostname in members_plan.voters
       block:
         - name: Refresh the slave
           ansible.builtin.import_role:
@@ -167,7 +203,8 @@
   max_fail_percentage: 0
   become: true
   vars:
-    upgrade_problem: "{{ groups['upgrade_failed'] | default([]) | map('extract', hostvars, 'release_problem') | join }}"
+    upgrade_problem: >-
+      {{ groups['upgrade_failed'] | default([]) | map('extract', hostvars, 'release_problem') | join(' ') }}
   tasks:
     - name: Mark the upgrade as finished
       ansible.builtin.import_role:
@@ -191,7 +228,7 @@
       ansible.builtin.debug:
         msg:
           - "release    {{ 'as before' if upgrade_problem else 'the new one' }}"
-          - "clients    waited for {{ upgrade_pause | default('an unknown number of') }} ms at most"
+          - "clients    {{ 'waited while all processes were stopped' if release_needs_stop else upgrade_wait }}"
           - "level      {{ upgrade_level }}"
           - "next       {{ 'fix it, and try again' if upgrade_problem else upgrade_next }}"
       run_once: true
@@ -204,6 +241,7 @@
              else ', the newest of this release' if release_levels.now >= release_levels.possible
              else '; playbooks/finish_upgrade.yml or the next release raises it to ' ~ release_levels.possible }}
         upgrade_next: playbooks/rollback.yml undoes it; playbooks/finish_upgrade.yml gives up that rollback
+        upgrade_wait: waited for {{ upgrade_pause | default('an unknown number of') }} ms at most
         upgrade_pause: "{{ (upgrade_seen.stdout | default('{}', true) | from_json).longest_pause_ms }}"
 
     - name: Report the rollback

@@ -22,6 +22,12 @@
         tasks_from: mark_outdated.yml
       when: not cluster_seen.upgrading and groups['upgrade_failed'] is not defined
 
+    - name: Stop all processes before a release older than 0.3.0 starts
+      ansible.builtin.include_role:
+        name: tinysns.cluster.release
+        tasks_from: stop.yml
+      when: release_needs_stop
+
 - name: Restart outdated processes
   ansible.builtin.import_playbook: start_and_verify.yml
 

@@ -124,7 +124,7 @@ class StandIns:
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
             "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
             "client": {}, "tls": self.settings.get("tinysns_mutual_tls", False), "upgrading": False,
-            "can_go_back": True, "release": "earlier",
+            "can_go_back": True, "release": "earlier", "runs_old_release": False, "saved_old_release": False,
         }  # fmt: skip
 
 

@@ -21,6 +21,7 @@ class Host:
         self.program = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(self.program)
         self.folder = self.program.UNITS = folder
+        self.program.PROC = folder / "proc"
         self.install(schema=7, node=3)
 
     def install(self, schema: int, node: int) -> None:
@@ -71,3 +72,17 @@ def test_a_rollback_needs_the_same_schema_and_members(host: Host, schema: int, n
             tar.add(host.folder / name)
     host.install(schema, node)
     assert host.facts()["can_go_back"] is can_go_back
+
+
+@pytest.mark.parametrize(("version", "is_old"), [("0.1.0", True), ("0.3.0", False), ("0.10.0.dev0", False)])
+def test_an_old_release_is_found_after_another_one_was_installed(host: Host, version: str, is_old: bool) -> None:
+    (host.folder / "site7/tinysns/__init__.py").write_text(f'__version__ = "{version}"\n')
+    with tarfile.open(host.folder / "previous.tar", "w") as tar:
+        tar.add(host.folder / "tinysns-slave.service")
+    host.install(schema=8, node=3)
+    assert (host.facts()["runs_old_release"], host.facts()["saved_old_release"]) == (False, is_old)
+    (process := host.folder / "proc/51").mkdir(parents=True)
+    (process / "environ").write_text(f"A=1\0PYTHONPATH={host.folder}/site7\0")
+    for unit, is_ours in (("tinysns-slave", True), ("tinysns-probe", False)):
+        (process / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
+        assert host.facts()["runs_old_release"] is (is_old and is_ours)

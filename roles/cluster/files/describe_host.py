@@ -27,6 +27,8 @@ from typing import Any
 Facts = dict[str, Any]
 
 UNITS = Path("/etc/systemd/system")
+PROC = Path("/proc")
+OLDEST_NEIGHBOUR = (0, 3)  # processes of older releases cannot run beside those of this one
 CONNECT_SECONDS = 4  # TCP repeats a lost request twice in this time
 
 
@@ -116,6 +118,7 @@ def service(settings: Facts) -> Facts:
     master = toml(read(installed / "master.toml")) if found else {}
     holders = [path for path in (settings["data"], master.get("data")) if os.path.exists(f"{path}/cluster.json")]
     paths = [config, *config.glob("*.toml"), config / "tls", *config.glob("tls/*"), settings["data"], releases]
+    saved = saved_files(config)
     return {
         "units": list(units),
         "runs": run("systemctl", "is-active", "tinysns-slave") == "active",
@@ -129,7 +132,9 @@ def service(settings: Facts) -> Facts:
         "release": next(iter(re.findall(r"(?m)^Environment=PYTHONPATH=\S+/(\S+)/site", "".join(units.values()))), ""),
         "releases": sorted(path.parent.name for path in releases.glob("*/zz-complete")),
         "upgrading": os.path.exists(config / "upgrading"),
-        "can_go_back": can_go_back(config, units),
+        "can_go_back": can_go_back(config, units, saved),
+        "runs_old_release": any(map(is_old_release, running_sites())),
+        "saved_old_release": is_old_release(site_of("".join(saved.values()))),
         "files": {str(path): found for path in (*paths, *settings["files"]) if (found := describe(Path(path)))},
     }
 
@@ -138,10 +143,28 @@ def members(settings: Facts) -> Facts:
     return {member["name"]: {"votes": True} | member for member in settings.get("members", [])}
 
 
+def site_of(unit: str) -> str:
+    """Return the folder of the release that the unit names; empty if it names none."""
+    found = re.search(r"(?m)^Environment=PYTHONPATH=(\S+)", unit)
+    return found[1] if found else ""
+
+
+def running_sites() -> list[str]:
+    """Return the folders of the running releases. After an interrupted playbook, the units name another one."""
+    ours = (path for path in PROC.glob("[0-9]*") if re.search(r"tinysns-(slave|router)\.", read(path / "cgroup")))
+    return [site for path in ours for site in re.findall(r"(?:^|\0)PYTHONPATH=([^\0]+)", read(path / "environ"))]
+
+
+def is_old_release(site: str) -> bool:
+    """Releases 0.1.0 to 0.2.0 all have the version 0.1.0."""
+    found = re.search(r'(?m)^__version__ = "(\d+)\.(\d+)', read(Path(site, "tinysns/__init__.py")) if site else "")
+    return found is not None and (int(found[1]), int(found[2])) < OLDEST_NEIGHBOUR
+
+
 def schema(unit: str) -> int | None:
     """Return the schema version of the release that the unit names. An import would need that release's Python."""
-    site = re.search(r"(?m)^Environment=PYTHONPATH=(\S+)", unit)
-    source = read(Path(site[1], "tinysns/storage/schema.py")) if site else ""
+    site = site_of(unit)
+    source = read(Path(site, "tinysns/storage/schema.py")) if site else ""
     with contextlib.suppress(SyntaxError, ValueError):  # a deploy replaces a damaged release
         for node in ast.parse(source).body:
             if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "SCHEMA_VERSION":
@@ -149,13 +172,17 @@ def schema(unit: str) -> int | None:
     return None
 
 
-def can_go_back(config: Path, units: dict[str, str]) -> bool:
-    """Whether the saved files have the installed schema, units and members. A master needs its node id and address."""
+def saved_files(config: Path) -> dict[str, str]:
+    """Return the names and texts of the files that an upgrade has saved."""
     try:
         with tarfile.open(config / "previous.tar") as tar:
-            saved = {Path(one.name).name: file.read().decode() for one in tar if (file := tar.extractfile(one))}
+            return {Path(one.name).name: file.read().decode() for one in tar if (file := tar.extractfile(one))}
     except (OSError, tarfile.TarError):
-        return False
+        return {}
+
+
+def can_go_back(config: Path, units: dict[str, str], saved: dict[str, str]) -> bool:
+    """Whether the saved files have the installed schema, units and members. A master needs its node id and address."""
     saved_units = {name.removesuffix(".service"): text for name, text in saved.items() if name.endswith(".service")}
     name = "master.toml" if "tinysns-slave" in units else "router.toml"
     before, after = (

@@ -13,6 +13,11 @@
       have changed since. finish_upgrade.yml deletes that file. See 'Upgrade' in docs/operations.md.
     quiet: true
 
+- name: Announce a stop
+  ansible.builtin.import_tasks: announce_stop.yml
+  vars:
+    release_goes_back: true
+
 - name: Restore the saved files
   ansible.builtin.shell:
     cmd: cd {{ tinysns_config }} && tar --extract --absolute-names --file previous.tar

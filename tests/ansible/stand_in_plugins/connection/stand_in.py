@@ -78,9 +78,16 @@ class Connection(ConnectionBase):
         for words, answer in self._world["answers"].items():
             if words in arguments:
                 result["stdout"] = answer if isinstance(answer, str) else json.dumps(answer)
+        if '"compare"' in arguments and self._is_stopped(re.findall(r"tinysns-(?:slave|router)", arguments)[0]):
+            result["stdout"] = "stopped"
         if "sns members --json" in arguments:
             result |= self._members()
         return 0, json.dumps(result)
+
+    def _is_stopped(self, unit: str) -> bool:
+        commands = map(json.loads, (self._folder / "commands").read_text().splitlines())
+        changes = [text for machine, text in commands if machine == self._machine and f'"name": "{unit}"' in text]
+        return bool(changes) and '"state": "stopped"' in changes[-1]
 
     def _members(self) -> dict[str, object]:
         dismissed = [int(node) for node in re.findall(r"--dismiss (\d+)", (self._folder / "commands").read_text())]
