@@ -104,14 +104,16 @@ LONG = (
     "lab/test_chaos_runner.py",
     # They run whole playbooks many times.
     "ansible/test_lost_hosts.py",
+    "ansible/test_old_releases.py",
     # They install or compile programs, or start Java.
     "docs/test_pasted_commands.py",
     "test_package.py",
     "integration/test_zookeeper.py",
     "ansible/test_build_release.py",
     "ansible/test_collection.py::test_the_oldest_and_the_newest_control_machine_install_a_release_file",
-    # It runs the masters of an earlier release.
+    # They run the code of earlier releases.
     "integration/test_upgrade.py",
+    "integration/test_mixed_releases.py",
     # It has thousands of clients.
     "integration/test_limits.py",
     # They test the tools that measure.

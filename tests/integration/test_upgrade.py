@@ -4,15 +4,13 @@ The earlier release is its Python code from the repository, around the native me
 """
 
 import asyncio
-import io
-import subprocess
-import tarfile
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.integration.checks import digests_agree
+from tests.integration.earlier_releases import unpack
 from tests.integration.test_releases import limit_is_stored
 from tests.storage.logs import lower_level
 from tinysns import __version__
@@ -21,7 +19,7 @@ from tinysns.domain import levels
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members
 
-COMMIT, LIMIT = "909b368e", 300
+LIMIT = 300
 # Runs the code in the folder `release` beside the settings, if there is one.
 RUN_MASTER = """
 import os, runpy, sys
@@ -32,13 +30,7 @@ runpy.run_module("tinysns.master", run_name="__main__")
 
 @pytest.fixture
 def earlier(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    archive = subprocess.run(("git", "archive", f"{COMMIT}:src"), cwd=Path(__file__).parents[2], capture_output=True)
-    if archive.returncode:
-        pytest.skip(f"this checkout lacks commit {COMMIT}")
-    folder = tmp_path_factory.mktemp("release")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(folder)
-    return folder
+    return unpack("0.3.0", tmp_path_factory.mktemp("release"))
 
 
 class Author:

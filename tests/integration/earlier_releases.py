@@ -1,0 +1,21 @@
+"""The Python code of earlier releases, from the repository. Their masters use the native member of this checkout."""
+
+import io
+import subprocess
+import tarfile
+from pathlib import Path
+
+import pytest
+
+COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e"}
+
+
+def unpack(release: str, folder: Path) -> Path:
+    """Write the release's `src` into `folder`, and return that. Skip the test if the checkout lacks its commit."""
+    commit = COMMITS[release]
+    archive = subprocess.run(("git", "archive", f"{commit}:src"), cwd=Path(__file__).parents[2], capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"this checkout lacks commit {commit}")
+    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+        files.extractall(folder)
+    return folder

@@ -1,0 +1,110 @@
+"""Libraries and servers of different releases deliver each post once and in order, through a kill of the leader."""
+
+import asyncio
+import os
+import sys
+from collections.abc import Callable
+from contextlib import aclosing
+from pathlib import Path
+from subprocess import PIPE
+
+import pytest
+
+from tests.integration.earlier_releases import unpack
+from tests.integration.posting_program import LAST
+from tinysns.client import Refusal, User
+from tinysns.local.local_cluster import LocalCluster, until
+
+PROGRAM = Path(__file__).with_name("posting_program.py")
+POSTS = 100  # of each author, before and after the kill
+
+
+@pytest.mark.parametrize("release", ["0.2.0", "0.3.0"])
+async def test_an_earlier_library_works_with_these_servers(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
+) -> None:
+    library = unpack(release, tmp_path_factory.mktemp("release"))
+    service = make_service()
+    service.start()
+    await service.ready()
+    command = (sys.executable, "-P", PROGRAM, service.ca, *service.client_routers)
+    environment = os.environ | {"PYTHONPATH": str(library)}
+    child = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
+    try:
+        async with asyncio.timeout(120):
+            assert Path((await child.stdout.readline()).decode()).is_relative_to(library)
+            lines = [await child.stdout.readline() for _ in range(POSTS)]
+            service.kill_master(await service.leader())
+            async with service.client() as client:
+                newest = (await client.author_page("ann", limit=1)).posts[0]
+                with pytest.raises(Refusal, match="token"):
+                    await client.user("ann").post("without the token")
+            lines += [await child.stdout.readline() for _ in range(len(lines), int(newest.text) + POSTS)]
+            child.stdin.close()
+            lines += (await child.stdout.read()).splitlines()
+            assert await child.wait() == 0
+    finally:
+        if child.returncode is None:
+            child.kill()
+            await child.wait()
+    *received, posted = map(int, lines)
+    assert received == list(range(posted))
+
+
+class Poster:
+    """Posts numbers as one user, and records that user's live timeline."""
+
+    def __init__(self, user: User) -> None:
+        self.user = user
+        self.posted = 0
+        self.received: list[str] = []
+
+    async def post_until(self, stop: asyncio.Event) -> None:
+        while not stop.is_set():
+            await self.user.post(f"{self.user.name} {self.posted}")
+            self.posted += 1
+        await self.user.post(LAST)
+
+    async def read(self) -> None:
+        async with aclosing(self.user.timeline()) as timeline:
+            async for post in timeline:
+                if post.text == LAST:
+                    return
+                self.received.append(post.text)
+
+
+async def test_this_library_works_with_the_servers_of_the_previous_release(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    servers = unpack("0.3.0", tmp_path_factory.mktemp("release"))
+    python = servers / "python"
+    python.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {sys.executable} "$@"\n')
+    python.chmod(0o755)
+    service = make_service(python=python)
+    service.start()
+    await service.ready()
+    assert {(await service.master_status(name, 60)).release for name in service.names} == {"0.3.0"}
+
+    async def have_received(counts: list[int]) -> bool:
+        return all(len(poster.received) >= count for poster, count in zip(posters, counts, strict=True))
+
+    async with asyncio.timeout(120), service.client() as client:
+        posters = [Poster(client.user(name)) for name in ("ann", "bob", "eve")]
+        pairs = list(zip(posters, posters[1:] + posters[:1], strict=True))
+        for poster in posters:
+            await poster.user.login()
+            await poster.user.register(f"a token that protects {poster.user.name}")
+        for follower, author in pairs:
+            await follower.user.follow(author.user.name)
+        stop = asyncio.Event()
+        async with asyncio.TaskGroup() as tasks:
+            for poster in posters:
+                tasks.create_task(poster.post_until(stop))
+                tasks.create_task(poster.read())
+            await until(lambda: have_received([POSTS] * len(posters)), "posts before the kill")
+            service.kill_master(await service.leader())
+            wanted = [author.posted + POSTS for _, author in pairs]
+            await until(lambda: have_received(wanted), "posts after the kill")
+            stop.set()
+    for follower, author in pairs:
+        assert follower.received == [f"{author.user.name} {number}" for number in range(author.posted)]
