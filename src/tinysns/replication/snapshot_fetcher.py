@@ -82,11 +82,11 @@ class _Transfer:
         self._asked: set[str] = set()
 
     def resumes_at(self, address: str) -> bool:
-        return self._download is not None and self._download.address == address and bool(self._download.first.copy_id)
+        return self._download is not None and self._download.address == address
 
     def has_just_broken(self) -> bool:
         """Whether to wait for the source of a copy that can be resumed."""
-        broke_at = self._download.broke_at if self._download and self._download.first.copy_id else None
+        broke_at = self._download.broke_at if self._download else None
         return broke_at is not None and time.monotonic() < broke_at + RESUME_SECONDS
 
     async def attempt(self, address: str) -> Staged | None:
