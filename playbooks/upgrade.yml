@@ -102,6 +102,17 @@
           vars:
             release_reason: the new release did not serve; run `journalctl --unit='tinysns-*'` there.
 
+    - name: Require that no host was lost  # it may still run the old release
+      ansible.builtin.assert:
+        that: upgrade_lost == []
+        fail_msg: >-
+          The upgrade is not complete, because {{ upgrade_lost | join(', ') }} cannot be reached.
+          When it is back, run deploy.yml to complete the upgrade, or playbooks/rollback.yml.
+        quiet: true
+      when: release_needs_stop
+      vars:
+        upgrade_lost: "{{ ansible_play_hosts_all | difference(ansible_play_hosts) }}"
+
 - name: Start the probe client and upgrade the router
   hosts: router:&taking_part
   gather_facts: false

@@ -38,3 +38,11 @@ def test_a_stop_needs_all_hosts(tmp_path: Path) -> None:
     )
     assert "leave out --limit" in run.outcome.prose
     assert steps(run) == []
+
+
+def test_an_upgrade_fails_if_it_cannot_stop_a_host(tmp_path: Path) -> None:
+    hosts = StandIns(tmp_path, voters=3, masters="123", facts={"runs_old_release": True}, lost_at={"m3": STOP})
+    run = hosts.run("playbooks/upgrade.yml")
+    assert run.outcome.status != 0
+    assert "because h3 cannot be reached" in run.outcome.prose
+    assert "Finish the upgrade" not in run.outcome.prose
