@@ -8,7 +8,7 @@ _EARLY_SECONDS = 0.001  # uvloop's timers have whole milliseconds
 
 
 class Alarm:
-    """Calls `on_due` once the time of the last `set` has come. Use it on one event loop, and `cancel` it in the end."""
+    """Calls `on_due` once the time of the last `set` has come. Use it on one event loop, and `close` it in the end."""
 
     __slots__ = ("_due", "_on_due", "_timer", "_timer_due", "now")
 
@@ -28,6 +28,11 @@ class Alarm:
         if self._timer is not None:
             self._timer.cancel()
         self._timer, self._timer_due = None, math.inf
+
+    def close(self) -> None:
+        """Cancel it for good. Its owner and `on_due` then form no cycle (garbage.py)."""
+        self.cancel()
+        self._on_due = lambda: None
 
     def _start(self, seconds: float) -> None:
         self.cancel()

@@ -93,7 +93,7 @@ class Feed:
         self._ready.pop(number, None)
         opened.timeline.close()
         if opened.heartbeat is not None:
-            opened.heartbeat.cancel()
+            opened.heartbeat.close()
         self._all.count -= 1
         if opened.is_live:
             self._all.counters.stream_closed()

@@ -42,7 +42,7 @@ class SharedStream:
             await self._write()
             await reading
         finally:
-            self._heartbeat.cancel()
+            self._heartbeat.close()
             self._beating.discard(self)
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)

@@ -85,7 +85,7 @@ class Watchdog:
 
     def close(self) -> None:
         self._closed = True
-        self._alarm.cancel()
+        self._alarm.close()
         if self._checking is not None:
             self._checking.cancel()
 

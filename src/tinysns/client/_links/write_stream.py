@@ -131,7 +131,7 @@ class WriteStream(Stream[Commands, Answers]):
         self.end(Late("does not answer"))
 
     def _ended(self, error: Failure) -> None:
-        self._alarm.cancel()
+        self._alarm.close()
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
         writers = dict.fromkeys([*(writer for writer, _ in self._unanswered), *self._ready])
         self._unanswered.clear()
