@@ -71,6 +71,8 @@ class Outbox:
     @property
     def awaited(self) -> bool:
         """Whether a caller still waits for an answer."""
+        if not self._on_the_way and not self._waiting:  # after most answers
+            return False
         return any(not item.future.done() for items in (self._on_the_way.values(), self._waiting) for item in items)
 
     def add(self, item: Item) -> None:

@@ -107,10 +107,10 @@ class Sender:
         self._masters.note_log_index(entry_of(answer.position))
         if outbox.answered(answer.number, results.decode_answer(answer), answer.detail) is Next.SEND_AGAIN:
             self._start_again()
+        elif outbox.awaited:
+            self._waiting.begin()
         self._may_have_applied &= outbox.on_the_way > 0
         self.progress.set()
-        if len(outbox) and outbox.awaited:
-            self._waiting.begin()
         if self._again or outbox.has_waiting:
             self.wake()
 
