@@ -49,7 +49,9 @@ class ReadQueue:
             async with self._running:
                 began = loop.time()
                 share_bytes = (MAX_HELD_BYTES - self._held_bytes) // MAX_RUNNING
-                yield min(max(share_bytes, _MIN_PAGE_CHARACTERS), PAGE_CHARACTERS)
+                characters = min(max(share_bytes, _MIN_PAGE_CHARACTERS), PAGE_CHARACTERS)
+                with self.holding(characters):
+                    yield characters
                 self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
         finally:
             self._admitted -= 1
