@@ -40,6 +40,15 @@ async def receive(context: Context) -> bytes | None:
     return None if cast(object, raw) is grpc.aio.EOF else raw  # the type stubs do not mention EOF
 
 
+async def send(context: Context, message: bytes) -> bool:
+    """Send a message on the stream. Return False if the client has left during that time."""
+    try:
+        await context.write(message)
+    except grpc.aio.InternalError:  # otherwise, gRPC would log a traceback
+        return False
+    return True
+
+
 def parse(kind: type[M], data: bytes) -> M:
     """Parse `data`. Raise CallFailed if it is malformed."""
     try:

@@ -12,7 +12,7 @@ from tinysns.domain import pace
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.callers import MAX_REQUEST_BYTES
 from tinysns.rpc.failures import CallFailed
-from tinysns.rpc.raw import Context, parse, receive, receive_first
+from tinysns.rpc.raw import Context, parse, receive, receive_first, send
 from tinysns.runtime.alarm import Alarm
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import failed
@@ -66,7 +66,8 @@ class SharedStream:
                 continue
             if self in self._beating:
                 message.heartbeat_ms = self._plan_heartbeat()
-            await self._context.write(message.SerializeToString())
+            if not await send(self._context, message.SerializeToString()):
+                return
 
     async def _read(self) -> None:
         try:

@@ -6,7 +6,7 @@ The handlers work with raw bytes. Posts are serialised once for all readers, and
 import grpc
 
 from tinysns.replication.interface import Submitter
-from tinysns.rpc.raw import Context, parse
+from tinysns.rpc.raw import Context, parse, send
 from tinysns.service.admission import admit, proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.feed import Timelines
@@ -56,10 +56,10 @@ class SnsService:
             with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
                 feed.open(0, request, proof_of(context, request.token))
                 while not isinstance(news := (await feed.next())[1], Ended):
-                    if isinstance(news, Delivery):
-                        await context.write(news.serialised())
-                    else:
+                    if not isinstance(news, Delivery):
                         await context.send_initial_metadata(())
+                    elif not await send(context, news.serialised()):
+                        return
                 if news.error is not None:
                     raise news.error
 
