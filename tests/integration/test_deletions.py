@@ -80,5 +80,5 @@ async def test_the_command_deletes_a_post_once(service: LocalCluster, tag: str) 
 
 async def test_servers_without_the_call_need_an_upgrade() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=HOWEVER_SLOW) as client:
-        with pytest.raises(UpgradeNeeded, match="delete posts"):
+        with pytest.raises(UpgradeNeeded, match=r"upgrade .* 0\.3\.0"):
             await client.delete_post("ann", 1)

@@ -1,5 +1,6 @@
 """tinysns.v1.Sns.Writes and its client: many sessions on one stream."""
 
+import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
 
@@ -7,6 +8,7 @@ import pytest
 
 from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
+from tinysns.client._links.stream import LinkLost
 from tinysns.client._links.write_stream import WriteStream
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
@@ -100,10 +102,18 @@ async def test_the_longest_write_fits_into_a_message_behind_others(master: Membe
 
 async def test_the_error_of_the_stream_reaches_every_session(master: Member, stream: WriteStream) -> None:
     master.submitter.refuse("the disk is full")
-    writers = [Writer(stream, login(session)) for session in range(1, 101)]
+    writers = [Writer(stream, login(session)) for session in (1, 2)]
     await until(lambda: stream.over)
     for writer in writers:
         assert (info(writer.error), writer.error.details()) == (("NOT_SERVING", False), "the disk is full")
+
+
+async def test_the_end_of_the_stream_reaches_sessions_that_have_sent_nothing(stream: WriteStream) -> None:
+    writers, error = [Writer(stream, login(session)) for session in range(1, 101)], LinkLost("does not answer")
+    await asyncio.sleep(0)  # the stream takes the commands of its first message
+    stream.end(error)
+    assert writers[-1].unsent
+    assert {writer.error for writer in writers} == {error}
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ class Stream(ABC, Generic[Q, A]):
                 if self.over:
                     break
                 self._received(message)
-        except AioRpcError as e:
+        except AioRpcError as e:  # if a write fails at the same moment, gRPC replaces the master's status with INTERNAL
             self.end(e)
         finally:
             self.end(LinkLost("has ended the stream"))
