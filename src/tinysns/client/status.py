@@ -1,3 +1,3 @@
-"""The name under which programs import `tinysns.operators.status` since release 0.1.0."""
+"""Another name of `tinysns.operators.status`, for programs that import it from here."""
 
 from tinysns.operators.status import *  # noqa: F403

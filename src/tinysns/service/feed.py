@@ -40,7 +40,7 @@ class Timelines:
     def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
         self.hub, self.reads, self.counters = hub, reads, counters
         self.queue, self.waker = read_queue.ReadQueue(), Waker()
-        self.count = 0
+        self.count = 0  # of the open timelines in all feeds
 
     @contextmanager
     def feed(self, hold_seconds: float | None, *, may_refuse: bool = True) -> Iterator["Feed"]:
@@ -67,7 +67,7 @@ class Feed:
     """Timelines by a number that the caller chooses. An `Ended` timeline is closed."""
 
     def __init__(self, timelines: Timelines, sources: Sources) -> None:
-        self._all, self._sources = timelines, sources
+        self._shared, self._sources = timelines, sources
         self._open: dict[int, _Open] = {}
         self.numbers = self._open.keys()
         self._ready = OrderedDict[int, None]()
@@ -82,9 +82,9 @@ class Feed:
         if request.heartbeat_ms and not request.quiet and opened.is_live:
             opened.heartbeat_seconds = max(request.heartbeat_ms, _MIN_HEARTBEAT_MS) / 1000
             opened.heartbeat = Alarm(partial(self._beat, number))
-        self._all.count += 1
+        self._shared.count += 1
         if opened.is_live:
-            self._all.counters.stream_opened()
+            self._shared.counters.stream_opened()
 
     def close(self, number: int) -> None:
         """Close a timeline. Do nothing if it has ended."""
@@ -94,14 +94,14 @@ class Feed:
         opened.timeline.close()
         if opened.heartbeat is not None:
             opened.heartbeat.close()
-        self._all.count -= 1
+        self._shared.count -= 1
         if opened.is_live:
-            self._all.counters.stream_closed()
+            self._shared.counters.stream_closed()
 
     def put(self, number: int, news: News) -> None:
         """Let `next` return these news first. `number` is not that of an open timeline."""
         self._put.append((number, news))
-        self._all.waker.wake(self._woken)
+        self._shared.waker.wake(self._woken)
 
     async def next(self) -> tuple[int, News]:
         """Wait for the next news, and return them with the number of their timeline."""
@@ -124,7 +124,7 @@ class Feed:
         if isinstance(news, Ended):
             return self.close(number)
         if isinstance(news, Delivery):
-            self._all.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
+            self._shared.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
         if opened.timeline.has_news:
             self._ready[number] = None
         if opened.heartbeat is not None:
@@ -133,7 +133,7 @@ class Feed:
 
     def _wake(self, number: int) -> None:
         self._ready[number] = None
-        self._all.waker.wake(self._woken)
+        self._shared.waker.wake(self._woken)
 
     def _beat(self, number: int) -> None:
         self._open[number].is_heartbeat_due = True
@@ -146,6 +146,6 @@ class Feed:
         if len(self._open) >= MAX_STREAM_TIMELINES:
             sentence = f"{MAX_STREAM_TIMELINES} timelines are open on this stream; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
-        if self._all.count >= MAX_TIMELINES:
+        if self._shared.count >= MAX_TIMELINES:
             sentence = f"{MAX_TIMELINES} timelines are open on this master; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)

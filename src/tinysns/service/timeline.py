@@ -3,7 +3,7 @@
 Terms: *stored* posts come from SQLite, in pages. *Live* posts come from the hub's queue (fanout.py). A timeline is
 *behind* while it needs stored posts.
 
-Invariant: each post after the cursor is in the queue, or has a log index up to `_stored_index`.
+Invariant: while the hub queues posts, each one after the cursor is queued, or has a log index up to `_stored_index`.
 
 1. One query opens the timeline, and includes its first page (opening.py). From then on, the hub queues new posts.
 2. While the timeline is behind, a task reads one page after the other. It reads the next page only after the stream has

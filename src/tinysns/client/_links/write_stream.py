@@ -30,6 +30,7 @@ class Writer(Protocol):
 
     token: str
     is_one_of_many: bool
+    """Whether its master gets more time while it has the writes of many sessions (`rests` of Session)."""
     attempt: int
     """It changes when the session sends its writes again. Answers to an earlier attempt are dropped."""
 
