@@ -212,6 +212,17 @@ impl Member {
 
     /// The latest moment for the next `step`, on `Now::monotonic`.
     pub fn deadline(&self) -> Duration {
+        self.deadline_with_tick_at(self.next_tick)
+    }
+
+    /// Like `deadline`, but while there is a leader, a tick can wait for the turn of its next pulse. That saves a fifth
+    /// of the wake-ups of an idle member. A tick that is late by less than half of its interval delays no later one.
+    pub fn idle_deadline(&self) -> Duration {
+        let delay = if self.view.leader == 0 { Duration::ZERO } else { self.timing.tick * 9 / 20 };
+        self.deadline_with_tick_at(self.next_tick + delay)
+    }
+
+    fn deadline_with_tick_at(&self, tick_at: Duration) -> Duration {
         let mut deadlines = vec![self.failover.isolate_at()];
         if !self.clock_stopped() {
             deadlines.push(self.failover.campaign_at());
@@ -220,7 +231,7 @@ impl Member {
             deadlines.push(self.gather_until.filter(|_| self.has_to_propose()));
             deadlines.push(self.reads.deadline().filter(|_| self.can_request_reads()));
         }
-        deadlines.into_iter().flatten().fold(self.next_tick, Duration::min)
+        deadlines.into_iter().flatten().fold(tick_at, Duration::min)
     }
 
     /// How many bytes of proposals (`Item::bytes`) this member accepts. The driver refuses more.

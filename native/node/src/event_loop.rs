@@ -120,7 +120,7 @@ impl Running {
         let EventLoop { member, links, disk, watchdog, .. } = &self.this;
         let awake = [links.deadline(self.turn.awake), disk.deadline(), watchdog.deadline()];
         let awake = awake.into_iter().flatten().map(|deadline| self.awake.on_the_clock(deadline));
-        awake.chain(self.wake.deadline()).fold(member.deadline(), Duration::min)
+        awake.chain(self.wake.deadline()).fold(member.idle_deadline(), Duration::min)
     }
 
     // -- input -------------------------------------------------------------------------------------------------------
