@@ -50,9 +50,9 @@ async def stall(cluster: Cluster, chance: random.Random, member: Member) -> None
     state, apply, release = member.state, member.state.apply, threading.Event()
     member.replica._applier.disk_is_good = False  # else the loop itself would wait, and this test with it
 
-    def held(*arguments):
+    def held(*arguments, **options):
         release.wait()
-        return apply(*arguments)
+        return apply(*arguments, **options)
 
     state.apply = held
     await asyncio.sleep(chance.uniform(0, 0.5))

@@ -1,8 +1,8 @@
 """Apply committed log entries to the state, in log order, and remove them from the log once the state is on disk.
 
-Small batches are applied on the event loop, which saves a hand-over between threads. They share a transaction, which is
-committed after their clients were answered. Larger batches are applied in a thread, so that the event loop keeps
-running. Meanwhile, newly committed entries stay in the native node and form the next batch.
+Small batches are applied on the event loop, which saves a hand-over between threads. Larger batches are applied in a
+thread, so that the event loop keeps running. Meanwhile, newly committed entries stay in the native node and form the
+next batch. Batches share a transaction, which is committed after their clients were answered.
 
 If the disk makes SQLite wait, the event loop can stop. This affects only the clients of this master. Consensus, the
 heartbeats to peers and the disk watchdog run in threads of the native node. These never wait for Python. A stalled disk
@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
-from raftnode import Committed, Node
+from raftnode import Node
 
 from tinysns.domain.writes import Effect
 from tinysns.replication.disk_space import measure
@@ -28,7 +28,7 @@ ON_LOOP_BYTES = 16 * 1024
 # A commit writes a page for each author, however few posts it has. So many busy authors need long transactions.
 OPEN_BYTES = 128 * 1024
 # A transaction stays open for so long, or until it has OPEN_BYTES. Only other processes can notice this delay.
-COMMIT_SECONDS = 0.1
+COMMIT_SECONDS = 0.15
 # The limit of a transaction. A client that waits for its first entry also waits for the last one.
 TRANSACTION_BYTES = 1024 * 1024
 LOCK_RETRY_SECONDS = 0.01
@@ -68,6 +68,7 @@ class Applier:
         self._checkpointing = False
         self._open_bytes = 0  # of the entries in the open transaction, at most
         self._commit_timer: asyncio.TimerHandle | None = None
+        self._is_overdue = False  # that timer has ended, and the event loop could not commit
         self.disk_is_good = True
         """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
@@ -79,11 +80,17 @@ class Applier:
         if batch is None:
             return
         size_bytes = sum(len(data) for _, data in batch.entries)
+        commit = self._open_bytes + size_bytes > OPEN_BYTES or self._is_overdue or not self.disk_is_good
+        self._open_bytes, self._is_overdue = 0 if commit else self._open_bytes + size_bytes, False
+        if commit and self._commit_timer is not None:
+            self._commit_timer.cancel()
+            self._commit_timer = None
+        apply = functools.partial(self._state.apply, batch.entries, batch.index, commit=commit)
         if size_bytes <= ON_LOOP_BYTES and self._may_write_on_loop:
             with contextlib.suppress(StateLocked):
-                return self._apply_on_loop(batch, size_bytes)
+                return self._note_applied(apply(), batch.index)
         self._idle.clear()
-        self._hand_over(batch)
+        self._hand_over(apply, batch.index)
 
     async def beside(self, function: Callable[[], T]) -> T:
         """Run `function` in another thread, while entries are still applied. It may hold the locks of the state."""
@@ -113,40 +120,42 @@ class Applier:
     def _may_write_on_loop(self) -> bool:
         return self.disk_is_good and not self._checkpointing and not self._closed and self._idle.is_set()
 
-    def _apply_on_loop(self, batch: Committed, size_bytes: int) -> None:
-        is_full = self._open_bytes + size_bytes > OPEN_BYTES
-        effects = self._state.apply(batch.entries, batch.index, commit=is_full)
-        self._open_bytes = 0 if is_full else self._open_bytes + size_bytes
+    def _note_applied(self, effects: Sequence[Effect], index: int) -> None:
         if self._commit_timer is None:
             self._commit_timer = self._loop.call_later(COMMIT_SECONDS, self._commit)
-        self._applied(effects, batch.index)
+        self._applied(effects, index)
 
     def _commit(self) -> None:
-        self._commit_timer, self._open_bytes = None, 0
+        self._commit_timer, self._is_overdue = None, not self._may_write_on_loop
         try:
-            if self._may_write_on_loop:  # otherwise, the thread or the next checkpoint commits
+            if not self._is_overdue:
+                self._open_bytes = 0
                 self._state.commit()
+            elif self.disk_is_good and not self._closed:  # otherwise, the thread or the next checkpoint commits
+                self._commit_timer = self._loop.call_later(LOCK_RETRY_SECONDS, self._commit)
         except Exception as e:  # a transaction must not fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 
-    def _hand_over(self, batch: Committed, tries: int = 1) -> None:
+    def _hand_over(self, apply: Callable[[], list[Effect]], index: int, tries: int = 1) -> None:
         if not self._closed:
-            applying = self._loop.run_in_executor(self._thread, self._state.apply, batch.entries, batch.index)
-            applying.add_done_callback(functools.partial(self._finished, batch, tries))
+            applying = self._loop.run_in_executor(self._thread, apply)
+            applying.add_done_callback(functools.partial(self._finished, apply, index, tries))
 
-    def _finished(self, batch: Committed, tries: int, applying: "asyncio.Future[list[Effect]]") -> None:
+    def _finished(
+        self, apply: Callable[[], list[Effect]], index: int, tries: int, applying: "asyncio.Future[list[Effect]]"
+    ) -> None:
         if self._closed:
             return
         try:
             effects = applying.result()
             self._idle.set()
             self._report_lock("")
-            self._applied(effects, batch.index)
+            self._note_applied(effects, index)
             self.apply_next()
         except StateLocked as e:  # SQLite does not report when the lock is released, so try again
             if e.by or tries > RETRIES_BEFORE_LOCK_WARNING:
                 self._report_lock(str(e))
-            self._loop.call_later(LOCK_RETRY_SECONDS, self._hand_over, batch, tries + 1)
+            self._loop.call_later(LOCK_RETRY_SECONDS, self._hand_over, apply, index, tries + 1)
         except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 

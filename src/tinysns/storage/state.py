@@ -210,11 +210,13 @@ class StateMachine:
             opened = self._opened
             sync_file(opened.write_ahead_log)
             if self._committed_index > opened.copied_index:
-                # If writers and readers never pause, only TRUNCATE resets the file.
-                is_long = opened.wal_bytes() > WAL_LIMIT_BYTES
-                opened.copy_to_database("TRUNCATE" if is_long else "PASSIVE")
-                if is_long:
-                    self._log_readers(opened)
+                if opened.wal_bytes() <= WAL_LIMIT_BYTES:
+                    opened.copy_to_database("PASSIVE")
+                    return durable_index
+                with self._writing:  # if writers and readers never pause, only TRUNCATE resets the file
+                    self._commit(self._applied_index)
+                    opened.copy_to_database("TRUNCATE")
+                self._log_readers(opened)
             return durable_index
 
     def tidy(self) -> None:
