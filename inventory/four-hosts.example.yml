@@ -19,7 +19,7 @@ all:
   vars:
     ansible_user: admin  # your SSH user: root, or a user with sudo
     # Examples of settings. docs/settings.md lists all settings.
-    # router_policy: balanced  # clients use the least loaded master, not the leader
+    # router_policy: balanced  # even a few clients spread over the masters
     # master_dialect: fall2022  # the replies that your course clients expect; see docs/course.md
     # master_single_login: true  # reject a second login while a user has a timeline open
     # router_course_clients: master  # course clients connect to the leader, not through a router

@@ -169,7 +169,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.full = False  # of timelines
         self.turned_away = 0  # because of that
         self.reading = set[str]()  # users whose timelines count for a single login
-        self.beating = set[SharedStream]()
+        self.beating, self.cluster_clients = set[SharedStream](), lambda: 0
         self.course_reads = 0
         self.lists = 0
         self.answers_reads = asyncio.Event()  # cleared: it computes
@@ -284,7 +284,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "Concurrent RPC limit exceeded!")
         feed = _Feed(self)
         try:
-            await SharedStream(_WhileRunning(context, self.running), feed, self.beating).carry()
+            await SharedStream(_WhileRunning(context, self.running), feed, self).carry()
         finally:
             for number in [*feed.numbers]:
                 feed.close(number)
@@ -445,6 +445,7 @@ class Cluster:
         self.leader = self.masters[0]
         self.dead: list[str] = []  # addresses, by the word of the routers
         self.clients = 0  # that the routers report
+        self.spread: list[Master] = []  # without it, routes are those of release 0.3.0
         self.primary: Master | None = None  # under the policy `balanced`; None: `available`
 
     async def __aenter__(self) -> Self:
@@ -516,6 +517,7 @@ class Cluster:
             primary=primary.address, backups=backups, leader=self.leader.address, term=self.term,
             routers=self.router_addresses, policy="balanced" if self.primary else "available", dead=self.dead,
             log_index=self.model.index, clients=self.clients, readers=[m.address for m in self.readers],
+            spread=[m.address for m in self.spread],
         )  # fmt: skip
 
     def fault(self) -> str:

@@ -2,7 +2,6 @@
 
 import asyncio
 import time
-from collections import Counter
 from contextlib import AsyncExitStack, aclosing, suppress
 
 import pytest
@@ -17,9 +16,32 @@ from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 
 
+def broken_relations(limits: Limits) -> list[str]:
+    """Return the relations between the durations that do not hold with these limits."""
+    relations = {
+        "a call outlasts the health check of a silent master, and reaches the next one": (
+            limits.try_seconds + timing.MAX_ANSWER_SECONDS < limits.deadline_seconds
+        ),
+        "the longest try of a write ends before its deadline": (
+            timing.MAX_TIMEOUT_FACTOR * limits.try_seconds < limits.deadline_seconds
+        ),
+        "a reader leaves a silent master before it would be told of a wait": (
+            2 * pace.MASTER_HEARTBEAT_SECONDS + limits.try_seconds < limits.notice_seconds
+        ),
+        "a new client can ask a slow router twice": limits.connect_seconds >= 3 * timing.ROUTER_ANSWER_SECONDS,
+        "a lower term is accepted only after all routers were asked again": (
+            2 * timing.ROUTER_PAUSES_SECONDS[1] + timing.ROUTER_ANSWER_SECONDS < timing.LOWER_TERM_SECONDS
+        ),
+        "a link outlasts the pauses of the call that needed it": timing.CALL_PAUSES_SECONDS[1]
+        < timing.IDLE_LINK_SECONDS,
+        "a lost master is not dialed during the election": timing.DIAL_PAUSES_SECONDS[0] >= timing.FAILOVER_SECONDS,
+    }
+    return [relation for relation, holds in relations.items() if not holds]
+
+
 def test_the_durations_fit_the_default_limits() -> None:
-    assert timing.broken_relations(Limits()) == []
-    assert timing.broken_relations(Limits(deadline_seconds=1.0))
+    assert broken_relations(Limits()) == []
+    assert broken_relations(Limits(deadline_seconds=1.0))
 
 
 def test_pauses_and_timeouts_double_until_an_answer() -> None:
@@ -39,6 +61,14 @@ def test_a_crowd_that_fails_for_long_stays_within_its_budget_of_retries(clients:
     assert clients * len(pauses) / sum(pauses) < 1.1 * pace.CLIENTS_PER_SECOND
 
 
+@pytest.mark.parametrize("servers", [1, 4, 12])
+@pytest.mark.parametrize("clients", [12, 48, 600, 12_000])
+def test_all_servers_together_stay_within_the_budget_of_heartbeats(clients: int, servers: int) -> None:
+    seconds = pace.heartbeat_seconds(clients // servers, clients, pace.MASTER_HEARTBEAT_SECONDS, now=0.0)
+    is_capped = pace.crowd_seconds(clients) == pace.MAX_CROWD_SECONDS
+    assert clients / seconds <= pace.CLIENTS_PER_SECOND * (servers if is_capped else 1)
+
+
 def test_only_a_crowd_delays_work_that_can_wait() -> None:
     assert turn_in_crowd(pace.crowd_seconds(pace.FEW_CLIENTS)) == 0
     assert 5 <= turn_in_crowd(pace.crowd_seconds(1_000)) <= 20
@@ -52,14 +82,12 @@ async def test_a_client_connects_to_the_leader_and_the_next_in_line(cluster: Clu
     await until(lambda: client.connected == (first, third))
 
 
-async def test_the_spare_links_of_a_crowd_go_to_all_other_masters(cluster: Cluster) -> None:
-    cluster.clients = 1_000
+async def test_the_links_of_a_crowd_go_to_all_pairs_of_masters(cluster: Cluster) -> None:
+    cluster.clients, cluster.spread = 1_000, cluster.masters
     async with AsyncExitStack() as stack:
-        clients = [await stack.enter_async_context(Client(cluster.router_addresses, limits=PATIENT)) for _ in range(30)]
+        clients = [await stack.enter_async_context(Client(cluster.router_addresses, limits=PATIENT)) for _ in range(50)]
         await until(lambda: all(len(client.connected) == 2 for client in clients))
-        links = Counter(address for client in clients for address in client.connected)
-    assert links[cluster.leader.address] == 30
-    assert len(links) == 3
+        assert len({client.connected for client in clients}) == 3
 
 
 @patient

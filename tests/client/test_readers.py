@@ -1,16 +1,18 @@
-"""Timelines and lists go to readers, evenly, and to voters only while no reader serves."""
+"""Timelines and lists spread evenly over the masters that the route names for them: readers, or voters in a crowd."""
 
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 
 from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Limits
+from tinysns.client._links import timing
 from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
 from tinysns.client._links.routes import Route
+from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 
 
@@ -52,16 +54,16 @@ async def following(cluster: Cluster, count: int, only: tuple[str, ...] = ()) ->
 
 def route_with(readers: Iterable[int]) -> Route:
     addresses = tuple(f"r{n}" for n in readers)
-    return Route(("v1", "v2", "v3", *addresses), "v1", readers=addresses)
+    return Route(("v1", "v2", "v3", *addresses), "v1", readers=addresses, spread=addresses)
 
 
 def test_clients_spread_evenly_and_only_the_share_of_a_new_reader_moves() -> None:
     moves = Counter[tuple[str, str]]()
     for choice in (Choice() for _ in range(4000)):
         choice.set_route(route_with(range(3)))
-        before = choice.readers[0]
+        before = choice.homes[0]
         choice.set_route(route_with(reversed(range(4))))
-        moves[before, choice.readers[0]] += 1
+        moves[before, choice.homes[0]] += 1
     assert {after for before, after in moves if after != before} == {"r3"}
     for reader in ("r0", "r1", "r2", "r3"):  # seven standard deviations
         assert 800 < sum(count for (_, after), count in moves.items() if after == reader) < 1200
@@ -72,7 +74,7 @@ def test_a_client_drops_masters_that_are_long_gone() -> None:
     for n in range(100):
         choice.set_route(route_with([n]))
     assert choice.order[:5] == ("v1", "v2", "v3", "r99", "r98")
-    assert len(choice.order) == MAX_KNOWN_MASTERS > len(choice.former_readers)
+    assert len(choice.order) == MAX_KNOWN_MASTERS
 
 
 async def test_a_client_connects_to_readers_for_reads_and_to_voters_for_writes(
@@ -135,3 +137,47 @@ async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) ->
     server = await asyncio.start_server(lambda *_: None, host, int(port))
     async with server, Client(cluster.router_addresses, limits=Limits(deadline_seconds=60.0)) as client:
         assert (await client.list("ada")).users == ("ada",)
+
+
+async def test_a_crowd_spreads_over_the_voters_and_writes_to_the_leader(cluster: Cluster) -> None:
+    cluster.spread = cluster.masters
+    async with AsyncExitStack() as stack:
+        crowd = [await stack.enter_async_context(following(cluster, 1)) for _ in range(12)]
+        for bob in crowd:
+            (first,) = (master for master in cluster.masters if master.address == bob.client._masters._choice.homes[0])
+            await bob.spread_is([first], 1)
+            assert len(bob.client.connected) <= 2
+            session = bob.client.session()
+            await session.login("ada")
+            await until(lambda client=bob.client: cluster.leader.address in client.connected)
+            await session.login("ada")
+            assert session.master == cluster.leader.address
+
+
+async def test_many_timelines_of_one_client_use_all_voters_and_return_to_one_that_is_back(cluster: Cluster) -> None:
+    cluster.spread = cluster.masters
+    async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
+        await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
+        *others, standby = cluster.masters
+        before = sum(master.timelines for master in others)
+        await standby.kill()
+        await bob.spread_is(others, 3 * pace.FEW_CLIENTS // 2)
+        await bob.receive_one_more()
+        assert sum(master.timelines for master in others) - before == pace.FEW_CLIENTS, "no other timeline has moved"
+        await standby.start()
+        await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
+        await bob.receive_one_more()
+
+
+async def test_a_new_spare_link_waits_until_the_timelines_run_again(cluster: Cluster) -> None:
+    first, second, third = cluster.masters
+    async with following(cluster, 1) as bob:
+        await cluster.met_by(bob.client)
+        second.running.clear()
+        bob.client._masters._links[second.address]._watchdog.close()  # it is slow, and not dead
+        await first.kill()
+        await until(lambda: len(bob.client._masters.resuming) == 1)
+        await asyncio.sleep(10 * timing.FAILOVER_SECONDS)
+        assert bob.client.connected == (second.address,)
+        second.running.set()
+        await until(lambda: bob.client.connected == (second.address, third.address))

@@ -374,22 +374,20 @@ async def test_an_expired_session_loses_no_post(cluster: Cluster, client: Course
     assert cluster.posted == [f"{n}\n" for n in range(6)]
 
 
-async def test_the_readers_of_a_lost_master_spread_over_the_others(cluster: Cluster, client: CourseClient) -> None:
+async def test_the_readers_of_a_lost_master_spread_over_the_others(
+    cluster: Cluster, router: Router, client: CourseClient
+) -> None:
+    report(router.routing, 1, streams=100)
+    await until(lambda: router.proxy._masters.route.spread)
     async with contextlib.AsyncExitStack() as stack:
         readers = [await stack.enter_async_context(client.timeline("reader")) for _ in range(6)]
         await cluster.leader.kill()
         cluster.write(Post("ann", ("after",)))
         assert [await reader.read(1) for reader in readers] == [["after"]] * 6
-    assert [master.timelines for master in cluster.masters] == [6, 3, 3]
+    assert [master.timelines for master in cluster.masters] == [2, 3, 3]
 
 
 @pytest.mark.parametrize("settings", [{"policy": "balanced"}])
-async def test_under_balanced_each_stream_goes_where_the_load_is_least(
-    cluster: Cluster, router: Router, client: CourseClient
-) -> None:
-    for loaded in range(3):
-        for i in range(3):
-            report(router.routing, i + 1, streams=0 if i == loaded else 5)
-        before = cluster.masters[loaded].timelines
-        async with client.timeline("reader"):
-            assert cluster.masters[loaded].timelines == before + 1
+async def test_under_balanced_the_first_timelines_spread(cluster: Cluster, client: CourseClient) -> None:
+    async with client.timeline("reader"), client.timeline("reader"), client.timeline("reader"):
+        assert [master.timelines for master in cluster.masters] == [1, 1, 1]

@@ -109,7 +109,7 @@ async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_
             await anext(await stack.enter_async_context(contextlib.aclosing(routing.routes())))
         last = await anext(routes)
         assert last.clients == 1_000
-        assert 20_000 <= last.heartbeat_ms <= 21_000
+        assert 60_000 <= last.heartbeat_ms <= 61_000
 
 
 async def test_a_crowd_gets_a_hang_soon_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:

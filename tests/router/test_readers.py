@@ -1,10 +1,11 @@
-"""Routers offer readers for reads, and count only voters in majorities."""
+"""Routers spread reads over readers or voters, and count only voters in majorities."""
 
 from typing import Any
 
 import pytest
 
 from tests.router.support import new_routing
+from tinysns.domain.pace import FEW_CLIENTS
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected
 from tinysns.router.table import MAX_LAG_SECONDS
@@ -40,7 +41,43 @@ def test_writes_go_to_voters_first_and_reads_to_the_readers_that_serve(policy: s
     route = routing.route(stay=at(4)[0])
     assert route is not None
     assert sorted([route.primary, *route.backups[:2]]) == at(*VOTERS)
-    assert sorted(route.backups[2:]) == route.readers == at(4, 7)
+    assert sorted(route.backups[2:]) == route.readers == route.spread == at(4, 7)
+
+
+@pytest.mark.parametrize(
+    ("policy", "load", "is_spread"),
+    [
+        ("available", {"open_streams": FEW_CLIENTS, "clients": FEW_CLIENTS}, False),
+        ("available", {"open_streams": FEW_CLIENTS + 1}, True),
+        ("available", {"clients": FEW_CLIENTS + 1}, True),
+        ("balanced", {}, True),
+    ],
+)
+def test_without_readers_a_crowd_spreads_over_the_voters(policy: str, load: dict[str, int], is_spread: bool) -> None:
+    routing = new_routing(4, policy=policy)
+    report(routing, *VOTERS)
+    report(routing, 4, serving=False)
+    report(routing, 1, **load)
+    assert routing.spread() == (at(*VOTERS) if is_spread else [])
+
+
+def test_a_crowd_leaves_a_standby_that_stays_behind() -> None:
+    routing = new_routing(3, policy="balanced")
+
+    def is_offered(second: float, leader_index: int, standby_index: int) -> bool:
+        report(routing, 1, 2, applied_index=leader_index, seconds=second)
+        report(routing, 3, applied_index=standby_index, seconds=second)
+        return at(3)[0] in routing.spread()
+
+    assert is_offered(0, 100, 90)
+    assert not is_offered(1 + MAX_LAG_SECONDS, 200, 95)
+    assert is_offered(2 + MAX_LAG_SECONDS, 200, 200)
+
+
+def test_a_router_without_watchers_knows_the_size_of_the_crowd() -> None:
+    routing = new_routing(3)
+    report(routing, *VOTERS, clients=300)
+    assert routing.dated(routing.route()).clients == 900
 
 
 def test_only_voters_decide_that_a_master_is_lost() -> None:

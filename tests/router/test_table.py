@@ -155,6 +155,7 @@ def test_an_even_split_removes_no_master(router: Router) -> None:
 
 
 def test_only_differences_that_affect_clients_count_as_changes(router: Router) -> None:
+    router.receive(2, leader=1, term=5, open_streams=20)
     changes = router.changes
     router.receive(2, leader=1, term=5, open_streams=40)
     assert router.changes == changes

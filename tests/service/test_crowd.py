@@ -121,7 +121,7 @@ async def test_the_heartbeats_of_all_streams_share_one_budget(master: Member) ->
     assert 0 < announced_ms[0] <= 1000 * pace.MASTER_HEARTBEAT_SECONDS
     news = [await streams[-1].read() for _ in range(2)]
     assert news[-1].timeline == 0, "the timeline itself is quiet"
-    assert 1_000 < news[-1].heartbeat_ms <= 3_000, "two seconds, until a whole one"
+    assert 5_000 < news[-1].heartbeat_ms <= 7_000, "six seconds, until a whole one"
 
 
 async def test_a_stream_that_asks_for_no_heartbeats_gets_those_of_its_timelines(master: Member) -> None:

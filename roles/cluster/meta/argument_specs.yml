@@ -113,7 +113,8 @@ argument_specs:
         choices: [available, balanced]
         default: available
         description: >-
-          Master that clients try first: the leader (`available`), or the least loaded one (`balanced`)
+          When clients spread over the masters: timelines of a crowd (`available`), or
+          all from the first client (`balanced`)
         example: balanced
       router_course_clients:
         type: str

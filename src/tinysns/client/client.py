@@ -38,7 +38,7 @@ from tinysns.runtime.tasks import Tasks
 
 
 class Client(Reads):
-    """A client of the service, with connections to a router and two masters, and to two readers if there are any.
+    """A client of the service, with connections to a router and two masters, and to more with readers or in a crowd.
 
     Use it on one event loop only.
 

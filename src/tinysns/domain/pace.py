@@ -3,7 +3,7 @@
 import math
 
 CLIENTS_PER_SECOND = 50
-"""A server sends so many heartbeats. Its clients together open as many connections that can wait."""
+"""All clients together open so many connections that can wait. A server sends at most as many heartbeats."""
 
 MASTER_HEARTBEAT_SECONDS = 0.2
 """the shortest interval"""
@@ -11,18 +11,21 @@ ROUTER_HEARTBEAT_SECONDS = 3.0
 """the shortest interval. A router that hangs only delays changes of the route"""
 
 FEW_CLIENTS = 10
-"""More clients are a crowd. They spread over the masters, and do not all prepare for the same next leader."""
+"""More clients or timelines are a crowd, which spreads over the masters (router/policy.py)."""
 MAX_CROWD_SECONDS = 30.0
 """The next process can be killed after this time, and clients should have their spare links by then."""
 
 
-def heartbeat_seconds(watchers: int, shortest_seconds: float, now: float) -> float:
-    """Return the time until the next heartbeat, for a server that sends them to so many clients.
+def heartbeat_seconds(watchers: int, clients: int, shortest_seconds: float, now: float) -> float:
+    """Return the time until the next heartbeat, for a server that sends them to `watchers` of the cluster's `clients`.
 
-    In a crowd, it ends at a whole second of the server's clock. Waking a process costs more than a heartbeat does.
+    In a large crowd, it ends at a whole second of the server's clock: waking a process costs more than a heartbeat.
     """
-    seconds = max(shortest_seconds, watchers / CLIENTS_PER_SECOND)
-    return math.ceil(now + seconds) - now if watchers > CLIENTS_PER_SECOND else seconds
+    clients = max(clients, watchers)
+    if clients <= FEW_CLIENTS:
+        return shortest_seconds
+    seconds = max(shortest_seconds, 2 * watchers / CLIENTS_PER_SECOND + crowd_seconds(clients))
+    return math.ceil(now + seconds) - now if clients > CLIENTS_PER_SECOND else seconds
 
 
 def crowd_seconds(clients: int) -> float:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tinysns.wire.v1 import slave_pb2
 
-BEAT_SECONDS = 0.25
+BEAT_SECONDS = 0.5
 
 
 class Heartbeats:

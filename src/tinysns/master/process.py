@@ -21,6 +21,7 @@ from tinysns.master.member_data import mark_damage, open_member, reclaim_space, 
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
 from tinysns.rpc.channels import SMALL_WINDOWS
+from tinysns.rpc.poller import Poller
 from tinysns.rpc.server import Server
 from tinysns.rpc.tls import ROUTER, opener
 from tinysns.runtime import metrics, recent_log
@@ -55,6 +56,7 @@ class Master:
         self._heartbeats = Heartbeats(settings.runtime / "slave.sock")
         routers = settings.tls.routers if settings.tls else settings.routers
         to_router = opener(settings.tls, ROUTER, SMALL_WINDOWS)  # else gRPC follows each answer with a ping
+        self._poller = Poller()
         self._router_links = RouterLinks(routers, to_router, self._state, settings.tls is not None)
 
     async def run(self) -> None:
@@ -99,6 +101,7 @@ class Master:
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
         reader = Reader(state, on_bad_disk=self._crash)
         services = self._services = Services(server.handlers, replica, reader, self._tasks, settings)
+        services.timelines.cluster_clients = self._router_links.clients
         service = MasterService(
             settings,
             self._cluster_id,
@@ -127,6 +130,7 @@ class Master:
         assert self._replica is not None
         assert self._services is not None
         self._replica.watched(self._services.counters.open_streams > 0)
+        self._poller.fit(self._services.counters.open_streams)
         self._router_links.load_changed(self._services.counters.open_streams)
 
     async def _report(self, replica: Replica, server: Server) -> None:
@@ -180,6 +184,7 @@ class Master:
                 leader=next((m.address for m in settings.members if m.node == view.leader), ""),
                 term=view.term,
                 open_streams=self._services.counters.open_streams,
+                clients=len(self._services.timelines.beating),
                 cluster_id=self._cluster_id,
                 applied_index=replica.applied_index,
                 rank=list(names).index(settings.node) + 1,

@@ -17,7 +17,7 @@ log = logging.getLogger(__name__)
 # Pause between reports to a router while nothing changes. Changes have their own reports, and the others report a
 # master that hangs or is cut off (`lost_peers`). So these reports only let a router notice that it alone has lost a
 # master (RoutingSettings.silence_seconds). They are most of the work of an idle cluster.
-DUAL_PING_SECONDS = 1.0
+DUAL_PING_SECONDS = 2.0
 # The load can be reported late, because routers count the clients that they have sent to a master. Without this pause,
 # each new client would cost a message.
 SOON_SECONDS = 0.05
@@ -25,7 +25,7 @@ _SECONDS_PER_STREAM = 0.001
 RECONNECT_SECONDS = 0.05
 REFUSED_SECONDS = 1.0  # an operator must change an inventory or certificates first
 # A router that does not answer is suspended, or the connection is lost. A stream alone can take long to notice that.
-ANSWER_SECONDS = 3.0
+ANSWER_SECONDS = 6.0
 
 _OF_THE_STREAM = (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError)  # `_listen` also raises one of them
 _REFUSED = (grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.PERMISSION_DENIED)
@@ -55,6 +55,10 @@ class RouterLinks:
     def problems(self) -> list[str]:
         """One sentence for each router that this master cannot report to until an operator acts."""
         return [link.problem for link in self._links if link.problem]
+
+    def clients(self) -> int:
+        """Return about how many clients the cluster has, according to the routers."""
+        return max((link.clients for link in self._links if link.connected), default=0)
 
     def changed(self) -> None:
         """Report a change that clients are waiting for.
@@ -86,7 +90,7 @@ class RouterLinks:
 
 class RouterLink:
     """The DualPing stream to one router, which is opened again whenever it ends. It carries a report after each change,
-    and one each second.
+    and one after each `DUAL_PING_SECONDS`.
 
     The first report registers the master. After a separate AddMaster call, the routing table could keep a dead master,
     because a router notices only the end of a stream.
@@ -102,6 +106,8 @@ class RouterLink:
         """why this master cannot report until an operator acts; empty if it can"""
         self.connected = False
         """whether the router has answered on the current stream"""
+        self.clients = 0
+        """those of the cluster, according to its last answer"""
 
     def changed(self) -> None:
         """Send a report at once."""
@@ -169,6 +175,6 @@ class RouterLink:
         """Read the answers until the stream ends. If they were not read, flow control would block the router."""
         while True:
             async with asyncio.timeout(ANSWER_SECONDS):
-                if await call.read() is grpc.aio.EOF:
+                if not isinstance(answer := await call.read(), router_pb2.Message):
                     return
-                self.problem, self.connected = "", True
+                self.problem, self.connected, self.clients = "", True, answer.state.clients

@@ -1,7 +1,7 @@
 """Choose the masters for a client: the order in which it tries them, computed from their reports.
 
 A master that does not serve comes last, but stays in the list: there may be no other. Readers come after the voters
-that serve. The route also lists them separately, and each client chooses among them (client/_links/spreading.py).
+that serve. `Routing.spread` is the rule that places timelines and pages.
 """
 
 import asyncio
@@ -89,11 +89,26 @@ class Routing:
             policy=self.settings.policy,
             dead=self.table.dead(),
             readers=self.table.readers(),
+            spread=self.spread(),
         )
+
+    def spread(self) -> list[str]:
+        """Return the masters over which clients spread their timelines and pages; none: they use the primary.
+
+        These are the readers. Without readers, a few clients use the leader, and a crowd all voters. The policy
+        `balanced` treats the first client as a crowd.
+        """
+        is_crowd = self.settings.policy == "balanced" or self.table.is_crowded or self.clients > pace.FEW_CLIENTS
+        return self.table.readers() or (self.table.up_to_date() if is_crowd else [])
+
+    @property
+    def clients(self) -> int:
+        """About how many clients the cluster has. While they change routers, only the masters count them all."""
+        return max(len(self._watching), self.table.clients)
 
     def dated(self, route: pb.Route) -> pb.Route:
         """Return a copy of the route with the log index and the number of clients, which change all the time."""
-        copy = pb.Route(log_index=self.table.log_index, clients=len(self._watching))
+        copy = pb.Route(log_index=self.table.log_index, clients=self.clients)
         copy.MergeFrom(route)
         return copy
 
@@ -189,7 +204,7 @@ class Routing:
 
     def _heartbeat_seconds(self) -> float:
         now = asyncio.get_running_loop().time()
-        return pace.heartbeat_seconds(len(self._watching), pace.ROUTER_HEARTBEAT_SECONDS, now)
+        return pace.heartbeat_seconds(len(self._watching), self.clients, pace.ROUTER_HEARTBEAT_SECONDS, now)
 
     def _changed(self) -> None:
         """Send the new route. A crowd gets it later, together with the next changes.

@@ -55,7 +55,7 @@ class Proxy:
         to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
         self._limits = Limits(deadline_seconds=math.inf, try_seconds=_TRY_SECONDS)
         self._waits = Waits(None, self._limits.notice_seconds)
-        self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, self._primary)
+        self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, keeps_all=True)
         self._wanted = False
         self._connected = asyncio.Event()
         self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
@@ -64,8 +64,7 @@ class Proxy:
     async def connect(self) -> None:
         """Start to follow the route and to keep links to all masters, unless an earlier call did.
 
-        Wait briefly for the links. Otherwise, the first timelines would all go to the master that connects first, and
-        stay there.
+        Wait briefly for the links. Otherwise, the first timelines would all go to the master that connects first.
         """
         if not self._wanted:
             self._wanted = True
@@ -163,11 +162,6 @@ class Proxy:
                 if not self._connected.is_set():
                     await self._masters.connect(_CONNECT_SECONDS)
                     self._connected.set()
-
-    def _primary(self) -> str:
-        """Return the master for one more timeline. Under `balanced`, it depends on the current load."""
-        route = self._routing.route()
-        return route.primary if route is not None else ""
 
 
 class _ProxySession:

@@ -64,6 +64,7 @@ def check_report(report: pb.KnownMaster, members: Sequence[Member], others: Iter
                 f" {cluster_id!r}; rebuild the wrong one with replace.yml"
             )
     state.rank, state.open_streams = rank, min(state.open_streams, MAX_OPEN_STREAMS)
+    state.clients = min(state.clients, MAX_OPEN_STREAMS)
     report.reader = not members[rank - 1].votes
     del state.lost_peers[MAX_LOST_PEERS:]
 

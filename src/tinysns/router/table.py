@@ -8,7 +8,7 @@
 - If the leader reports that it does not lead, the table has no leader until a newer term, or until it leads again.
 - Roles come from the settings. While hosts change, they can differ from those in the consensus group. That costs only
   time, because every master accepts all calls.
-- A reader gets clients only while it serves and keeps up with the voters. No write waits for it, so it can fall behind.
+- Timelines spread only to masters that serve and keep up. No write waits for a single master, so it can fall behind.
 - The table is empty after a restart, and fills as soon as the masters have connected again.
 
 This module has no clock and no IO. Callers pass monotonic times.
@@ -17,16 +17,17 @@ This module has no clock and no IO. Callers pass monotonic times.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from tinysns.domain import pace
 from tinysns.router.reports import agreed_leader, check_report
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
-MAX_LAG_SECONDS = 5.0  # a reader that applies entries later than this gets no clients; several report intervals
+MAX_LAG_SECONDS = 5.0  # timelines leave a master that applies entries later than this; over two report intervals
 
 
 @dataclass(frozen=True, slots=True)
 class Lag:
-    """Measures how long a reader takes to reach `goal_index`, which the voters had applied at the time `goal_at`."""
+    """Measures how long a master takes to reach `goal_index`, which the voters had applied at the time `goal_at`."""
 
     goal_index: int
     goal_at: float
@@ -46,7 +47,7 @@ class Row:
     report: pb.KnownMaster
     reported_at: float
     stream: int  # of its last report; the end of an older stream is ignored
-    lag: Lag | None  # None for a voter
+    lag: Lag
     has_ended: bool = False  # that stream
 
 
@@ -61,7 +62,12 @@ class Table:
         self._connected: list[pb.KnownMaster] = []
         self._dead: list[str] = []
         self._readers: list[str] = []
-        self._shape: object = ("", 0, [], [], [])
+        self._up_to_date: list[str] = []
+        self._shape: object = ("", 0, [], [], [], False)
+        self.clients = 0
+        """How many clients get heartbeats from the connected masters."""
+        self.is_crowded = False
+        """Whether these masters have more than a few timelines."""
         self.leader = ""
         """The address of the leader; empty while none is known and connected."""
         self.term = 0
@@ -109,6 +115,10 @@ class Table:
         """Return the addresses of the readers that are connected, serve, and are not behind."""
         return self._readers
 
+    def up_to_date(self) -> list[str]:
+        """Return the addresses of all masters that are connected, serve, and are not behind."""
+        return self._up_to_date
+
     def dead(self) -> list[str]:
         """Return the addresses of the masters that most other voters have lost."""
         return self._dead
@@ -126,12 +136,12 @@ class Table:
         """The log index that all connected voters have applied."""
         return min((r.state.applied_index for r in self._voters()), default=0)
 
-    def _lag(self, report: pb.KnownMaster, old: Row | None, at: float) -> Lag | None:
-        if not report.reader:
-            return None
+    def _lag(self, report: pb.KnownMaster, old: Row | None, at: float) -> Lag:
         index, voters_index = report.state.applied_index, self.log_index
-        if old is None or old.lag is None:
-            return Lag(voters_index, at, index < voters_index)
+        if not report.reader:  # it counts in `log_index` itself
+            voters_index = next((r.state.applied_index for r in self._voters() if r.address == self.leader), 0)
+        if old is None:
+            return Lag(voters_index, at, report.reader and index < voters_index)
         return old.lag.after_report(index, voters_index, at)
 
     def _connected_rows(self) -> Iterator[Row]:
@@ -165,12 +175,17 @@ class Table:
         self._dead = self._lost_to_most(self._voters())
         leader, self.term = agreed_leader(reports)
         rows = [row for row in self._connected_rows() if row.report.address not in self._dead]
-        self._readers = [r.report.address for r in rows if r.lag and not r.lag.is_behind and r.report.state.serving]
-        self._connected = [r.report for r in rows if not r.lag or r.report.address in (*self._readers, leader)]
+        fit = [r.report for r in rows if r.report.state.serving and not r.lag.is_behind]
+        self._up_to_date, self._readers = [r.address for r in fit], [r.address for r in fit if r.reader]
+        self._connected = [
+            r.report for r in rows if not r.report.reader or r.report.address in (*self._readers, leader)
+        ]
+        self.clients = sum(r.state.clients for r in reports)
+        self.is_crowded = sum(r.state.open_streams for r in reports) > pace.FEW_CLIENTS
         self.leader = leader if any(r.address == leader for r in self._connected) else ""
         # The load is left out: clients do not move because of a new load.
         serving = [(r.address, r.state.serving) for r in self._connected]
-        shape = self.leader, self.term, serving, self._dead, self._readers
+        shape = self.leader, self.term, serving, self._dead, self._up_to_date, self.is_crowded
         if shape != self._shape:
             self._shape = shape
             self._on_change()

@@ -18,7 +18,7 @@ from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
 
 # Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
-# report at once, while the processors are busy. This is just below the interval of their regular reports.
+# report at once, while the processors are busy. This is just below the report interval of release 0.3.0.
 ANSWER_EVERY_SECONDS = 0.95
 
 
@@ -56,7 +56,8 @@ class RouterService(router_pb2_grpc.RouterServicer):
                 # Course servers send no state, and expect an answer to each message.
                 if now - answered_at > ANSWER_EVERY_SECONDS or not message.HasField("state"):
                     answered_at = now
-                    await context.write(pb.Message(text=self._routing.available()))
+                    state = pb.MasterState(clients=self._routing.clients) if message.HasField("state") else None
+                    await context.write(pb.Message(text=self._routing.available(), state=state))
         finally:
             for address in spoke:
                 self._routing.table.ended(address, stream)
@@ -93,6 +94,6 @@ class RouterService(router_pb2_grpc.RouterServicer):
 def _translated(route: pb.Route, translate: Translate) -> pb.Route:
     """Change the addresses in the route, and return it."""
     route.primary, route.leader = translate(route.primary), translate(route.leader)
-    for addresses in (route.backups, route.readers, route.routers, route.dead):
+    for addresses in (route.backups, route.readers, route.spread, route.routers, route.dead):
         addresses[:] = map(translate, addresses)
     return route

@@ -141,10 +141,10 @@ class RoutingSettings(ServingSettings, frozen=True, kw_only=True):
     listen: str
     # "available": clients go to the leader. "balanced": clients go to the master with the fewest streams.
     policy: str = "available"
-    # A master that has not reported for so long is not offered to clients. Masters report each second
+    # A master that has not reported for so long is not offered to clients. Masters report every 2 s
     # (master/reporting.py). The limit is long, because a slow master still serves, and the other masters report one
     # that hangs much earlier.
-    silence_seconds: float = 3.0
+    silence_seconds: float = 6.0
     # Where GetAvailable and similar calls (router/course_routes.py) send course clients. "proxy": to the gateway of
     # the same router, whose streams stay open when a master fails. "master": to the leader, which saves a hop, until
     # the leader fails.

@@ -11,7 +11,7 @@ The next call of `next` means that the stream has taken the last news. So a slow
 
 import asyncio
 from collections import OrderedDict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -41,6 +41,8 @@ class Timelines:
         self.hub, self.reads, self.counters = hub, reads, counters
         self.queue, self.waker = read_queue.ReadQueue(), Waker()
         self.count = 0  # of the open timelines in all feeds
+        self.beating = set[object]()  # the streams that get heartbeats (shared_stream.py)
+        self.cluster_clients: Callable[[], int] = lambda: 0
 
     @contextmanager
     def feed(self, hold_seconds: float | None, *, may_refuse: bool = True) -> Iterator["Feed"]:

@@ -16,7 +16,7 @@ from tinysns.rpc.raw import Context, parse, receive, receive_first, send
 from tinysns.runtime.alarm import Alarm
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import failed
-from tinysns.service.feed import Feed
+from tinysns.service.feed import Feed, Timelines
 from tinysns.service.timeline import Delivery, Ended
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
@@ -24,15 +24,14 @@ _STREAM = -1  # in the feed: the number for news of the stream itself
 
 
 class SharedStream:
-    """One task writes the news of the feed, and another reads the orders of the client.
+    """One task writes the news of the feed, and another reads the orders of the client."""
 
-    `beating`: the streams of this master that send heartbeats. They share one budget.
-    """
-
-    def __init__(self, context: Context, feed: Feed, beating: set["SharedStream"]) -> None:
-        self._context, self._feed, self._beating = context, feed, beating
+    def __init__(self, context: Context, feed: Feed, timelines: Timelines) -> None:
+        self._context, self._feed = context, feed
+        self._beating, self._cluster_clients = timelines.beating, timelines.cluster_clients
         self._wants_heartbeats = False
         self._heartbeat = Alarm(partial(feed.put, _STREAM, Delivery()))
+        self._beat_at = self._replan_at = 0.0
         self._end_sent = asyncio.Event()
 
     async def carry(self) -> None:
@@ -97,13 +96,18 @@ class SharedStream:
             return
         if self._wants_heartbeats and self not in self._beating:  # also while its timelines wait for their turn
             self._beating.add(self)
+            self._replan_at = 0.0
             self._plan_heartbeat()
 
     def _plan_heartbeat(self) -> int:
-        """Plan the next heartbeat, unless another message comes first. Return the milliseconds until then."""
-        seconds = pace.heartbeat_seconds(len(self._beating), pace.MASTER_HEARTBEAT_SECONDS, self._heartbeat.now())
-        self._heartbeat.set(seconds)
-        return round(1000 * seconds)
+        """Return the milliseconds until the next heartbeat. Postpone it if half of its interval has passed."""
+        now = self._heartbeat.now()
+        if now >= self._replan_at:
+            watchers = len(self._beating)
+            seconds = pace.heartbeat_seconds(watchers, self._cluster_clients(), pace.MASTER_HEARTBEAT_SECONDS, now)
+            self._heartbeat.set(seconds)
+            self._beat_at, self._replan_at = now + seconds, now + seconds / 2
+        return round(1000 * (self._beat_at - now))
 
 
 def _end(error: CallFailed | NotServing | None) -> TimelineEnd:

@@ -27,7 +27,6 @@ class SnsService:
         self._submitter = submitter
         self._timelines, self._hub, self._reads = timelines, timelines.hub, timelines.reads
         self._hold_seconds = hold_seconds
-        self._beating = set[SharedStream]()
 
     def handlers(self) -> grpc.GenericRpcHandler:
         return grpc.method_handlers_generic_handler(
@@ -66,7 +65,7 @@ class SnsService:
     async def timelines(self, _: object, context: Context) -> None:
         async with errors_answered(context, definite=True):
             with self._timelines.feed(self._hold_seconds) as feed:
-                await SharedStream(context, feed, self._beating).carry()
+                await SharedStream(context, feed, self._timelines).carry()
 
     async def list(self, raw: bytes, context: Context) -> bytes:
         async with errors_answered(context, definite=True):

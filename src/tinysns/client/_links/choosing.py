@@ -1,11 +1,10 @@
 """Decide which masters a client connects to, and in which order. masters.py opens the links.
 
-Without readers, one link goes to the first master of the route. The other is a spare, so that a failover need not
-connect first. Few clients all take the next in line, which usually becomes the leader. In a crowd, each client takes a
-random one: the timelines of a lost master then spread over the others.
+A few clients keep one link to the leader. The other is a spare, so that a failover need not connect first. It goes to
+the next in line, which usually becomes the leader.
 
-With readers, a client keeps these two links only once it writes, and two links to readers only once it reads. So
-clients that only read cost the voters nothing.
+If the route spreads reads (router/policy.py), its masters for them are the *homes*. A client then keeps those two links
+only once it writes, and two links to homes once it reads. So clients that only read cost the leader nothing.
 """
 
 import random
@@ -25,40 +24,27 @@ class Choice:
         self.route = Route()
         self.order: tuple[str, ...] = ()
         """all masters, in the order in which to try them for a write"""
-        self.readers: tuple[str, ...] = ()
-        """in the order of this client, which is random, and stays when other readers come and go"""
-        self.former_readers = frozenset[str]()
-        """those that the route leaves out, perhaps because they are far behind"""
+        self.homes: tuple[str, ...] = ()
+        """in the order of this client, which is random, and stays when other homes come and go"""
         self.writes = self.reads = False
-        self.readers_silent = False
-        """whether a read has waited in vain, and no reader has connected since"""
 
     def set_route(self, route: Route) -> None:
         self.route = route
         self.order = tuple(dict.fromkeys((*route.order, *self.order)))[:MAX_KNOWN_MASTERS]
-        self.former_readers = self.former_readers.union(self.readers).intersection(self.order).difference(route.order)
-        self.readers = tuple(sorted(route.readers, key=lambda address: hash(f"{self._salt} {address}")))
+        self.homes = tuple(sorted(route.spread, key=lambda address: hash(f"{self._salt} {address}")))
 
     def among(self, only: Collection[str]) -> Sequence[str]:
         """Return `order`, or the part of it that is in `only`."""
         return [address for address in self.order if address in only] if only else self.order
 
-    def wanted(self, linked: Collection[str], in_use: Sequence[str], paused: Collection[str]) -> list[str]:
-        """Return the masters to keep links to: the first of the route, those in use, and spares."""
-        named = [a for a in self.preferred(self.route.order, linked) if a not in paused]
-        if not self.readers:
-            return list(dict.fromkeys((*named[:1], *in_use, *named)))[:LINKS]
-        voters, readers = [a for a in named if a not in self.readers], [a for a in self.readers if a not in paused]
-        for_writes = voters[:LINKS] if self.writes else []
-        for_reads = [*readers, *voters][:LINKS] if self.reads else []
-        return list(dict.fromkeys((*for_writes, *for_reads)))
-
-    def preferred(self, order: Sequence[str], linked: Collection[str]) -> list[str]:
-        """Return these masters in the order in which to connect to them. Those that are reported dead come last."""
-        route, others = self.route, [address for address in order if address not in self.readers]
-        if route.crowd_seconds or route.policy == "balanced":
-            random.shuffle(others)
-            others.sort(key=lambda a: (a != route.primary, a not in route.order, a not in linked))
-        readers = [address for address in self.readers if address in order]
-        preferred = [*others, *readers] if self.writes or self.readers_silent else [*readers, *others]
-        return sorted(preferred, key=lambda address: address in route.dead)
+    def wanted(self, linked: Collection[str], in_use: Sequence[str], paused: Collection[str], homes: int) -> list[str]:
+        """Return the masters to keep links to, the most important one first. `homes`: how many at most."""
+        voters = [a for a in self.route.order if a not in paused and a not in self.route.readers]
+        if not self.homes:
+            return list(dict.fromkeys((*voters[:1], *in_use, *voters)))[:LINKS]
+        voters[1:] = sorted(voters[1:], key=lambda address: address not in linked)
+        for_reads = [a for a in self.homes if a not in paused][:homes]
+        if len(for_reads) < LINKS:
+            for_reads = list(dict.fromkeys((*for_reads, *voters)))[:LINKS]
+        may_read = self.reads or not (self.writes or self.route.readers)  # a link to a voter serves any first call
+        return list(dict.fromkeys((*(voters[:LINKS] if self.writes else ()), *(for_reads if may_read else ()))))

@@ -1,4 +1,4 @@
-"""Keep links to a few masters, and choose the link for each call. Reads use voters only if no reader answers.
+"""Keep links to a few masters, and choose the link for each call.
 
 choosing.py says which links stay open. Further links are opened when calls need them, and closed when they are idle.
 """
@@ -6,7 +6,8 @@ choosing.py says which links stay open. Further links are opened when calls need
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
+from weakref import WeakSet
 
 from tinysns.client._links import spreading, timing
 from tinysns.client._links.backoff import Backoff, turn_in_crowd
@@ -15,6 +16,7 @@ from tinysns.client._links.link import Link, State
 from tinysns.client._links.routes import Route
 from tinysns.client._links.watchdog import answer_seconds
 from tinysns.client.errors import Definite
+from tinysns.domain import pace
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
 
@@ -24,30 +26,27 @@ class Masters:
 
     `answer_seconds`: how long a master may take to connect, or to answer a health check.
     `to_master`: opens a channel to a master.
-    `primary`: only in routers, which keep links to all masters. Returns the master for a new timeline.
+    `keeps_all`: keep links to all masters, as routers do.
     """
 
     def __init__(
-        self,
-        tasks: Tasks,
-        answer_seconds: float,
-        to_master: Opener = open_channel,
-        primary: Callable[[], str] | None = None,
+        self, tasks: Tasks, answer_seconds: float, to_master: Opener = open_channel, *, keeps_all: bool = False
     ) -> None:
-        self._tasks = tasks
-        self._answer_seconds = answer_seconds
-        self._to_master = to_master
-        self._primary = primary
+        self._tasks, self._answer_seconds, self._to_master = tasks, answer_seconds, to_master
+        self._keeps_all = keeps_all
         self._links: dict[str, Link] = {}  # connected or connecting
         self._backoffs = defaultdict[str, Backoff](lambda: Backoff(timing.DIAL_PAUSES_SECONDS))
         self._paused: dict[str, asyncio.TimerHandle] = {}  # masters that are not dialed until their timer ends
         self._reads_timelines = False
+        self._are_homes_silent = False  # a read has waited in vain, and no home has connected since
         self._changed = asyncio.Event()
         self._left = ""
         self._choice = Choice()
         self._mover = spreading.Mover(self._choice, self.connected, self._homes)
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
+        self.resuming = WeakSet[object]()
+        """The tries of timelines that have lost their master, and have no message from the next one yet."""
 
     def set_route(self, route: Route) -> None:
         """Use this route. End the links to masters that it reports as dead."""
@@ -106,36 +105,29 @@ class Masters:
         """Return the link for a write: the first that is ready, if possible not in `avoid`. Wait for one."""
         if not self._choice.writes:
             self._choice.writes = True
-            if self._choice.readers:
+            self._notify()
+            if self.route.readers:
                 await self._connect_to_wanted(self._answer_seconds)
         return (await self._candidates(avoid, ()))[0]
 
     async def pick_for_read(self, avoid: Collection[Link] = ()) -> Link:
         """Return the link for a page or list. Wait while no master is connected."""
-        if readers := await self._reader_links(avoid):
-            return min(readers, key=lambda link: len(link.calls))
+        if homes := await self._reach_homes(avoid):
+            return min(homes, key=lambda link: len(link.calls))
         return (await self._candidates(avoid, ()))[0]
 
     async def pick_for_timeline(self, avoid: Collection[Link] = (), only: Collection[str] = ()) -> Link:
-        """Return the link for a timeline. Wait while no master is connected.
-
-        Among readers, after a failure, and under the policy `balanced`, choose the master with the fewest timelines of
-        this client. Routers do not know how many timelines each client has.
-        """
-        if not only and (readers := await self._reader_links(avoid)):
-            if len(readers) < LINKS and readers[0].movable and not avoid:  # else the second gets its share later
+        """Return the link for a timeline. Wait while no master is connected."""
+        if not only and (homes := await self._reach_homes(avoid)):
+            if avoid:
+                self._mover.wake()
+            elif all(link.movable for link in homes):  # else the others would get their share only by moves
                 await self._connect_to(self._wanted(), self._answer_seconds)
-            if readers := self._homes(avoid):
-                return spreading.least_used(readers)
-        is_balanced = self.route.policy == "balanced" and not only
-        if is_balanced and not avoid and all(link.timelines for link in self.connected()):
-            await self._connect_to(self.route.order, self._answer_seconds)
-        links = await self._candidates(avoid, only)
+            if homes := self._homes(avoid):
+                return spreading.least_used(homes)
+        link = (await self._candidates(avoid, only))[0]
         self._mover.wake()
-        if is_balanced and self._primary is not None:
-            address = self._primary()
-            return next((link for link in links if link.address == address), links[0])
-        return min(links, key=lambda link: link.timelines) if is_balanced or avoid else links[0]
+        return link
 
     def expect_timelines(self) -> None:
         """Keep a stream for timelines open on each link. After a failover, a crowd then needs no new calls."""
@@ -148,8 +140,8 @@ class Masters:
     def dial_another(self, only: Collection[str] = ()) -> None:
         """Connect to one more master, because the connected ones do not help. Do nothing while a new link connects."""
         if not self._is_connecting(only):
-            preferred = self._choice.preferred(self._choice.among(only), self._links)
-            for address in [a for a in preferred if a not in self._links and a not in self._paused][:1]:
+            free = [a for a in only or self.order if a in self.order and a not in self._links and a not in self._paused]
+            for address in sorted(free, key=lambda address: address in self.route.dead)[:1]:
                 self._dial(address)
 
     async def changed(self, seconds: float | None) -> None:
@@ -168,28 +160,27 @@ class Masters:
             self.dial_another(only)
             await self.changed(self._timeout_seconds)
 
-    async def _reader_links(self, avoid: Collection[Link]) -> list[Link]:
-        """Return `_homes`. If there are none, connect to another reader, but wait only once for silent ones."""
+    async def _reach_homes(self, avoid: Collection[Link]) -> list[Link]:
+        """Return `_homes`. If there are none, connect to another one, but wait only once for silent ones."""
         choice = self._choice
-        had_read, choice.reads = choice.reads, True
-        if choice.readers and not had_read:
+        if not choice.reads:
+            choice.reads = True
             self._notify()
-        if choice.readers and not choice.readers_silent and not self._homes(avoid):
+        if choice.homes and not self._are_homes_silent and not self._homes(avoid):
             try:
                 async with asyncio.timeout(self._timeout_seconds):
-                    while choice.readers and not self._homes(avoid):
-                        self.dial_another(choice.readers)
-                        if not self._is_connecting(choice.readers):
+                    while choice.homes and not self._homes(avoid):
+                        self.dial_another(choice.homes)
+                        if not self._is_connecting(choice.homes):
                             break
                         await self.changed(None)
             except TimeoutError:
-                choice.readers_silent = True
+                self._are_homes_silent = True
         return self._homes(avoid)
 
     def _homes(self, avoid: Collection[Link] = ()) -> list[Link]:
-        """Return the links for reads: to the first connected readers, and in routers to all."""
-        links = [link for a in self._choice.readers if (link := self._links.get(a)) and link.ready]
-        return [link for link in links if link not in avoid][: None if self._primary else LINKS]
+        """Return the links to homes that are ready, in the order of this client."""
+        return [link for a in self._choice.homes if (link := self._links.get(a)) and link.ready and link not in avoid]
 
     def _is_connecting(self, only: Collection[str]) -> bool:
         since = asyncio.get_running_loop().time() - self._timeout_seconds
@@ -206,14 +197,11 @@ class Masters:
         await self._connect_to_wanted(seconds)
 
     async def _connect_to_wanted(self, seconds: float) -> None:
-        """Wait up to `seconds` for the preferred master. Otherwise, the first calls go to the fastest one.
-
-        Under the policy `balanced`, wait for all links, so that the first timelines are spread.
-        """
+        """Wait up to `seconds` for the preferred master. Otherwise, the first calls go to the fastest one."""
         if wanted := self._wanted():
             for address in wanted:
                 self._dial(address)
-            await self._connect_to(wanted if self.route.policy == "balanced" else wanted[:1], seconds)
+            await self._connect_to(wanted[:1], seconds)
 
     async def _connect_to(self, addresses: Sequence[str], seconds: float) -> None:
         """Wait up to `seconds` for these masters. Once any master is connected, wait only for a moment."""
@@ -232,17 +220,28 @@ class Masters:
     async def _keep(self) -> None:
         while True:
             if any(address not in self._links for address in self._wanted()):
-                await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
+                await self._wait_for_turn()
                 for address in self._wanted():
                     self._dial(address)
             self._close_idle()
-            has_more = len(self._links) > max(LINKS, len(self._wanted())) and not self._primary
+            has_more = len(self._links) > max(LINKS, len(self._wanted())) and not self._keeps_all
             await self.changed(timing.IDLE_LINK_SECONDS if has_more else None)
 
+    async def _wait_for_turn(self) -> None:
+        """Let a failover end first: a new connection costs more than the move of a timeline."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(pace.MAX_CROWD_SECONDS):
+                while True:
+                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
+                    if not self.resuming:
+                        return
+
     def _wanted(self) -> list[str]:
-        if self._primary is not None:
-            return [a for a in self._choice.preferred(self.route.order, self._links) if a not in self._paused]
-        return self._choice.wanted(self._links, [a for a, link in self._links.items() if link.is_busy], self._paused)
+        if self._keeps_all:
+            return [address for address in self.route.order if address not in self._paused]
+        links = self._links.values()
+        homes = len(self.order) if sum(link.timelines for link in links) > pace.FEW_CLIENTS else LINKS
+        return self._choice.wanted(self._links, [link.address for link in links if link.is_busy], self._paused, homes)
 
     def _close_idle(self) -> None:
         wanted = self._wanted()
@@ -274,7 +273,7 @@ class Masters:
             seconds = backoff.failed(self.route.crowd_seconds)
             self._paused[link.address] = asyncio.get_running_loop().call_later(seconds, self._end_pause, link.address)
         else:
-            self._choice.readers_silent &= link.address not in self._choice.readers
+            self._are_homes_silent &= link.address not in self._choice.homes
             if self._reads_timelines:
                 link.timeline_stream()
         self._notify()

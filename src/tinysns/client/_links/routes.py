@@ -47,8 +47,9 @@ class Route:
     policy: str = "available"  # or "balanced"
     dead: tuple[str, ...] = ()  # masters that most others have lost, and that are not back
     log_index: int = field(default=0, compare=False)  # the log has reached it
-    clients: int = field(default=0, compare=False)  # how many watch the same router
-    readers: tuple[str, ...] = ()  # the masters in `order` that have no vote; for timelines and pages
+    clients: int = field(default=0, compare=False)  # about how many the cluster has
+    readers: tuple[str, ...] = ()  # the masters in `order` that have no vote
+    spread: tuple[str, ...] = ()  # the masters for timelines and pages; empty: use the primary
 
     @property
     def primary(self) -> str:
@@ -222,4 +223,7 @@ def decode(route: router_pb2.Route) -> Route:
     order = (route.primary, *route.backups) if route.primary else tuple(route.backups)
     policy = route.policy or "available"
     routers, dead, readers = tuple(route.routers), tuple(route.dead), tuple(route.readers)
-    return Route(order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients, readers)
+    spread = tuple(route.spread) or readers  # release 0.3.0 names only those
+    return Route(
+        order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients, readers, spread
+    )

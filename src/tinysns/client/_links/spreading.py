@@ -1,6 +1,6 @@
-"""Move open timelines to the readers that should carry them, for example to a new reader.
+"""Move open timelines to the homes (choosing.py) that should carry them, such as a new reader or a master that is back.
 
-Each client has its own random order of the readers, and uses the first ones. A new reader takes a random place in each
+Each client has its own random order of the homes, and uses the first ones. A new home takes a random place in each
 order. So it gets its share of all clients, and nothing else moves. A timeline moves as in a failover, with its cursor.
 Clients take turns, and each moves its timelines one by one (domain/pace.py).
 """
@@ -33,7 +33,7 @@ class Mover:
         self._woken.set()
 
     async def run(self) -> None:
-        """Move timelines, without end. If a reader refuses them, they return, and the pauses grow."""
+        """Move timelines, without end. If a home refuses them, they return, and the pauses grow."""
         while True:
             await self._woken.wait()
             self._woken.clear()
@@ -51,5 +51,6 @@ class Mover:
         if homes := self._homes():
             each, remainder = divmod(counts.total(), len(homes))  # the first get more, as they do from `least_used`
             return counts - Counter({home: each + (place < remainder) for place, home in enumerate(homes)})
-        staying = Counter({link: n for link, n in counts.items() if link.address not in self._choice.former_readers})
+        staying = Counter({link: n for link, n in counts.items() if link.address in self._choice.route.order})
+        # A master that the route leaves out may be far behind.
         return counts - staying if staying else Counter()

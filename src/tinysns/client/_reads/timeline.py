@@ -41,6 +41,7 @@ async def batches_of(
             with link.timeline(request, token, may_move=not only and not request.until_now) as timeline:
                 while (message := await timeline.next(idle_seconds if has_caught_up else None)) is not None:
                     tries.backoff.succeeded()
+                    masters.resuming.discard(tries)
                     waiting.end()
                     has_caught_up |= message.caught_up
                     end_position = min(end_position, message.end_position or math.inf)
@@ -57,4 +58,6 @@ async def batches_of(
             raise_if_final(e)
             if not waiting.has_begun:
                 waiting.begin()
+            if not only:
+                masters.resuming.add(tries)
             await tries.failed(link, e)

@@ -33,7 +33,7 @@ class Response(_message.Message):
     def __init__(self, result: _Optional[_Union[Result, str]] = ..., msg: _Optional[str] = ...) -> None: ...
 
 class MasterState(_message.Message):
-    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index")
+    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index", "clients")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
@@ -45,6 +45,7 @@ class MasterState(_message.Message):
     LOST_PEERS_FIELD_NUMBER: _ClassVar[int]
     SLAVE_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
+    CLIENTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     incarnation: int
     serving: bool
@@ -56,7 +57,8 @@ class MasterState(_message.Message):
     lost_peers: _containers.RepeatedCompositeFieldContainer[LostPeer]
     slave: str
     applied_index: int
-    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ...) -> None: ...
+    clients: int
+    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ..., clients: _Optional[int] = ...) -> None: ...
 
 class LostPeer(_message.Message):
     __slots__ = ("name", "incarnation")
@@ -77,7 +79,7 @@ class RouteRequest(_message.Message):
     def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ..., router: _Optional[str] = ...) -> None: ...
 
 class Route(_message.Message):
-    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers")
+    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers", "spread")
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -89,6 +91,7 @@ class Route(_message.Message):
     CLIENTS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     READERS_FIELD_NUMBER: _ClassVar[int]
+    SPREAD_FIELD_NUMBER: _ClassVar[int]
     primary: str
     backups: _containers.RepeatedScalarFieldContainer[str]
     leader: str
@@ -100,7 +103,8 @@ class Route(_message.Message):
     clients: int
     heartbeat_ms: int
     readers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ...) -> None: ...
+    spread: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ..., spread: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class MastersRequest(_message.Message):
     __slots__ = ("router",)
