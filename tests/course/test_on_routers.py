@@ -321,10 +321,10 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     cluster: Cluster, router: Router, client: CourseClient
 ) -> None:
     waits = router.proxy._waits
-    waits._after_seconds = 0.0
+    waits._on_wait = lambda _: None
     async with client.timeline("ann") as ann:
         await cluster.kill_masters()
-        await until(lambda: waits._long)
+        await until(lambda: waits._since)
         await ann.say("one\n", "two\n")
         streams = router.gateway.streams
         await until(lambda: streams._pool.held_bytes == len("one\ntwo\n"))
@@ -333,7 +333,7 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     await until(lambda: cluster.posted == ["one\n", "two\n"])
     await until(lambda: not streams._pool.writers)
     await until(lambda: not any(link.is_busy for link in router.proxy._masters._links.values()))
-    assert not waits._long
+    assert not waits._since
 
 
 async def test_an_idle_timeline_opens_no_write_stream(

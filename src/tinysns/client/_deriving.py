@@ -6,11 +6,17 @@ A derived method has the parameters, types and description of the original one.
 import functools
 import inspect
 from collections.abc import Callable, Coroutine
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
+
+
+class Run(Protocol):
+    """Runs a coroutine on the clients' event loop, and returns its result."""
+
+    def __call__(self, work: Coroutine[Any, Any, T], /) -> T: ...
 
 
 def for_user(

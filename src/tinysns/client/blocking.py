@@ -17,7 +17,7 @@ from types import TracebackType
 from typing import Any, Self, TypeVar
 
 from tinysns.client._deriving import blocking
-from tinysns.client._writes.pipeline import PostPipeline, packed
+from tinysns.client._writes.pipeline import post_from_thread
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
@@ -124,10 +124,7 @@ class BlockingClient:
 
         If this raises SnsError, its `posted` is the number of posts that certainly took effect: the first ones.
         """
-        flow = PostPipeline(self._session, author)
-        for batch in packed(texts):
-            self._wait(flow.add(batch))
-        return self._wait(flow.finish())
+        return post_from_thread(self._wait, self._session, author, texts)
 
     def timeline(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()

@@ -1,18 +1,11 @@
 """The calls of one user, without asyncio."""
 
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Sequence
-from typing import Any, Protocol, TypeVar
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
 
-from tinysns.client._deriving import blocking
-from tinysns.client._writes.pipeline import PostPipeline, packed
+from tinysns.client._deriving import Run, blocking
+from tinysns.client._writes.pipeline import post_from_thread
 from tinysns.client.results import TimelinePost
 from tinysns.client.user import User
-
-T = TypeVar("T")
-
-
-class _Wait(Protocol):
-    def __call__(self, work: Coroutine[Any, Any, T], /) -> T: ...
 
 
 def _user(user: "BlockingUser") -> User:
@@ -28,7 +21,7 @@ class BlockingUser:
     def __init__(
         self,
         user: User,
-        wait: _Wait,
+        wait: Run,
         each_post: Callable[[AsyncGenerator[Sequence[TimelinePost]]], Iterator[TimelinePost]],
     ) -> None:
         self.name = user.name
@@ -46,10 +39,7 @@ class BlockingUser:
     following_page = blocking(_user, User.following_page)
 
     def post_all(self, texts: str | Iterable[str]) -> int:
-        pipeline = PostPipeline(self._user.session, self.name)
-        for batch in packed(texts):  # in the caller's thread, because `texts` may block
-            self._wait(pipeline.add(batch))
-        return self._wait(pipeline.finish())
+        return post_from_thread(self._wait, self._user.session, self.name, texts)
 
     def timeline(self, after_position: int = 0, *, newest: int = 0) -> Iterator[TimelinePost]:
         return self._each_post(self._user.timeline_batches(after_position, newest=newest))

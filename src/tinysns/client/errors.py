@@ -4,10 +4,14 @@ In case of doubt, a failure is indefinite. Callers may repeat a definite one, an
 would then take effect twice. The two terms come from jepsen-io/maelstrom.
 """
 
-from typing import ClassVar
+from collections.abc import Callable
+from typing import ClassVar, TypeVarTuple
 
+from tinysns.domain.names import Refused
 from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Login, Outcome, Post, Register, Unfollow, Write, user_of
 from tinysns.rpc.failures import denied
+
+_Arguments = TypeVarTuple("_Arguments")
 
 
 class SnsError(Exception):
@@ -86,3 +90,11 @@ def refusal(write: Write, outcome: Outcome) -> Refusal | None:
         Outcome.NO_SPACE: NO_SPACE_SENTENCE,
     }
     return Refusal(outcome, sentences[outcome]) if outcome in sentences else None
+
+
+def require(check: Callable[[*_Arguments], object], *arguments: *_Arguments) -> None:
+    """Raise Definite if this check of the service would reject the arguments."""
+    try:
+        check(*arguments)
+    except Refused as e:
+        raise Definite(str(e)) from None

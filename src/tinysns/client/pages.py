@@ -8,14 +8,11 @@ while page.more:
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 from tinysns.client import results
 from tinysns.client._links.link import A, Method, Q
-from tinysns.client.errors import Definite
+from tinysns.client.errors import require
 from tinysns.client.results import PostPage, UserPage
-from tinysns.domain.names import Refused
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc import calls
 from tinysns.wire.v1.sns_pb2 import PostsRequest, UsersRequest
@@ -35,17 +32,15 @@ class Pages(ABC):
         `cursor`: that of the previous page, or the position of any post; 0 for the first page.
         Raise CursorAhead for a position that this cluster has not reached.
         """
-        with definite_errors():
-            check_post_page(user, cursor, limit)
-            return await self._posts(PostsRequest(timeline_of=user, cursor=cursor, limit=limit, forwards=forwards))
+        require(check_post_page, user, cursor, limit)
+        return await self._posts(PostsRequest(timeline_of=user, cursor=cursor, limit=limit, forwards=forwards))
 
     async def author_page(
         self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
     ) -> PostPage:
         """Return posts of one author, with the arguments of `timeline_page`. This needs no token and no follow."""
-        with definite_errors():
-            check_post_page(author, cursor, limit)
-            return await self._posts(PostsRequest(author=author, cursor=cursor, limit=limit, forwards=forwards))
+        require(check_post_page, author, cursor, limit)
+        return await self._posts(PostsRequest(author=author, cursor=cursor, limit=limit, forwards=forwards))
 
     async def users_page(
         self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
@@ -54,27 +49,24 @@ class Pages(ABC):
 
         `count`: also return the total. The master reads all names with the prefix for it, so ask on one page only.
         """
-        with definite_errors():
-            check_user_page(None, cursor, limit, prefix)
-            return await self._users(UsersRequest(cursor=cursor, limit=limit, prefix=prefix, count=count))
+        require(check_user_page, None, cursor, limit, prefix)
+        return await self._users(UsersRequest(cursor=cursor, limit=limit, prefix=prefix, count=count))
 
     async def followers_page(
         self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that follow `user`, with the arguments of `users_page`."""
-        with definite_errors():
-            check_user_page(user, cursor, limit, prefix)
-            request = UsersRequest(followers_of=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
-            return await self._users(request)
+        require(check_user_page, user, cursor, limit, prefix)
+        request = UsersRequest(followers_of=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
+        return await self._users(request)
 
     async def following_page(
         self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that `user` follows, with the arguments of `users_page`."""
-        with definite_errors():
-            check_user_page(user, cursor, limit, prefix)
-            request = UsersRequest(followed_by=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
-            return await self._users(request)
+        require(check_user_page, user, cursor, limit, prefix)
+        request = UsersRequest(followed_by=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
+        return await self._users(request)
 
     async def _posts(self, request: PostsRequest) -> PostPage:
         return results.decode_post_page(await self._read("a page of posts", calls.post_page, request), request)
@@ -88,12 +80,3 @@ class Pages(ABC):
 
         `what` names the call in notices about long waits.
         """
-
-
-@contextmanager
-def definite_errors() -> Iterator[None]:
-    """Convert wrong arguments to an error of the client."""
-    try:
-        yield
-    except Refused as e:
-        raise Definite(str(e)) from None

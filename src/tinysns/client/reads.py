@@ -11,9 +11,9 @@ from tinysns.client._links.masters import Masters
 from tinysns.client._links.retrying import Refusals
 from tinysns.client._reads.calls import read
 from tinysns.client._reads.timeline import batches_of
-from tinysns.client.errors import Definite, Indefinite, Unreachable
+from tinysns.client.errors import Definite, Indefinite, Unreachable, require
 from tinysns.client.limits import Limits
-from tinysns.client.pages import Pages, definite_errors
+from tinysns.client.pages import Pages
 from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import check_name
@@ -110,7 +110,7 @@ class Reads(Pages):
         waiting: Waiting | None = None,
     ) -> AsyncGenerator[list[TimelinePost]]:
         self._check_connected()
-        _check_name(user)
+        require(check_name, user)
         if not 0 <= newest < 1 << 32:
             raise Definite(f"newest is a number of posts, or 0 for all, not {newest}")
         request = sns_pb2.TimelineRequest(user=user, after_position=after_position, until_now=until_now, newest=newest)
@@ -127,7 +127,7 @@ class Reads(Pages):
         The call is linearizable: the lists include every write that was acknowledged before it. It fails if they
         are longer than 4 MiB: use `users_page`, `followers_page` and `following_page` for a large service.
         """
-        _check_name(user)
+        require(check_name, user)
         return results.decode_listing(await self._read("a list", calls.list_users, sns_pb2.ListRequest(user=user)))
 
     async def delete_post(self, author: str, position: int) -> bool:
@@ -136,7 +136,7 @@ class Reads(Pages):
         Clients that have the post keep it. You can safely repeat the call. Raise Indefinite if the post may be deleted
         or not. Raise UpgradeNeeded, or Definite for an unknown author or a missing token.
         """
-        _check_name(author)
+        require(check_name, author)
         if not 0 <= position < 1 << 64:
             raise Definite(f"{position} is not a position; use that of a post")
         request = sns_pb2.DeletePostRequest(author=author, position=position)
@@ -169,8 +169,3 @@ class Reads(Pages):
     def _unanswered(self, waiting: Waiting, only: Sequence[str] = ()) -> Unreachable:
         why = waiting.reason or f"tried {', '.join(only or self._masters.order)}"
         return Unreachable(f"no master has answered in time ({why})")
-
-
-def _check_name(user: str) -> None:
-    with definite_errors():
-        check_name(user)

@@ -9,10 +9,9 @@ from tinysns.client._links.masters import Masters
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client._writes.pipeline import PostPipeline, each_text, packed
 from tinysns.client._writes.sender import Sender
-from tinysns.client.errors import Definite, Unreachable, refusal
+from tinysns.client.errors import Definite, Unreachable, refusal, require
 from tinysns.client.limits import Limits
 from tinysns.client.waits import Waits
-from tinysns.domain.names import Refused
 from tinysns.domain.writes import (
     SESSION_WINDOW,
     Answer,
@@ -112,7 +111,7 @@ class Session:
     async def _call(self, write: Write) -> Answer:
         seconds = self._limits.deadline_seconds
         if self._queued or len(self._outbox) >= self._window:
-            _check(write)
+            require(check_write, write)
             loop = asyncio.get_running_loop()
             end = loop.time() + seconds
             await self.room()
@@ -154,7 +153,7 @@ class Session:
         self._on_submit()
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await session.room() before each submit")
-        _check(write)
+        require(check_write, write)
         loop = asyncio.get_running_loop()
         item = Item(write, loop.create_future(), self._masters.log_index)
         seconds = deadline_seconds or self._limits.deadline_seconds
@@ -203,11 +202,3 @@ class Session:
     def _because(self) -> str:
         reason = self._waiting.reason or self._masters.problem
         return f" ({reason})" if reason else ""
-
-
-def _check(write: Write) -> None:
-    """Raise Definite if the service would reject this write as invalid, before it gets a number."""
-    try:
-        check_write(write)
-    except Refused as e:
-        raise Definite(str(e)) from None

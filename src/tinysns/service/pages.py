@@ -1,72 +1,41 @@
-"""The calls of tinysns.v1.Sns that return a page: GetPosts and GetUsers.
-
-A call passes the read barrier, and then makes one trip to a thread. There, one transaction checks the caller's token
-and reads the page.
-"""
+"""The queries of GetPosts and GetUsers. Each checks the token and reads the page in one transaction."""
 
 from collections.abc import Callable
 from functools import partial
-
-import grpc
+from typing import TypeAlias
 
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc.failures import CallFailed
-from tinysns.rpc.raw import Context, parse
-from tinysns.service.admission import check_cursor, check_token, proof_of
-from tinysns.service.call_limits import errors_answered, time_limit
-from tinysns.service.queries import Queries
-from tinysns.service.v1 import SERVICE
+from tinysns.rpc.raw import parse
+from tinysns.service.admission import check_cursor, check_token
 from tinysns.storage import pages
 from tinysns.storage.reader import Reader
 from tinysns.storage.views import ReadView
 from tinysns.wire.v1 import sns_pb2
 
-_Query = Callable[[ReadView], bytes]  # returns the serialised page, or raises CallFailed
+Query: TypeAlias = Callable[[bytes, ReadView], bytes]
+"""Takes the caller's proof, and returns the serialised page. Raises CallFailed."""
 
 
-class PageService:
-    """Handlers of GetPosts and GetUsers."""
-
-    def __init__(self, reads: Queries, hold_seconds: float) -> None:
-        self._reads = reads
-        self._hold_seconds = hold_seconds
-
-    def handlers(self) -> grpc.GenericRpcHandler:
-        return grpc.method_handlers_generic_handler(
-            SERVICE,
-            {
-                "GetPosts": grpc.unary_unary_rpc_method_handler(self.get_posts),
-                "GetUsers": grpc.unary_unary_rpc_method_handler(self.get_users),
-            },
-        )
-
-    async def get_posts(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True):
-            request = parse(sns_pb2.PostsRequest, raw)
-            request.limit = request.limit or DEFAULT_LIMIT
-            check_post_page(request.author or request.timeline_of, request.cursor, request.limit)
-            return await self._read(partial(_post_page, request, proof_of(context)), context)
-        raise AssertionError("errors_answered ends the call")
-
-    async def get_users(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True):
-            request = parse(sns_pb2.UsersRequest, raw)
-            request.limit = request.limit or DEFAULT_LIMIT
-            user = (request.followers_of or request.followed_by) if request.HasField("source") else None
-            check_user_page(user, request.cursor, request.limit, request.prefix)
-            return await self._read(partial(_user_page, request, proof_of(context)), context)
-        raise AssertionError("errors_answered ends the call")
-
-    async def _read(self, query: _Query, context: Context) -> bytes:
-        async with time_limit(context, self._hold_seconds):
-            await self._reads.barrier()
-        return await self._reads.run(_in_one_view, query)
+def of_posts(raw: bytes) -> Query:
+    request = parse(sns_pb2.PostsRequest, raw)
+    request.limit = request.limit or DEFAULT_LIMIT
+    check_post_page(request.author or request.timeline_of, request.cursor, request.limit)
+    return partial(_post_page, request)
 
 
-def _in_one_view(reader: Reader, query: _Query) -> bytes:
+def of_users(raw: bytes) -> Query:
+    request = parse(sns_pb2.UsersRequest, raw)
+    request.limit = request.limit or DEFAULT_LIMIT
+    user = (request.followers_of or request.followed_by) if request.HasField("source") else None
+    check_user_page(user, request.cursor, request.limit, request.prefix)
+    return partial(_user_page, request)
+
+
+def read(reader: Reader, query: Query, proof: bytes) -> bytes:
     with reader.view() as view:
         try:
-            return query(view)
+            return query(proof, view)
         except CallFailed as e:  # inside the view, an error would close the database connection
             refusal = e
     raise refusal
@@ -78,8 +47,8 @@ def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> b
     if token is None or not request.author:  # an author's posts need no token, because anyone can follow the author
         check_token(user, token, proof)
     check_cursor(request.cursor, view.applied_index)
-    read = pages.by_author if request.author else pages.timeline
-    rows, more = read(view, user, request.cursor, request.limit, forwards=request.forwards)
+    select = pages.by_author if request.author else pages.timeline
+    rows, more = select(view, user, request.cursor, request.limit, forwards=request.forwards)
     page = sns_pb2.PostPage(more=more)
     for position, author, time_unix_ns, text in rows:
         page.posts.add(position=position, author=author, text=text, time_unix_ns=time_unix_ns)

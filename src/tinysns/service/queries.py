@@ -12,7 +12,7 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.storage.reader import Lists, Reader
+from tinysns.storage.reader import Reader
 from tinysns.wire.v1 import sns_pb2
 
 P = ParamSpec("P")
@@ -54,16 +54,6 @@ class Queries:
         """Call a method of Reader in a thread: `await reads.run(Reader.newest, user, 20)`."""
         read = partial(query, self._reader, *arguments, **options)
         return await asyncio.get_running_loop().run_in_executor(self._executor, read)
-
-    async def lists(self, user: str, serialised: Callable[[Lists], bytes]) -> bytes | None:
-        """Return the followers of `user` and the authors that `user` follows, serialised by `serialised`. Return None
-        if they are too long for a message."""
-
-        def read(reader: Reader) -> bytes | None:
-            lists = reader.lists(user, MAX_MESSAGE_BYTES)
-            return None if lists is None else serialised(lists)
-
-        return await self.run(read)
 
     async def users(self) -> bytes | None:
         """Return all users, serialised as the first part of a reply to List: they are field 1 in each interface. Return

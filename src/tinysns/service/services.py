@@ -10,7 +10,6 @@ from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
 from tinysns.service.fanout import Hub
 from tinysns.service.feed import Timelines
-from tinysns.service.pages import PageService
 from tinysns.service.queries import Queries
 from tinysns.storage.reader import Reader
 
@@ -28,8 +27,7 @@ class Services:
         own = v1.SnsService(submitter, timelines, settings.hold_seconds)
         service = LocalService(submitter, timelines, settings.hold_seconds)
         self.gateway = Gateway(service, tasks, settings)
-        pages = PageService(self.reads, settings.hold_seconds)
-        server.add_generic_rpc_handlers((own.handlers(), pages.handlers(), *self.gateway.handlers()))
+        server.add_generic_rpc_handlers((own.handlers(), *self.gateway.handlers()))
         self.names = (v1.SERVICE, *self.gateway.names)
         """full names of the gRPC services, for reflection"""
 

@@ -1,12 +1,18 @@
-"""tinysns.v1.Sns: writes that take effect exactly once, timelines from a cursor, and lists.
+"""tinysns.v1.Sns: writes that take effect exactly once, timelines from a cursor, lists and pages.
 
 The handlers work with raw bytes. Posts are serialised once for all readers, and concatenated here without parsing them.
 """
 
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Any, TypeAlias
+
 import grpc
 
 from tinysns.replication.interface import Submitter
+from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.raw import Context, parse, send
+from tinysns.service import pages
 from tinysns.service.admission import admit, proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.feed import Timelines
@@ -14,10 +20,11 @@ from tinysns.service.queries import in_pieces
 from tinysns.service.shared_stream import SharedStream
 from tinysns.service.timeline import Delivery, Ended
 from tinysns.service.write_stream import WriteStream
-from tinysns.storage.reader import Lists
+from tinysns.storage.reader import Reader
 from tinysns.wire.v1 import sns_pb2
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
+_Handler: TypeAlias = Callable[[Any, Context], Awaitable[bytes | None]]
 
 
 class SnsService:
@@ -29,61 +36,68 @@ class SnsService:
         self._hold_seconds = hold_seconds
 
     def handlers(self) -> grpc.GenericRpcHandler:
-        return grpc.method_handlers_generic_handler(
-            SERVICE,
-            {
-                "Write": grpc.stream_stream_rpc_method_handler(self.write),
-                "Writes": grpc.stream_stream_rpc_method_handler(self.writes),
-                "Timeline": grpc.unary_stream_rpc_method_handler(self.timeline),
-                "Timelines": grpc.stream_stream_rpc_method_handler(self.timelines),
-                "List": grpc.unary_unary_rpc_method_handler(self.list),
-                "HasTimeline": grpc.unary_unary_rpc_method_handler(self.has_timeline),
-            },
-        )
+        stream, call = grpc.stream_stream_rpc_method_handler, grpc.unary_unary_rpc_method_handler
+        methods: dict[str, grpc.RpcMethodHandler[Any, Any]] = {
+            "Write": stream(_answering(partial(self.write, False), definite=False)),
+            "Writes": stream(_answering(partial(self.write, True), definite=False)),
+            "Timeline": grpc.unary_stream_rpc_method_handler(_answering(self.timeline)),
+            "Timelines": stream(_answering(self.timelines)),
+            "List": call(_answering(self.list)),
+            "GetPosts": call(_answering(partial(self.page, pages.of_posts))),
+            "GetUsers": call(_answering(partial(self.page, pages.of_users))),
+            "HasTimeline": call(_answering(self.has_timeline)),
+        }
+        return grpc.method_handlers_generic_handler(SERVICE, methods)
 
-    async def write(self, _: object, context: Context) -> None:
-        async with errors_answered(context, definite=False):
-            await WriteStream(context, self._submitter, self._hold_seconds, shared=False).serve(self._hub)
-
-    async def writes(self, _: object, context: Context) -> None:
-        async with errors_answered(context, definite=False):
-            await WriteStream(context, self._submitter, self._hold_seconds, shared=True).serve(self._hub)
+    async def write(self, shared: bool, _: object, context: Context) -> None:
+        await WriteStream(context, self._submitter, self._hold_seconds, shared=shared).serve(self._hub)
 
     async def timeline(self, raw: bytes, context: Context) -> None:
-        async with errors_answered(context, definite=True):
-            request = parse(sns_pb2.TimelineRequest, raw)
-            with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
-                feed.open(0, request, proof_of(context, request.token))
-                while not isinstance(news := (await feed.next())[1], Ended):
-                    if not isinstance(news, Delivery):
-                        await context.send_initial_metadata(())
-                    elif not await send(context, news.serialised()):
-                        return
-                if news.error is not None:
-                    raise news.error
+        request = parse(sns_pb2.TimelineRequest, raw)
+        with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
+            feed.open(0, request, proof_of(context, request.token))
+            while not isinstance(news := (await feed.next())[1], Ended):
+                if not isinstance(news, Delivery):
+                    await context.send_initial_metadata(())
+                elif not await send(context, news.serialised()):
+                    return
+            if news.error is not None:
+                raise news.error
 
     async def timelines(self, _: object, context: Context) -> None:
-        async with errors_answered(context, definite=True):
-            with self._timelines.feed(self._hold_seconds) as feed:
-                await SharedStream(context, feed, self._timelines).carry()
+        with self._timelines.feed(self._hold_seconds) as feed:
+            await SharedStream(context, feed, self._timelines).carry()
 
     async def list(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True):
-            request = parse(sns_pb2.ListRequest, raw)
-            async with time_limit(context, self._hold_seconds):
-                await self._reads.barrier()
-            await admit(self._reads, request.user, proof_of(context))
-            lists = await self._reads.lists(request.user, _serialised)
-            return joined_if_fitting(await self._reads.users(), lists)
-        raise AssertionError("errors_answered ends the call")
+        user = parse(sns_pb2.ListRequest, raw).user
+        async with time_limit(context, self._hold_seconds):
+            await self._reads.barrier()
+        await admit(self._reads, user, proof_of(context))
+        lists = await self._reads.run(_lists, user)
+        return joined_if_fitting(await self._reads.users(), lists)
 
-    async def has_timeline(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True):
-            user = parse(sns_pb2.HasTimelineRequest, raw).user
-            return sns_pb2.HasTimelineReply(is_open=self._hub.has_subscriber(user)).SerializeToString()
-        raise AssertionError("errors_answered ends the call")
+    async def page(self, query_of: Callable[[bytes], pages.Query], raw: bytes, context: Context) -> bytes:
+        query, proof = query_of(raw), proof_of(context)
+        async with time_limit(context, self._hold_seconds):
+            await self._reads.barrier()
+        return await self._reads.run(pages.read, query, proof)
+
+    async def has_timeline(self, raw: bytes, _: Context) -> bytes:
+        user = parse(sns_pb2.HasTimelineRequest, raw).user
+        return sns_pb2.HasTimelineReply(is_open=self._hub.has_subscriber(user)).SerializeToString()
 
 
-def _serialised(lists: Lists) -> bytes:
+def _answering(handler: _Handler, *, definite: bool = True) -> _Handler:
+    async def answer(request: Any, context: Context) -> bytes | None:
+        async with errors_answered(context, definite=definite):
+            return await handler(request, context)
+
+    return answer
+
+
+def _lists(reader: Reader, user: str) -> bytes | None:
+    """Return the followers and follows of `user`, serialised. Return None if they are too long for a message."""
+    if (lists := reader.lists(user, MAX_MESSAGE_BYTES)) is None:
+        return None
     followers = in_pieces(lambda names: sns_pb2.ListReply(followers=names), lists.followers)
     return followers + in_pieces(lambda names: sns_pb2.ListReply(following=names), lists.following)

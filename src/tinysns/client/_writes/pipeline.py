@@ -7,9 +7,9 @@ After a failure, the posts that certainly took effect are therefore the first on
 import asyncio
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
+from tinysns.client._deriving import Run
 from tinysns.client.errors import Indefinite, SnsError, refusal
 from tinysns.domain.writes import Answer, Post, Write
 
@@ -26,42 +26,27 @@ class Window(Protocol):
     def submit(self, write: Write) -> asyncio.Future[Answer]: ...
 
 
-@dataclass(frozen=True, slots=True)
-class _SentBatch:
-    post: Post
-    answer: asyncio.Future[Answer]
-
-    def error(self) -> SnsError | None:
-        """Return why this batch did not take effect, or None if it did. Call this only after its answer."""
-        error = self.answer.exception()
-        if error is None:
-            return refusal(self.post, self.answer.result().outcome)
-        if not isinstance(error, SnsError):
-            raise error
-        return error
-
-
 class PostPipeline:
     """The posts of one author on their way through a session. Do not use it after an error."""
 
     def __init__(self, window: Window, author: str) -> None:
         self._window = window
         self._author = author
-        self._flying: deque[_SentBatch] = deque()
+        self._flying = deque[tuple[int, asyncio.Future[Answer]]]()  # for each batch: its number of posts, and answer
         self._posted = 0
 
     async def add(self, texts: Sequence[str]) -> None:
         """Send one batch when the window has room. Raise SnsError if it or an earlier one failed: see `finish`."""
         try:
-            while self._flying and self._flying[0].answer.done():
-                self._settle()
+            if error := self._settle():
+                raise error
             await self._window.room()
             post = Post(self._author, tuple(each_text(texts)))
             answer = self._window.submit(post)
-            answer.add_done_callback(_looked_at)
-            self._flying.append(_SentBatch(post, answer))
         except SnsError as e:
             raise await self._account(e) from None
+        answer.add_done_callback(_looked_at)
+        self._flying.append((len(post.texts), answer))
 
     async def finish(self) -> int:
         """Wait for all answers, and return the number of posts. Raise SnsError.
@@ -69,36 +54,49 @@ class PostPipeline:
         `posted` of the error is the number of posts that certainly took effect: the first ones. The error is Definite
         only if all others certainly had no effect.
         """
-        try:
-            while self._flying:
-                await asyncio.wait((self._flying[0].answer,))
-                self._settle()
-        except SnsError as e:
-            raise await self._account(e) from None
-        return self._posted
+        while not (error := self._settle()):
+            if not self._flying:
+                return self._posted
+            await asyncio.wait((self._flying[0][1],))
+        raise await self._account(error) from None
 
     @property
     def posted(self) -> int:
         """How many posts certainly took effect until now: the first ones."""
-        while self._flying and self._flying[0].answer.done() and self._flying[0].error() is None:
-            self._settle()
+        self._settle()
         return self._posted
 
-    def _settle(self) -> None:
-        if error := self._flying[0].error():
-            raise error
-        self._posted += len(self._flying.popleft().post.texts)
+    def _settle(self) -> SnsError | None:
+        """Count the first batches that took effect. Return the error of the next one, if it has failed."""
+        while self._flying and self._flying[0][1].done():
+            if error := self._error_of(self._flying[0][1]):
+                return error
+            self._posted += self._flying.popleft()[0]
+        return None
+
+    def _error_of(self, answer: asyncio.Future[Answer]) -> SnsError | None:
+        try:
+            return refusal(Post(self._author, ()), answer.result().outcome)
+        except SnsError as e:
+            return e
 
     async def _account(self, error: SnsError) -> SnsError:
         """Wait until all batches are answered or have reached their deadlines. Return the error to raise."""
         if self._flying:
-            await asyncio.wait([batch.answer for batch in self._flying])
-        error.posted = self.posted
-        errors = [batch.error() for batch in self._flying]
+            await asyncio.wait([answer for _, answer in self._flying])
+        posted, errors = self.posted, [self._error_of(answer) for _, answer in self._flying]
         if error.definite and not all(e is not None and e.definite for e in errors):
-            posted, error = error.posted, Indefinite(f"{error}; later posts may have taken effect")
-            error.posted = posted
+            error = Indefinite(f"{error}; later posts may have taken effect")
+        error.posted = posted
         return error
+
+
+def post_from_thread(wait: Run, window: Window, author: str, texts: str | Iterable[str]) -> int:
+    """Do what `Session.post_all` does, but read `texts` in the calling thread, because that may block."""
+    pipeline = PostPipeline(window, author)
+    for batch in packed(texts):
+        wait(pipeline.add(batch))
+    return wait(pipeline.finish())
 
 
 def _looked_at(answer: asyncio.Future[Answer]) -> None:
