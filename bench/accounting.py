@@ -68,6 +68,12 @@ def resident_bytes(pid: int, *, peak: bool = False) -> int:
     return fields.get("VmHWM:" if peak else "VmRSS:", 0) * 1024
 
 
+def reset_peak(pid: int) -> int:
+    """Let the peak of a process's resident memory start again, and return it."""
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+    return resident_bytes(pid)
+
+
 def usage(pid: int) -> Usage:
     """Return what a process has used. Raises OSError if it has ended."""
     wakeups = switches = 0

@@ -151,14 +151,14 @@ class CourseCrowd(Crowd):
 class CheapCrowd(Crowd):
     """Each reader has one connection without TLS, and asks for no heartbeats.
 
-    All begin at the server `first`. If a call ends with a RetryInfo, its reader waits for so long and calls again.
-    Otherwise, it continues from its cursor on another live master, chosen at random. All readers share one watch of
-    the `router`; without one, there is no other server.
+    Each begins at a random master of the route's `spread`, or else at the server `first`. If a call ends with a
+    RetryInfo, its reader waits for so long and calls again. Otherwise, it continues from its cursor on another live
+    master, chosen at random. All readers share one watch of the `router`; without one, there is no other server.
     """
 
     def __init__(self, first: str, router: str = "") -> None:
         super().__init__()
-        self._first, self._live = first, [first]
+        self._first, self._live, self._spread = first, [first], list[str]()
         self._openings = self._refusals = 0
         if router:
             self._tasks.start("watch the route", self._watch(router))
@@ -174,11 +174,12 @@ class CheapCrowd(Crowd):
                 with contextlib.suppress(grpc.aio.AioRpcError):  # the last route stays in use
                     async for route in calls.watch_route(channel)(RouteRequest()):
                         self._live = [a for a in (route.primary, *route.backups) if a and a not in route.dead]
+                        self._spread = [*route.spread]
                 await asyncio.sleep(_MAX_PAUSE_SECONDS)
 
     async def _read(self, reader: int, cursor: int) -> None:
         request = TimelineRequest(user=fan(reader), after_position=cursor, heartbeat_ms=0)
-        address, failures = self._first, 0
+        address, failures = random.choice(self._spread or [self._first]), 0
         while True:
             before = request.after_position
             with contextlib.suppress(OSError):  # no master listens there

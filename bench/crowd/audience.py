@@ -36,10 +36,11 @@ class Audience:
         """Post, and return the time until the last reader has the post. Raises CannotRun."""
         return self._post_and_wait(time.monotonic())
 
-    def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals) -> Measure:
-        """Send a signal to the leader, and post. Return the time from the signal until the last reader has the post."""
+    def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals, *, of_leader: bool = True) -> Measure:
+        """Send a signal to the leader or a standby, and post. Return the time until the last reader has the post."""
         self.next_post_seconds()
-        victim = cluster.local.master_pid(complete(cluster.local.leader()))
+        leader = complete(cluster.local.leader())
+        victim = cluster.local.master_pid(next(name for name in cluster.local.names if (name == leader) == of_leader))
         self._crowd.call(Crowd.take_counts)
         with accounting.watching({"the crowd": self._crowd.process.pid}) as span:
             began = time.monotonic()

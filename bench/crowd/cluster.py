@@ -44,7 +44,7 @@ class CrowdCluster(Local):
         """Count elections and killed masters since `clear_logs`, apart from the master with the pid `victim`."""
         lines = (line for path in self.logs().values() for line in path.read_text(errors="replace").splitlines())
         found = [events.read(line)[1] for line in lines]
-        terms = {event.term for event in found if isinstance(event, events.Elected)}
+        terms = {event.term for event in found if isinstance(event, events.Elected) and event.here}
         ended = {event for event in found if isinstance(event, events.Ended) and event.pid != victim}
         killed = sum(event.signal == "SIGKILL" for event in ended)
         crashed = {"crashed": len(ended) - killed} if len(ended) > killed else {}

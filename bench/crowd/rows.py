@@ -11,6 +11,8 @@ ROWS = {
     "idle": ("CPU time that {readers} idle Python clients add to all servers", "{value} % of a core"),
     "kill": (f"Time until {{readers}} Python clients {_NEXT_POST} is killed", "{value} s"),
     "stop": (f"Time until {{readers}} Python clients {_NEXT_POST} is stopped", "{value} s"),
+    "standby": ("Time until {readers} Python clients have the next post, when a standby is killed", "{value} s"),
+    "no_router": (f"Time until {{readers}} Python clients {_NEXT_POST} is killed 5 s after the router", "{value} s"),
     "course": (f"Time until {{course_readers}} course clients {_NEXT_POST} is killed", "{value} s"),
     "many": (
         f"Time until {{many_readers}} plain clients {_NEXT_POST} is killed",
@@ -19,6 +21,8 @@ ROWS = {
     "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
     "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
     "delivery": ("CPU time for a delivery to one of {readers} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
+    "catch_up": ("Memory that {course_readers} timelines add to a master while they catch up", "{value} MiB"),
+    "written": ("Bytes that a master writes to SQLite for a post of 100 bytes, with 64 writers", "{value}"),
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
     "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bench import accounting
 from bench.checkout import Checkout
-from bench.crowd import audience, costs
+from bench.crowd import audience, costs, footprint
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.sizes import Sizes
@@ -24,6 +24,7 @@ from tinysns.domain import pace
 from tinysns.runtime.process import CannotStart
 
 _SETTLE_SECONDS = 2.0  # for work that a start or the opening of timelines has left
+_WITHOUT_ROUTER_SECONDS = 5.0  # most of a crowd has not found another router after this time
 _POSTS_PER_REPEAT = 8
 
 
@@ -72,6 +73,24 @@ def _kill(setup: Setup) -> Iterator[Measure]:
 def _stop(setup: Setup) -> Iterator[Measure]:
     with setup.running(setup.sizes.users) as cluster, setup.library_clients(cluster) as crowd:
         yield crowd.after_fault("stop", cluster, signal.SIGSTOP)
+
+
+def _standby(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users) as cluster, setup.library_clients(cluster) as crowd:
+        yield crowd.after_fault("standby", cluster, signal.SIGKILL, of_leader=False)
+
+
+def _no_router(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users) as cluster, setup.library_clients(cluster) as crowd:
+        cluster.local.kill("router")
+        time.sleep(_WITHOUT_ROUTER_SECONDS)
+        yield crowd.after_fault("no_router", cluster, signal.SIGKILL)
+
+
+def _footprint(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users, hosts=3) as cluster:
+        yield single("catch_up", footprint.catching_up_mib(cluster, setup.sizes.course_readers), "MiB")
+        yield single("written", footprint.written_bytes(cluster, 2 * setup.sizes.call_seconds), "bytes")
 
 
 def _many(setup: Setup) -> Iterator[Measure]:
@@ -164,10 +183,13 @@ class Scenario:
 SCENARIOS = {
     "kill": Scenario(_kill, ("idle", "kill")),
     "stop": Scenario(_stop, ("stop",)),
+    "standby": Scenario(_standby, ("standby",)),
+    "no_router": Scenario(_no_router, ("no_router",)),
     "many": Scenario(_many, ("many",)),
     "course": Scenario(_course, ("course",)),
     "newest": Scenario(_newest, ("newest_20", "newest_2000")),
     "delivery": Scenario(_delivery, ("delivery",)),
+    "footprint": Scenario(_footprint, ("catch_up", "written")),
     "state": Scenario(_state, ("memory", "start"), lambda sizes: (sizes.state_users,)),
     "large": Scenario(
         _large,

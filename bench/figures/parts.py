@@ -51,7 +51,7 @@ PARTS = {
     ),
     "crowd": Part(
         "make bench-crowd",
-        _only("kill", "stop", "many", "course", "newest", "delivery"),
+        _only("kill", "stop", "standby", "no_router", "many", "course", "newest", "delivery", "footprint"),
         _BENCH / "crowd.json",
         benchmarks.crowd,
     ),

@@ -47,7 +47,7 @@ SYSTEMS = {
 def command(only: Sequence[str], system: Sequence[str], quick: bool, output: Path) -> None:
     """Measure Tiny SNS, etcd and NATS JetStream in turns, with three nodes each on 127.0.0.1.
 
-    This takes up to five minutes. Run it on an idle machine. A system whose server is not on the PATH is left out.
+    This takes up to seven minutes. Run it on an idle machine. A system whose server is not on the PATH is left out.
 
     Exit status: 1 a system lost or duplicated a post, 4 a workload could not start or finish.
     """

@@ -13,20 +13,21 @@ Samples: TypeAlias = dict[str, list[float]]
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The sizes of a run. With these, all systems together take less than five minutes on two quiet cores."""
+    """The sizes of a run. With these, all systems together take less than seven minutes on two quiet cores."""
 
     writers: int = 64
     subscribers: int = 500
     every_seconds: float = 0.005  # between two posts of a single writer
     samples: int = 3
     sample_seconds: float = 1.0
-    single_seconds: float = 2.0  # without clients, and then with a single writer
-    silent_seconds: float = 10.0  # the longest interval between heartbeats to a subscriber
+    idle_seconds: float = 10.0
+    single_seconds: float = 2.0
+    silent_seconds: float = 35.0  # covers the longest interval between heartbeats to a subscriber
     faults: int = 10  # of each kind, at most
     faults_seconds: float = 10.0  # after this time, no further fault of a kind begins
 
 
-QUICK = Plan(writers=4, subscribers=6, samples=1, sample_seconds=0.2, single_seconds=0.2, silent_seconds=0.2, faults=1)
+QUICK = Plan(4, 6, samples=1, sample_seconds=0.2, idle_seconds=0.2, single_seconds=0.2, silent_seconds=0.2, faults=1)
 
 
 TITLES = {

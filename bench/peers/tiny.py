@@ -34,6 +34,7 @@ class TinySns(Cluster):
             f"Version {tinysns.__version__} with default settings, and TLS on all links. "
             "CPU time and memory include the router and the three slaves. A slave restarts a killed master at once. "
             "The client is the Python library: each subscriber connects to a router and two masters. "
+            "The unbatched writers share gRPC messages, while those of the peers send one each. "
             "Course clients use the router without TLS. They get no acknowledgements, so their downtime ends "
             "when the follower has the post. They run beside the writer."
         )

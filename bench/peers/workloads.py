@@ -37,7 +37,7 @@ def single(cluster: Cluster, plan: Plan) -> Samples:
     """Measure a cluster without clients. Then one writer posts at a slow pace, and one subscriber reads."""
     leader = _prepare(cluster, [_AUTHOR], 1)
     time.sleep(plan.sample_seconds)  # the nodes finish their start
-    idle = watch(cluster.pids(), plan.single_seconds)
+    idle = watch(cluster.pids(), plan.idle_seconds)
     with (
         _subscribed(cluster, _AUTHOR, 1, leader) as reading,
         _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
