@@ -74,6 +74,16 @@ def test_a_crowd_leaves_a_standby_that_stays_behind() -> None:
     assert is_offered(2 + MAX_LAG_SECONDS, 200, 200)
 
 
+def test_a_standby_that_is_behind_gets_no_timelines_during_an_election() -> None:
+    routing = new_routing(4, policy="balanced")
+    for second in (0, 1 + MAX_LAG_SECONDS):
+        report(routing, 1, 2, 3, applied_index=100, seconds=second)
+        report(routing, 4, applied_index=5, seconds=second)
+    routing.table.ended(at(1)[0], 1)
+    report(routing, 4, applied_index=6, leader="", seconds=2 + MAX_LAG_SECONDS)
+    assert routing.spread() == at(2, 3)
+
+
 def test_a_router_without_watchers_knows_the_size_of_the_crowd() -> None:
     routing = new_routing(3)
     report(routing, *VOTERS, clients=300)

@@ -139,7 +139,7 @@ class Table:
     def _lag(self, report: pb.KnownMaster, old: Row | None, at: float) -> Lag:
         index, voters_index = report.state.applied_index, self.log_index
         if not report.reader:  # it counts in `log_index` itself
-            voters_index = next((r.state.applied_index for r in self._voters() if r.address == self.leader), 0)
+            voters_index = max((r.state.applied_index for r in self._voters()), default=0)
         if old is None:
             return Lag(voters_index, at, report.reader and index < voters_index)
         return old.lag.after_report(index, voters_index, at)
