@@ -169,6 +169,24 @@ async def test_many_timelines_of_one_client_use_all_voters_and_return_to_one_tha
         await bob.receive_one_more()
 
 
+async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_links(cluster: Cluster) -> None:
+    first, second, third = cluster.masters
+    cluster.write(Login("ada"))
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        first.refusing = second.refusing = "no contact with a leader"
+        await third.kill()
+        reading = asyncio.ensure_future(anext(client.timeline("ada")))
+        await until(lambda: len(client._masters.resuming) == 1)
+        reading.cancel()
+        errors = await asyncio.gather(reading, return_exceptions=True)  # they keep the frames of the timeline
+        await third.start()
+        await first.kill()
+        async with asyncio.timeout(pace.MAX_CROWD_SECONDS / 2):
+            await until(lambda: client.connected == (second.address, third.address))
+        assert isinstance(errors[0], asyncio.CancelledError)
+
+
 async def test_a_new_spare_link_waits_until_the_timelines_run_again(cluster: Cluster) -> None:
     first, second, third = cluster.masters
     async with following(cluster, 1) as bob:

@@ -16,6 +16,7 @@ from tinysns.client._links.link import Link, State
 from tinysns.client._links.routes import Route
 from tinysns.client._links.watchdog import answer_seconds
 from tinysns.client.errors import Definite
+from tinysns.client.waits import Waiting
 from tinysns.domain import pace
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
@@ -45,8 +46,8 @@ class Masters:
         self._mover = spreading.Mover(self._choice, self.connected, self._homes)
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
-        self.resuming = WeakSet[object]()
-        """The tries of timelines that have lost their master, and have no message from the next one yet."""
+        self.resuming = WeakSet[Waiting]()
+        """The waits of timelines that have lost their master, and have no message from the next one yet."""
 
     def set_route(self, route: Route) -> None:
         """Use this route. End the links to masters that it reports as dead."""
@@ -233,7 +234,7 @@ class Masters:
             async with asyncio.timeout(pace.MAX_CROWD_SECONDS):
                 while True:
                     await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
-                    if not self.resuming:
+                    if not any(waiting.has_begun for waiting in self.resuming):  # an error can keep one that has ended
                         return
 
     def _wanted(self) -> list[str]:

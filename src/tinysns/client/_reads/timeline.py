@@ -41,7 +41,7 @@ async def batches_of(
             with link.timeline(request, token, may_move=not only and not request.until_now) as timeline:
                 while (message := await timeline.next(idle_seconds if has_caught_up else None)) is not None:
                     tries.backoff.succeeded()
-                    masters.resuming.discard(tries)
+                    masters.resuming.discard(waiting)
                     waiting.end()
                     has_caught_up |= message.caught_up
                     end_position = min(end_position, message.end_position or math.inf)
@@ -59,5 +59,5 @@ async def batches_of(
             if not waiting.has_begun:
                 waiting.begin()
             if not only:
-                masters.resuming.add(tries)
+                masters.resuming.add(waiting)
             await tries.failed(link, e)
