@@ -169,7 +169,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.full = False  # of timelines
         self.turned_away = 0  # because of that
         self.reading = set[str]()  # users whose timelines count for a single login
-        self.beating, self.cluster_clients = set[SharedStream](), lambda: 0
+        self.beating, self.cluster_clients = dict[object, bool](), lambda: 0
         self.course_reads = 0
         self.lists = 0
         self.answers_reads = asyncio.Event()  # cleared: it computes

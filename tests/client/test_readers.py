@@ -187,6 +187,20 @@ async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_lin
         assert isinstance(errors[0], asyncio.CancelledError)
 
 
+async def test_only_one_master_counts_a_client_that_has_timelines_on_several(cluster: Cluster) -> None:
+    def counting() -> set[Master]:
+        return {master for master in cluster.masters if any(master.beating.values())}
+
+    cluster.spread = cluster.masters
+    async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
+        await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
+        await until(lambda: len(counting()) == 1)
+        (first,) = counting()
+        await first.kill()
+        await bob.receive_one_more()
+        assert len(counting() - {first}) == 1
+
+
 async def test_a_new_spare_link_waits_until_the_timelines_run_again(cluster: Cluster) -> None:
     first, second, third = cluster.masters
     async with following(cluster, 1) as bob:

@@ -38,6 +38,10 @@ async def test_a_crowd_spreads_and_the_kill_of_a_standby_moves_only_its_share(se
 
         await until(have_them, f"each timeline has {posts}")
 
+    async def is_counted_once() -> bool:
+        route = await service.route(service.client_routers[-1])  # no client watches this router
+        return route is not None and route.clients == 1
+
     def start(some: list[list[str]]) -> None:
         for into in some:
             stack.callback(tasks.create_task(read(into)).cancel)
@@ -53,6 +57,7 @@ async def test_a_crowd_spreads_and_the_kill_of_a_standby_moves_only_its_share(se
         assert batched_threads(service.master_pid(leader)) == 1, "gRPC's poller"
         await session.post("ann", "before")
         await all_have(["before"])
+        await until(is_counted_once, "the masters count one client")
 
         standby = next(name for name in service.names if name != leader)
         others = [name for name in service.names if name != standby]

@@ -184,7 +184,7 @@ class Master:
                 leader=next((m.address for m in settings.members if m.node == view.leader), ""),
                 term=view.term,
                 open_streams=self._services.counters.open_streams,
-                clients=len(self._services.timelines.beating),
+                clients=sum(counts for feed, counts in self._services.timelines.beating.items() if feed.numbers),
                 cluster_id=self._cluster_id,
                 applied_index=replica.applied_index,
                 rank=list(names).index(settings.node) + 1,

@@ -65,7 +65,7 @@ class Table:
         self._up_to_date: list[str] = []
         self._shape: object = ("", 0, [], [], [], False)
         self.clients = 0
-        """How many clients get heartbeats from the connected masters."""
+        """How many clients have timelines on the connected masters."""
         self.is_crowded = False
         """Whether these masters have more than a few timelines."""
         self.leader = ""

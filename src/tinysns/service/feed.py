@@ -41,7 +41,7 @@ class Timelines:
         self.hub, self.reads, self.counters = hub, reads, counters
         self.queue, self.waker = read_queue.ReadQueue(), Waker()
         self.count = 0  # of the open timelines in all feeds
-        self.beating = set[object]()  # the streams that get heartbeats (shared_stream.py)
+        self.beating = dict[Feed, bool]()  # the feeds with heartbeats, and whether this master counts their client
         self.cluster_clients: Callable[[], int] = lambda: 0
 
     @contextmanager

@@ -42,7 +42,7 @@ class SharedStream:
             await reading
         finally:
             self._heartbeat.close()
-            self._beating.discard(self)
+            self._beating.pop(self._feed, None)
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
 
@@ -61,9 +61,9 @@ class SharedStream:
             elif self._feed.numbers:
                 message = TimelineNews()
             else:
-                self._beating.discard(self)
+                self._beating.pop(self._feed, None)
                 continue
-            if self in self._beating:
+            if self._feed in self._beating:
                 message.heartbeat_ms = self._plan_heartbeat()
             if not await send(self._context, message.SerializeToString()):
                 return
@@ -75,14 +75,14 @@ class SharedStream:
                 order = parse(TimelineOrder, raw)
                 self._wants_heartbeats |= order.heartbeats
                 if order.open:
-                    await self._open(order.timeline, order.open)
+                    await self._open(order.timeline, order.open, is_counted=not order.is_counted_elsewhere)
                 else:
                     self._feed.close(order.timeline)
                 raw = await receive(self._context)
         finally:
             self._feed.put(_STREAM, Ended())
 
-    async def _open(self, number: int, raw: bytes) -> None:
+    async def _open(self, number: int, raw: bytes, *, is_counted: bool) -> None:
         if number in self._feed.numbers or len(raw) > MAX_REQUEST_BYTES:
             sentence = f"timeline {number} is open already, or its request is longer than {MAX_REQUEST_BYTES} bytes"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
@@ -94,10 +94,11 @@ class SharedStream:
             self._end_sent.clear()
             await self._end_sent.wait()
             return
-        if self._wants_heartbeats and self not in self._beating:  # also while its timelines wait for their turn
-            self._beating.add(self)
-            self._replan_at = 0.0
-            self._plan_heartbeat()
+        if self._wants_heartbeats:  # also while its timelines wait for their turn
+            is_new, self._beating[self._feed] = self._feed not in self._beating, is_counted
+            if is_new:
+                self._replan_at = 0.0
+                self._plan_heartbeat()
 
     def _plan_heartbeat(self) -> int:
         """Return the milliseconds until the next heartbeat. Postpone it if half of its interval has passed."""

@@ -59,6 +59,7 @@ class Link:
         self.has_worked = False
         """whether it was connected, and did not end in silence before any message"""
         self.timelines = 0  # number of open ones
+        self.is_counted = False  # whether its master counts this client; see Masters.count_once
         self.movable = set[OpenTimeline]()  # those that may continue on another master
         self.calls = set[grpc.aio.UnaryUnaryCall[Any, Any]]()
         self._loop = asyncio.get_running_loop()
@@ -113,7 +114,7 @@ class Link:
         """Open a timeline until the end of the block. `may_move`: whether spreading.py may close it."""
         key = token if len(token) > MAX_MESSAGE_TOKEN_CHARACTERS else ""
         request.token = "" if key else token
-        timeline = self.timeline_stream(key).open(request)
+        timeline = self.timeline_stream(key).open(request, is_counted=self.is_counted)
         if may_move:
             self.movable.add(timeline)
         self.timelines += 1

@@ -41,10 +41,11 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
     def is_busy(self) -> bool:
         return bool(self._open)
 
-    def open(self, request: TimelineRequest) -> "OpenTimeline":
+    def open(self, request: TimelineRequest, *, is_counted: bool) -> "OpenTimeline":
         self._last += 1
         timeline = self._open[self._last] = OpenTimeline(self, self._last)
-        self._order(TimelineOrder(timeline=self._last, open=request.SerializeToString()))
+        raw = request.SerializeToString()
+        self._order(TimelineOrder(timeline=self._last, open=raw, is_counted_elsewhere=not is_counted))
         return timeline
 
     def close(self, number: int) -> None:

@@ -171,14 +171,16 @@ class Posts(_message.Message):
     def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ..., end_position: _Optional[int] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
-    __slots__ = ("timeline", "open", "heartbeats")
+    __slots__ = ("timeline", "open", "heartbeats", "is_counted_elsewhere")
     TIMELINE_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    IS_COUNTED_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
     timeline: int
     open: bytes
     heartbeats: bool
-    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ..., heartbeats: _Optional[bool] = ...) -> None: ...
+    is_counted_elsewhere: bool
+    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ..., heartbeats: _Optional[bool] = ..., is_counted_elsewhere: _Optional[bool] = ...) -> None: ...
 
 class TimelineNews(_message.Message):
     __slots__ = ("timeline", "posts", "end", "heartbeat_ms")
