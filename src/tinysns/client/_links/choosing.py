@@ -4,7 +4,7 @@ A few clients keep one link to the leader. The other is a spare, so that a failo
 the next in line, which usually becomes the leader.
 
 If the route spreads reads (router/policy.py), its masters for them are the *homes*. A client then keeps those two links
-only once it writes, and two links to homes once it reads. So clients that only read cost the leader nothing.
+only once it writes, and two links to homes once it reads. So clients that only read need no other link.
 """
 
 import random
