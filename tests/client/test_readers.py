@@ -2,8 +2,10 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+
+import pytest
 
 from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Master
@@ -11,6 +13,7 @@ from tests.waiting import until
 from tinysns.client import Client, Limits
 from tinysns.client._links import timing
 from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
+from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import Route
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
@@ -158,6 +161,7 @@ async def test_many_timelines_of_one_client_use_all_voters_and_return_to_one_tha
     cluster.spread = cluster.masters
     async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
         await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
+        await bob.receive_one_more()  # the masters have opened the timelines that moved last
         *others, standby = cluster.masters
         before = sum(master.timelines for master in others)
         await standby.kill()
@@ -185,6 +189,21 @@ async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_lin
         async with asyncio.timeout(pace.MAX_CROWD_SECONDS / 2):
             await until(lambda: client.connected == (second.address, third.address))
         assert isinstance(errors[0], asyncio.CancelledError)
+
+
+async def test_many_timelines_that_wait_for_the_same_link_use_all_voters(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connect_to = Masters._connect_to
+
+    async def slowly(masters: Masters, addresses: Sequence[str], seconds: float) -> None:
+        await connect_to(masters, addresses, seconds)
+        await asyncio.sleep(2 * timing.FAILOVER_SECONDS)
+
+    monkeypatch.setattr(Masters, "_connect_to", slowly)
+    cluster.spread = cluster.masters
+    async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
+        await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
 
 
 async def test_only_one_master_counts_a_client_that_has_timelines_on_several(cluster: Cluster) -> None:

@@ -59,7 +59,7 @@ class Link:
         self.has_worked = False
         """whether it was connected, and did not end in silence before any message"""
         self.timelines = 0  # number of open ones
-        self.is_counted = False  # whether its master counts this client; see Masters.count_once
+        self.is_counted = False  # whether its master counts this client; see Masters.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
         self.calls = set[grpc.aio.UnaryUnaryCall[Any, Any]]()
         self._loop = asyncio.get_running_loop()

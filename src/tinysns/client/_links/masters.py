@@ -130,9 +130,11 @@ class Masters:
         self._mover.wake()
         return link
 
-    def count_once(self, link: Link) -> None:
+    def note_timeline(self, link: Link) -> None:
         """Call this before a timeline opens. A client that several masters count would slow down all heartbeats."""
         link.is_counted = not any(one.is_counted and one.timelines for one in {*self._links.values()} - {link})
+        if sum(one.timelines for one in self._links.values()) == pace.FEW_CLIENTS:
+            self._notify()  # from this timeline on, `_wanted` has all homes
 
     def expect_timelines(self) -> None:
         """Keep a stream for timelines open on each link. After a failover, a crowd then needs no new calls."""

@@ -37,7 +37,7 @@ async def batches_of(
     tries, end_position = Tries(masters, waiting, only), math.inf
     while request.after_position < end_position:
         link, has_caught_up = await masters.pick_for_timeline(tries.avoid, only), False
-        masters.count_once(link)
+        masters.note_timeline(link)
         try:
             with link.timeline(request, token, may_move=not only and not request.until_now) as timeline:
                 while (message := await timeline.next(idle_seconds if has_caught_up else None)) is not None:
