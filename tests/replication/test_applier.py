@@ -1,6 +1,5 @@
 """Batches share a transaction, on the event loop and in the thread, and each is committed without further ones."""
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
@@ -62,8 +61,6 @@ async def test_the_last_batch_is_committed_even_if_its_time_ends_during_a_checkp
 ) -> None:
     await member.apply(size_bytes)
     member.applier._checkpointing = True
-    await asyncio.sleep(2 * applier.COMMIT_SECONDS)
-    member.applier._checkpointing = False
     await until(lambda: member.committed_index() == 1)
 
 

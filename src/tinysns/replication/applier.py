@@ -68,7 +68,6 @@ class Applier:
         self._checkpointing = False
         self._open_bytes = 0  # of the entries in the open transaction, at most
         self._commit_timer: asyncio.TimerHandle | None = None
-        self._is_overdue = False  # that timer has ended, and the event loop could not commit
         self.disk_is_good = True
         """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
@@ -80,8 +79,8 @@ class Applier:
         if batch is None:
             return
         size_bytes = sum(len(data) for _, data in batch.entries)
-        commit = self._open_bytes + size_bytes > OPEN_BYTES or self._is_overdue or not self.disk_is_good
-        self._open_bytes, self._is_overdue = 0 if commit else self._open_bytes + size_bytes, False
+        commit = self._open_bytes + size_bytes > OPEN_BYTES or not self.disk_is_good
+        self._open_bytes = 0 if commit else self._open_bytes + size_bytes
         if commit and self._commit_timer is not None:
             self._commit_timer.cancel()
             self._commit_timer = None
@@ -126,15 +125,17 @@ class Applier:
         self._applied(effects, index)
 
     def _commit(self) -> None:
-        self._commit_timer, self._is_overdue = None, not self._may_write_on_loop
+        self._commit_timer, self._open_bytes = None, 0
+        if self._may_write_on_loop:
+            self._commit_here()
+        elif not self._closed:
+            self._thread.submit(self._commit_here)
+
+    def _commit_here(self) -> None:
         try:
-            if not self._is_overdue:
-                self._open_bytes = 0
-                self._state.commit()
-            elif self.disk_is_good and not self._closed:  # otherwise, the thread or the next checkpoint commits
-                self._commit_timer = self._loop.call_later(LOCK_RETRY_SECONDS, self._commit)
+            self._state.commit()
         except Exception as e:  # a transaction must not fail unnoticed (ARCHITECTURE.md, G7)
-            self._crash(e)
+            self._loop.call_soon_threadsafe(self._crash, e)
 
     def _hand_over(self, apply: Callable[[], list[Effect]], index: int, tries: int = 1) -> None:
         if not self._closed:
