@@ -72,6 +72,12 @@ def test_clients_spread_evenly_and_only_the_share_of_a_new_reader_moves() -> Non
         assert 800 < sum(count for (_, after), count in moves.items() if after == reader) < 1200
 
 
+def test_under_balanced_the_first_timeline_goes_where_the_router_sends_it() -> None:
+    for choice in (Choice() for _ in range(20)):
+        choice.set_route(Route(("v2", "v1", "v3"), "v1", policy="balanced", spread=("v1", "v2", "v3")))
+        assert choice.homes[0] == "v2"
+
+
 def test_a_client_drops_masters_that_are_long_gone() -> None:
     choice = Choice()
     for n in range(100):

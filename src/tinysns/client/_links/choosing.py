@@ -31,7 +31,10 @@ class Choice:
     def set_route(self, route: Route) -> None:
         self.route = route
         self.order = tuple(dict.fromkeys((*route.order, *self.order)))[:MAX_KNOWN_MASTERS]
-        self.homes = tuple(sorted(route.spread, key=lambda address: hash(f"{self._salt} {address}")))
+        first = route.primary if route.policy == "balanced" else ""  # chance alone would spread a few clients unevenly
+        self.homes = tuple(
+            sorted(route.spread, key=lambda address: (address != first, hash(f"{self._salt} {address}")))
+        )
 
     def among(self, only: Collection[str]) -> Sequence[str]:
         """Return `order`, or the part of it that is in `only`."""
