@@ -180,7 +180,7 @@ async def run(inventory: Inventory, policy: str, stubs: str, remotes: Remotes, r
         for client in ours:
             stack.push_async_callback(client.stop_reading)
         await raw.order("follow " + ",".join([*users, *raw_users]))
-        view = await _all_well(inventory)
+        view = await _once(inventory, _is_spread)
         result.spread.update({master.name: master.open_streams for master in view.masters})
         for target in (Target.AVAILABLE, Target.ROUTER, Target.SLAVE, Target.STANDBY):
             await _post_and_kill(inventory, remotes, ours, target, result)
@@ -193,7 +193,7 @@ async def run(inventory: Inventory, policy: str, stubs: str, remotes: Remotes, r
 
 
 async def _start_reading(inventory: Inventory, policy: str, ours: Sequence[OurClient]) -> None:
-    """Under `available` nobody would be on a standby: two read from one only, of which one remains a standby."""
+    """Under `available` chance could leave standbys empty. So two read from one only, and one stays a standby."""
     leader = (await _all_well(inventory)).available
     assert leader is not None  # all is well
     standbys = [host.master for host in inventory.masters if host.name != leader.name][-2:]
@@ -217,6 +217,12 @@ async def _post_and_kill(
     result.killed.append(Killed(target, victim.host, victim.before.pid, streams))
     await posting
     await _recovered(inventory, fault, victim)
+
+
+def _is_spread(view: ClusterView) -> bool:
+    """The first timelines go to the leader, and move once they are a crowd. Then a master has at most 13."""
+    streams = [master.open_streams for master in view.masters]
+    return not view.problems() and sum(streams) >= 2 * CLIENTS and max(streams) <= 13
 
 
 def _busiest_standby(view: ClusterView) -> Victim:

@@ -102,7 +102,7 @@ def test_clients_are_routed_by_the_policy(crowd: Crowd) -> None:
         assert streams[0] > 0
         assert streams[-1] <= sum(streams) / 2
     else:
-        assert streams[-1] > sum(streams) / 2
+        assert streams[-1] < 2 / 3 * sum(streams), "twenty timelines are a crowd"
 
 
 def test_every_master_has_the_same_data(crowd: Crowd) -> None:
