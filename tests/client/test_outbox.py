@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tinysns.client._writes.outbox import Item, Next, Outbox
+from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client.errors import Definite, Forgotten, Indefinite
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Answer, Login, Outcome
@@ -67,7 +67,7 @@ def test_any_schedule_ends_with_everything_done_once_and_in_order(
     def take(answered: bool = True) -> None:
         session, number, write = wire.pop(0)
         answer = service.take(session, number, write)
-        if answered and outbox.answered(number, answer) is Next.SEND_AGAIN:
+        if answered and outbox.answered(number, answer):
             restart()
 
     for step in steps:
@@ -118,7 +118,7 @@ def test_an_insisting_outbox_resends_lost_writes_in_order(
         list(outbox.again())  # so that what became of the first try is not known
         outbox.add(items[3])
         list(outbox.first_time())
-        assert outbox.answered(2, forgotten) is Next.SEND_AGAIN
+        assert outbox.answered(2, forgotten)
         sent = [*outbox.again(), *outbox.first_time()]
         assert (outbox.session, [item.number for item in sent]) == (2, [1, 2, 3])
         for item in sent:
@@ -139,6 +139,6 @@ def test_a_write_that_may_have_taken_effect_is_not_resent_after_expiry(
     list(outbox.again())
     outbox.add(items[1])
     list(outbox.first_time())
-    assert outbox.answered(1, Answer(Outcome.SESSION_EXPIRED, position_at(70, 0))) is Next.SEND_AGAIN
+    assert outbox.answered(1, Answer(Outcome.SESSION_EXPIRED, position_at(70, 0)))
     assert isinstance(items[0].future.exception(), Forgotten)
     assert [(item, item.number, item.since) for item in outbox.first_time()] == [(items[1], 1, 70)]

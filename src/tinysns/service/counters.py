@@ -17,10 +17,6 @@ class Counters:
     on_streams: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)
     """called after each change of `open_streams`; must return quickly"""
 
-    def stream_opened(self) -> None:
-        self.open_streams += 1
-        self.on_streams()
-
-    def stream_closed(self) -> None:
-        self.open_streams -= 1
+    def add_streams(self, count: int) -> None:
+        self.open_streams += count
         self.on_streams()

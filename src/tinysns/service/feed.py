@@ -86,7 +86,7 @@ class Feed:
             opened.heartbeat = Alarm(partial(self._beat, number))
         self._shared.count += 1
         if opened.is_live:
-            self._shared.counters.stream_opened()
+            self._shared.counters.add_streams(1)
 
     def close(self, number: int) -> None:
         """Close a timeline. Do nothing if it has ended."""
@@ -98,7 +98,7 @@ class Feed:
             opened.heartbeat.close()
         self._shared.count -= 1
         if opened.is_live:
-            self._shared.counters.stream_closed()
+            self._shared.counters.add_streams(-1)
 
     def put(self, number: int, news: News) -> None:
         """Let `next` return these news first. `number` is not that of an open timeline."""

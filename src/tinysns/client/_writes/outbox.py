@@ -13,18 +13,10 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from enum import Enum, auto
 
 from tinysns.client.errors import Definite, Forgotten, Indefinite, SnsError, UnknownOutcome
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Answer, Outcome, Write
-
-
-class Next(Enum):
-    """The next step of the sender after an answer."""
-
-    GO_ON = auto()
-    SEND_AGAIN = auto()  # send all writes in flight again, to the same master
 
 
 @dataclass(slots=True, eq=False)
@@ -107,16 +99,16 @@ class Outbox:
         else:
             item.future.set_exception(Indefinite(f"{sentence}; it may still take effect"))
 
-    def answered(self, number: int, answer: Answer | None, detail: str = "") -> Next:
-        """Process an answer, and return the next step. `answer`: None if its outcome is unknown to this version."""
+    def answered(self, number: int, answer: Answer | None, detail: str = "") -> bool:
+        """Process an answer; None has an unknown outcome. Return whether to send all writes in flight again."""
         item = self._on_the_way.get(number)
         if item is None:
-            return Next.GO_ON  # a second answer to a write that is done
+            return False  # a second answer to a write that is done
         if answer is not None and answer.outcome is Outcome.GAP:
             return self._gap(number, answer.expected)
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
             self._renew(answer)
-            return Next.SEND_AGAIN
+            return True
         del self._on_the_way[number]
         if answer is None:
             _fail(
@@ -129,8 +121,11 @@ class Outbox:
         elif not item.future.done():
             item.future.set_result(answer)
         if self._refused_number and all(n > self._refused_number for n in self._on_the_way):
-            return self._renew_behind_refused()
-        return Next.GO_ON
+            # A refused number is not used up, so no later write was executed. Send them all in a new session.
+            self._refused_number = 0
+            self._start_session(list(self._on_the_way.values()), None)
+            return True
+        return False
 
     def close(self, sentence: str) -> None:
         """Fail all unanswered writes."""
@@ -148,14 +143,14 @@ class Outbox:
         while self._waiting:
             _fail(self._waiting.popleft(), error)
 
-    def _gap(self, number: int, expected: int) -> Next:
+    def _gap(self, number: int, expected: int) -> bool:
         if self._refused_number and number > self._refused_number:
-            return Next.GO_ON  # expected: an earlier write was refused
+            return False  # expected: an earlier write was refused
         if expected < next(iter(self._on_the_way)):
             # The service has lost writes that it acknowledged. Report that to the callers, unless the outbox insists.
             keep = list(self._on_the_way.values()) if self._insists else []
             self._start_session(keep, Indefinite(f"the service has no record of the acknowledged write {expected}"))
-        return Next.SEND_AGAIN
+        return True
 
     def _renew(self, answer: Answer) -> None:
         """Start a new session, because the service has dropped this one.
@@ -168,12 +163,6 @@ class Outbox:
             item.since = entry_of(answer.position)
         sentence = "the session has expired; this write may have taken effect before"
         self._start_session(keep, Forgotten(sentence))
-
-    def _renew_behind_refused(self) -> Next:
-        """Send all later writes in a new session. They were not executed, because a refused number is not used up."""
-        self._refused_number = 0
-        self._start_session(list(self._on_the_way.values()), None)
-        return Next.SEND_AGAIN
 
     def _start_session(self, keep: list[Item], error: SnsError | None) -> None:
         for item in self._on_the_way.values():

@@ -20,7 +20,7 @@ from tinysns.client._links.masters import Masters
 from tinysns.client._links.retrying import Tries, too_old
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.write_stream import WriteStream
-from tinysns.client._writes.outbox import Item, Next, Outbox
+from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client.waits import Waiting
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import entry_of
@@ -105,7 +105,7 @@ class Sender:
         outbox = self._outbox
         self._tries.backoff.succeeded()
         self._masters.note_log_index(entry_of(answer.position))
-        if outbox.answered(answer.number, results.decode_answer(answer), answer.detail) is Next.SEND_AGAIN:
+        if outbox.answered(answer.number, results.decode_answer(answer), answer.detail):
             self._start_again()
         elif outbox.awaited:
             self._waiting.begin()
