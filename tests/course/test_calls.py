@@ -22,6 +22,9 @@ ROOMS = "hw2.MessengerServer/List"
     [
         *(("csce438.SNSService", {}, name, {"dialect": name}) for name in REPLIES if name != "2026"),
         ("csce662.SNSService", {}, "fall2023", {}),
+        ("csce662.SNSService", {}, "spring2020", {"dialect": "spring2020"}),
+        ("csce_dsc.SNSService", {"Login": "Connect"}, "fall2022", {"dialect": "fall2022"}),
+        ("hw2.MessengerServer", JOIN, "fall2023", {"dialect": "fall2023"}),
         ("csce_dsc.SNSService", {"Login": "Connect"}, "2026", {}),
         ("hw2.MessengerServer", JOIN, "hw2", {}),
         ("hw4.MessengerServer", JOIN, "hw2", {}),
@@ -30,7 +33,6 @@ ROOMS = "hw2.MessengerServer/List"
 async def test_each_call_has_the_reply_of_its_dialect(
     master: Member, port: Port, service: str, names: dict[str, str], dialect: str
 ) -> None:
-    """The configured dialect counts for csce438 only."""
     for number, case in enumerate(CASES):
         await master.login(f"{number}ann", f"{number}bob", f"{number}cem")
         await master.follow(f"{number}ann", f"{number}bob")
@@ -66,13 +68,17 @@ async def test_a_heartbeat_in_either_form_is_answered_even_without_a_leader(mast
         assert reply.SerializeToString() == b""
 
 
-@pytest.mark.parametrize("settings", [{"dialect": "fall2022", "single_login": True}])
-async def test_single_login_refuses_a_user_with_an_open_timeline(master: Member, port: Port, friends: None) -> None:
+@pytest.mark.parametrize("settings", [{"dialect": "fall2022", "single_login": True}, {"single_login": True}])
+async def test_single_login_refuses_a_user_with_an_open_timeline(
+    master: Member, port: Port, friends: None, settings: dict
+) -> None:
     for timeline in (port.timeline, lambda user: port.timeline(user, CHAT), lambda user: NativeTimeline(master, user)):
         async with timeline("ann"):
-            assert await port.ask("Login", "ann") == "you have already joined"
-            assert await port.ask("csce662.SNSService/Login", "ann") == "FAILURE_ALREADY_EXISTS"
-            assert await port.ask("csce_dsc.SNSService/Connect", "ann") == "you are already connected"
+            if "dialect" in settings:
+                assert await port.ask("Login", "ann") == "you have already joined"
+            else:
+                assert await port.ask("csce662.SNSService/Login", "ann") == "FAILURE_ALREADY_EXISTS"
+                assert await port.ask("csce_dsc.SNSService/Connect", "ann") == "you are already connected"
             assert await port.ask("Login", "bob") == "Welcome Back bob"
         await until(lambda: master.counters.open_streams == 0)
         assert await port.ask("Login", "ann") == "Welcome Back ann"

@@ -88,7 +88,7 @@ async def test_the_dialect_fall2022_gives_its_replies(make_service: Callable[...
     found = await addresses(service)
     await course_scenarios.reply_table(SNS, "fall2022", found["standby"], "sns.")
     await course_scenarios.reply_table(SNS, "fall2022", found["router"], "sns.router.")
-    await course_scenarios.reply_table(MESSENGER, "hw2", found["standby"], "hw2.")
+    await course_scenarios.reply_table(MESSENGER, "fall2022", found["standby"], "hw2.")
 
 
 @pytest.mark.parametrize("how", ["in order", "killed"])

@@ -6,7 +6,7 @@ from functools import partial
 from types import ModuleType
 from typing import Protocol, cast
 
-from tinysns.course.texts import EDITION2026, FALL2023, MESSENGER, UNFOLLOW, Dialect
+from tinysns.course.texts import EDITION2026, FALL2023, MESSENGER, SPRING2019, UNFOLLOW, Dialect
 from tinysns.domain.writes import Follow, Login, Unfollow, Write
 from tinysns.rpc.raw import parse_replacing
 from tinysns.wire.csce438 import sns_pb2 as csce438
@@ -81,12 +81,16 @@ class Interface:
 
 
 def interfaces(dialect: Dialect) -> Sequence[Interface]:
-    """Return all course interfaces. `dialect`: the texts of csce438.SNSService; the others have fixed texts."""
+    """Return all course interfaces, with the texts of `dialect`. With the default one, each has those of its year."""
+
+    def texts(own: Dialect) -> Dialect:
+        return own if dialect is SPRING2019 else dialect
+
     chat = partial(Interface, follow="Join", unfollow="Leave", timeline="Chat", lists_following=True, line_end="\n")
     return (
-        chat(hw2, MESSENGER),
-        chat(hw4, MESSENGER),
+        chat(hw2, texts(MESSENGER)),
+        chat(hw4, texts(MESSENGER)),
         Interface(csce438, dialect, other_unfollows={"Unfollow": UNFOLLOW}, reads=("List", "GetFollowerInfo", "Ping")),
-        Interface(csce662, FALL2023),
-        Interface(csce_dsc, EDITION2026, login="Connect", ignored=("Heartbeat",)),
+        Interface(csce662, texts(FALL2023)),
+        Interface(csce_dsc, texts(EDITION2026), login="Connect", ignored=("Heartbeat",)),
     )

@@ -88,7 +88,7 @@ class ServingSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     tls: Tls | None = None  # None: the processes of the cluster do not encrypt their messages
     plaintext: bool = True  # whether to listen on `listen`; if not, clients must use TLS
     hold_seconds: float = 10.0  # how long a call without a deadline waits for the service
-    dialect: str = "spring2019"  # one of DIALECTS: the reply texts for clients of csce438.SNSService
+    dialect: str = "spring2019"  # one of DIALECTS: the reply texts for course clients
     # Refuse the login of a course client whose user has a timeline open. Streams of vanished clients also end sooner.
     single_login: bool = False
 
