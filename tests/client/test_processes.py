@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -32,6 +33,53 @@ async def main():
         await client.list("ada")
 for _ in range(10):
     asyncio.run(main())
+"""
+_WORKER = """
+import multiprocessing, sys
+from tinysns.client import BlockingClient, Limits
+def connect():
+    return BlockingClient(sys.argv[2:], limits=Limits(deadline_seconds=60, connect_seconds=60)).connect()
+def work():
+    try:
+        print(connect().login("ada").position > 0, flush=True)
+    except RuntimeError as e:
+        print(e, flush=True)
+if __name__ == "__main__":
+    method, _, parent = sys.argv[1].partition(" ")
+    client = connect() if parent else None
+    if parent == "closed":
+        client.close()
+    child = multiprocessing.get_context(method).Process(target=work)
+    child.start()
+    child.join()
+    sys.exit(child.exitcode)
+"""
+_GEVENT = """
+from gevent import monkey; monkey.patch_all()
+import sys
+from tinysns.client import BlockingClient
+with BlockingClient(sys.argv[1:]):
+    pass
+"""
+_SECOND_LOOP = """
+import asyncio, sys
+from tinysns.client import Client, Limits
+client = asyncio.run(Client(sys.argv[1:], limits=Limits(connect_seconds=60)).connect())
+for call in (client.connect(), client.list("ada"), client.user("ada").login(), client.timeline("ada").open()):
+    try:
+        asyncio.run(call)
+    except RuntimeError as e:
+        print("another event loop" in str(e))
+asyncio.run(client.close())
+"""
+_THREADS = """
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from tinysns.client import BlockingClient, Limits
+client = BlockingClient(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60))
+with ThreadPoolExecutor(16) as pool:
+    print(len(set(pool.map(lambda n: client.connect().user(f"u{n}").login().position, range(64)))))
+client.close()
 """
 
 
@@ -68,6 +116,34 @@ def test_clients_work_in_event_loops_in_sequence_and_grpc_logs_only_closed_loops
     assert status == 0, errors
     known = (" ", "Exception in callback Poller", "handle: ", "Traceback ", "RuntimeError: Event loop is closed")
     assert [line for line in errors.splitlines() if not line.startswith(known)] == []
+
+
+@pytest.mark.parametrize(
+    ("case", "output"),
+    [("fork", "True"), ("spawn open", "True"), ("fork open", "after the fork"), ("fork closed", "after the fork")],
+)
+def test_a_client_in_a_child_works_or_names_the_remedy(
+    routers: list[str], tmp_path: Path, case: str, output: str
+) -> None:
+    (program := tmp_path / "worker.py").write_text(_WORKER)
+    done = subprocess.run((sys.executable, program, case, *routers), capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
+    assert output in done.stdout
+
+
+def test_gevent_is_refused_with_a_remedy(routers: list[str]) -> None:
+    status, _, errors = run(_GEVENT, *routers)
+    assert status == 1
+    assert "--threads" in errors.splitlines()[-1]
+
+
+def test_a_client_refuses_a_second_event_loop(routers: list[str]) -> None:
+    status, output, errors = run(_SECOND_LOOP, *routers)
+    assert (status, output) == (0, "True\n" * 4), errors
+
+
+def test_threads_share_a_client_from_its_first_connection(routers: list[str]) -> None:
+    assert run(_THREADS, *routers) == (0, "64\n", "")
 
 
 def test_tests_pass_no_setting_of_our_commands_to_the_programs_that_they_start() -> None:

@@ -33,10 +33,7 @@ async def test_a_registered_name_is_served_only_with_its_token(service: LocalClu
             stranger.session().post("ida", ["not she"]),
             stranger.session().register("ida", "mine"),
             stranger.history("ida"),
-            stranger.list("ida"),
             stranger.timeline_page("ida"),
-            stranger.followers_page("ida"),
-            stranger.following_page("ida"),
         ):
             with pytest.raises(Definite, match="'ida' is registered"):
                 await refused
@@ -49,7 +46,7 @@ async def test_a_registered_name_is_served_only_with_its_token(service: LocalClu
         async with with_token("new") as owner_now:
             assert [post.text for post in await owner_now.history("ida")] == ["hello"]
             assert [post.text for post in (await owner_now.timeline_page("ida")).posts] == ["hello"]
-            assert (await owner_now.following_page("ida")).users == ("jon",)
+            assert (await stranger.following_page("ida")).users == ("jon",)
             await owner_now.session().post("ida", ["for everyone"])
         assert [post.text for post in (await stranger.author_page("ida")).posts] == ["for everyone"]
     await digests_agree(service)

@@ -9,6 +9,7 @@ from tinysns.client.errors import (
     Definite,
     Forgotten,
     Indefinite,
+    Reason,
     Refusal,
     SnsError,
     UnknownOutcome,
@@ -16,8 +17,9 @@ from tinysns.client.errors import (
     UpgradeNeeded,
 )
 from tinysns.client.limits import Limits
-from tinysns.client.results import Listing, PostPage, TimelinePost, UserPage
+from tinysns.client.results import DeletedPost, Listing, PostPage, TimelinePost, UserPage
 from tinysns.client.session import Session
+from tinysns.client.timeline import BlockingTimeline, Timeline
 from tinysns.client.user import User
 from tinysns.client.waits import Wait
 from tinysns.domain.addresses import BadAddress
@@ -28,10 +30,12 @@ __all__ = [
     "Answer",
     "BadAddress",
     "BlockingClient",
+    "BlockingTimeline",
     "BlockingUser",
     "Client",
     "CursorAhead",
     "Definite",
+    "DeletedPost",
     "Follow",
     "Forgotten",
     "Indefinite",
@@ -42,11 +46,13 @@ __all__ = [
     "Outcome",
     "Post",
     "PostPage",
+    "Reason",
     "Refusal",
     "Register",
     "Route",
     "Session",
     "SnsError",
+    "Timeline",
     "TimelinePost",
     "Unfollow",
     "UnknownOutcome",

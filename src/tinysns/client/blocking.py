@@ -11,35 +11,41 @@ import asyncio
 import functools
 import os
 import threading
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
 from tinysns.client._deriving import blocking
+from tinysns.client._process import check_process, enter_process
 from tinysns.client._writes.pipeline import post_from_thread
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
-from tinysns.client.results import TimelinePost
 from tinysns.client.session import Session
+from tinysns.client.timeline import BlockingTimeline, Timeline
 from tinysns.client.user import User
 from tinysns.client.waits import Wait
 
 T = TypeVar("T")
 
 _NOTICE_THREAD = "tinysns notices"
+_loops: dict[tuple[int, str], asyncio.AbstractEventLoop] = {}
+_creating = threading.Lock()
 
 
-@functools.cache
-def _loop_of(_pid: int, thread_name: str = "tinysns clients") -> asyncio.AbstractEventLoop:
+def _loop_of(pid: int, thread_name: str = "tinysns clients") -> asyncio.AbstractEventLoop:
     """Return the event loop of the thread with this name, which all clients of this process share.
 
     It is never stopped, because gRPC still uses it after all channels are closed, and otherwise logs errors.
     """
-    loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
-    return loop
+    if loop := _loops.get((pid, thread_name)):
+        return loop
+    with _creating:  # the first requests of a web server come at once
+        if (pid, thread_name) not in _loops:
+            loop = _loops[pid, thread_name] = asyncio.new_event_loop()
+            threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
+        return _loops[pid, thread_name]
 
 
 def _session(client: "BlockingClient") -> Session:
@@ -70,20 +76,21 @@ class BlockingClient:
         self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
         self._notice_delivered: threading.Event | None = None  # of the newest notice
         self._entered: Session | None = None
-        self._pid = os.getpid()
+        self._pid = 0  # of the process that has connected
 
     def connect(self) -> Self:
         """Connect, unless the client is connected. Return the client. `with` calls this, and `close` at its end.
 
         Raise Unreachable if no router answers, or if none knows a master.
         """
-        self._check_process()
+        enter_process()
+        self._pid = os.getpid()
         self._run(self._connect())
         return self
 
     def close(self) -> None:
         """End all timelines and connections, for good. You can repeat the call."""
-        if os.getpid() != self._pid:
+        if self._pid not in (0, os.getpid()):
             return  # after a fork: the parent process closes the client
         self._entered = None
         self._run(self._client.close())
@@ -102,7 +109,7 @@ class BlockingClient:
         async def create() -> User:
             return self._client.user(name, token=token)
 
-        self._check_process()
+        check_process()
         return BlockingUser(self._run(create()), self._wait, self._each_post)
 
     login = blocking(_session, Session.login)
@@ -116,6 +123,8 @@ class BlockingClient:
     users_page = blocking(_reads, Client.users_page)
     followers_page = blocking(_reads, Client.followers_page)
     following_page = blocking(_reads, Client.following_page)
+    get_post = blocking(_reads, Client.get_post)
+    wait_until_ready = blocking(_reads, Client.wait_until_ready)
     delete_post = blocking(_reads, Client.delete_post)
     list = blocking(_reads, Client.list)
 
@@ -127,26 +136,30 @@ class BlockingClient:
         return post_from_thread(self._wait, self._session, author, texts)
 
     def timeline(
-        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
-    ) -> Iterator[TimelinePost]:
-        """Yield all posts, or the `newest` ones. Then wait for new ones. Leave the loop to end the timeline."""
-        return self._each_post(self._client.timeline_batches(user, after_position, newest=newest, only=only))
+        self,
+        user: str,
+        after_position: int = 0,
+        *,
+        newest: int = 0,
+        only: Sequence[str] = (),
+        from_now: bool = False,
+        deletions: bool = False,
+    ) -> BlockingTimeline:
+        """Return posts as `Client.timeline` does. With `from_now`, this opens the timeline."""
+        timeline = self._client.timeline(
+            user, after_position, newest=newest, only=only, from_now=from_now, deletions=deletions
+        )
+        return self._each_post(timeline).open() if from_now else self._each_post(timeline)
 
     def _notify(self, on_wait: Callable[[Wait], None], wait: Wait) -> None:
         """Call `on_wait` on another thread. On the clients' event loop, a blocking call would wait for itself."""
-        loop, delivered = _loop_of(self._pid, _NOTICE_THREAD), threading.Event()
+        loop, delivered = _loop_of(os.getpid(), _NOTICE_THREAD), threading.Event()
         loop.call_soon_threadsafe(on_wait, wait)
         loop.call_soon_threadsafe(delivered.set)
         self._notice_delivered = delivered
 
-    def _each_post(self, batches: AsyncGenerator[Sequence[TimelinePost]]) -> Iterator[TimelinePost]:
-        try:
-            while True:
-                yield from self._wait(anext(batches))
-        finally:
-            if self._entered is not None:  # otherwise, closing the client has ended the timeline
-                # Do not wait for the result: the garbage collector may run this in the event loop's own thread.
-                asyncio.run_coroutine_threadsafe(batches.aclose(), _loop_of(self._pid))
+    def _each_post(self, timeline: Timeline) -> BlockingTimeline:
+        return BlockingTimeline(timeline, self._wait)
 
     async def _connect(self) -> None:
         await self._client.connect()
@@ -160,15 +173,11 @@ class BlockingClient:
 
     def _check(self) -> None:
         """Raise RuntimeError unless the client is connected, and belongs to this process."""
-        self._check_process()
+        check_process()
         if self._entered is None:
             raise RuntimeError(
                 "a BlockingClient is not connected; use: with BlockingClient(...) as client, or call connect()"
             )
-
-    def _check_process(self) -> None:
-        if os.getpid() != self._pid:
-            raise RuntimeError("a BlockingClient does not survive os.fork: create one in each process, after the fork")
 
     def _wait(self, work: Coroutine[Any, Any, T]) -> T:
         """Run `work` and return its result. Raise RuntimeError as `_check` does."""
@@ -181,7 +190,7 @@ class BlockingClient:
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         """Run `work` on the shared event loop and return its result. Ctrl-C cancels `work`, and waits for its end."""
-        loop = _loop_of(self._pid)
+        loop = _loop_of(os.getpid())
         tasks, ended = list[asyncio.Task[T]](), threading.Event()
 
         def start() -> None:

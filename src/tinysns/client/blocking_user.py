@@ -1,10 +1,10 @@
 """The calls of one user, without asyncio."""
 
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable
 
 from tinysns.client._deriving import Run, blocking
 from tinysns.client._writes.pipeline import post_from_thread
-from tinysns.client.results import TimelinePost
+from tinysns.client.timeline import BlockingTimeline, Timeline
 from tinysns.client.user import User
 
 
@@ -22,7 +22,7 @@ class BlockingUser:
         self,
         user: User,
         wait: Run,
-        each_post: Callable[[AsyncGenerator[Sequence[TimelinePost]]], Iterator[TimelinePost]],
+        each_post: Callable[[Timeline], BlockingTimeline],
     ) -> None:
         self.name = user.name
         self._user, self._wait, self._each_post = user, wait, each_post
@@ -33,13 +33,18 @@ class BlockingUser:
     unfollow = blocking(_user, User.unfollow)
     post = blocking(_user, User.post)
     delete_post = blocking(_user, User.delete_post)
+    get_post = blocking(_user, User.get_post)
     history = blocking(_user, User.history)
     timeline_page = blocking(_user, User.timeline_page)
+    author_page = blocking(_user, User.author_page)
     followers_page = blocking(_user, User.followers_page)
     following_page = blocking(_user, User.following_page)
 
     def post_all(self, texts: str | Iterable[str]) -> int:
         return post_from_thread(self._wait, self._user.session, self.name, texts)
 
-    def timeline(self, after_position: int = 0, *, newest: int = 0) -> Iterator[TimelinePost]:
-        return self._each_post(self._user.timeline_batches(after_position, newest=newest))
+    def timeline(
+        self, after_position: int = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
+    ) -> BlockingTimeline:
+        timeline = self._user.timeline(after_position, newest=newest, from_now=from_now, deletions=deletions)
+        return self._each_post(timeline).open() if from_now else self._each_post(timeline)

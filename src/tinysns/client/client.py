@@ -21,7 +21,9 @@ from weakref import WeakSet
 from tinysns.client._links.lookup import look_up
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import Route, Routes
+from tinysns.client._process import check_loop, enter_process
 from tinysns.client._writes.outbox import Outbox
+from tinysns.client.errors import Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.reads import Reads
 from tinysns.client.session import Session
@@ -79,13 +81,15 @@ class Client(Reads):
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._state: Literal["new", "connected", "closed"] = "new"
         self._changing_state = asyncio.Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None  # while it is connected
 
     async def connect(self) -> Self:
         """Connect, unless the client is connected. Return the client. `async with` calls this, and `close` at its end.
 
         Raise Unreachable, with the reply of each router, if none answers or knows a master. You can then try again.
-        Raise RuntimeError if the client is closed.
+        Raise RuntimeError if the client is closed, or cannot run in this process.
         """
+        enter_process()
         async with self._changing_state:
             if self._state == "new":
                 await self._connect()
@@ -94,11 +98,28 @@ class Client(Reads):
 
     async def close(self) -> None:
         """End all sessions, timelines and connections, for good. Unanswered writes fail. You can repeat the call."""
+        if self._loop is not None and self._loop.is_closed():  # its tasks have ended with it
+            self._state = "closed"
+            return
+        check_loop(self._loop)
         async with self._changing_state:
             self._state = "closed"
             await asyncio.gather(*(session.close() for session in self._sessions))
             self._masters.close("the client was closed before the answer")
             await self._tasks.stop()
+            self._loop = None
+
+    async def wait_until_ready(self) -> None:
+        """Wait until the client also has its spare connections, for example before you kill a master.
+
+        Calls need no such wait. Raise Unreachable after `Limits.deadline_seconds`.
+        """
+        self._require_connected()
+        try:
+            async with asyncio.timeout(self._limits.deadline_seconds):
+                await self._masters.connect_all()
+        except TimeoutError:
+            raise Unreachable(self._masters.problem or "cannot connect to a spare master; see `sns status`") from None
 
     async def __aenter__(self) -> Self:
         return await self.connect()
@@ -150,7 +171,7 @@ class Client(Reads):
         except BaseException:  # even after a cancellation, no task may keep running
             await self._tasks.stop()
             raise
-        self._state = "connected"
+        self._state, self._loop = "connected", asyncio.get_running_loop()
 
     def _calls_with(self, token: str) -> tuple[Reads, Session]:
         """Return what a User needs."""
@@ -186,6 +207,7 @@ class Client(Reads):
             raise RuntimeError("a Client is not connected; use: async with Client(...) as client, or await connect()")
         if self._state == "closed":
             raise RuntimeError("a closed Client is not connected; use: async with Client(...), which creates a new one")
+        check_loop(self._loop)
 
     def _crashed(self, error: BaseException) -> None:
         """Fail all pending calls after a bug in a background task, because their answers would never arrive."""

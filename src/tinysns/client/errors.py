@@ -5,6 +5,7 @@ would then take effect twice. The two terms come from jepsen-io/maelstrom.
 """
 
 from collections.abc import Callable
+from enum import StrEnum
 from typing import ClassVar, TypeVarTuple
 
 from tinysns.domain.names import Refused
@@ -14,13 +15,34 @@ from tinysns.rpc.failures import denied
 _Arguments = TypeVarTuple("_Arguments")
 
 
+class Reason(StrEnum):
+    """Why a call failed, for programs. Later releases can add values."""
+
+    INVALID = "INVALID"  # a wrong argument, such as a post that is too long
+    UNKNOWN_USER = "UNKNOWN_USER"
+    DENIED = "DENIED"  # the name is registered, and the token is wrong or missing
+    NAME_TAKEN = "NAME_TAKEN"
+    ALREADY_FOLLOWING = "ALREADY_FOLLOWING"
+    NOT_FOLLOWING = "NOT_FOLLOWING"
+    INVALID_TARGET = "INVALID_TARGET"  # users cannot unfollow themselves
+    NO_SPACE = "NO_SPACE"
+    TOO_LONG = "TOO_LONG"  # the answer does not fit into a message
+    CURSOR_AHEAD = "CURSOR_AHEAD"
+    UPGRADE_NEEDED = "UPGRADE_NEEDED"
+    CLOSED = "CLOSED"  # the timeline is closed
+    UNAVAILABLE = "UNAVAILABLE"  # any other definite failure
+    UNKNOWN_OUTCOME = "UNKNOWN_OUTCOME"  # any indefinite failure
+
+
 class SnsError(Exception):
     """A call failed. The text is one sentence for people.
 
+    `reason`: the cause, for programs.
     `posted`: how many posts of `post_all` certainly took effect: the first ones.
     """
 
     definite: ClassVar[bool]
+    reason: Reason = Reason.UNAVAILABLE
     posted: int = 0
 
 
@@ -34,6 +56,7 @@ class Indefinite(SnsError):
     """The call may have taken effect, or may still do so."""
 
     definite = False
+    reason = Reason.UNKNOWN_OUTCOME
 
 
 class Forgotten(Indefinite):
@@ -57,9 +80,13 @@ class Unreachable(Definite):
 class CursorAhead(Definite):
     """The cursor is ahead of all posts, so it comes from another cluster or from lost data. Start again from 0."""
 
+    reason = Reason.CURSOR_AHEAD
+
 
 class UpgradeNeeded(Definite):
     """A master runs an older release, which does not have this call."""
+
+    reason = Reason.UPGRADE_NEEDED
 
 
 class Refusal(Definite):
@@ -68,10 +95,18 @@ class Refusal(Definite):
     def __init__(self, outcome: Outcome, sentence: str) -> None:
         super().__init__(sentence)
         self.outcome = outcome
+        self.reason = Reason.__members__.get(outcome.name, Reason.NAME_TAKEN)  # a login had WELCOME_BACK
 
     def __reduce__(self) -> tuple[object, ...]:
         """Let pickle pass both arguments, so that the error can leave a process pool."""
         return type(self), (self.outcome, str(self)), self.__dict__
+
+
+def definite(reason: Reason, sentence: str) -> Definite:
+    """Return the error with this reason."""
+    error = {Reason.CURSOR_AHEAD: CursorAhead, Reason.UPGRADE_NEEDED: UpgradeNeeded}.get(reason, Definite)(sentence)
+    error.reason = reason
+    return error
 
 
 def refusal(write: Write, outcome: Outcome) -> Refusal | None:
@@ -97,4 +132,4 @@ def require(check: Callable[[*_Arguments], object], *arguments: *_Arguments) -> 
     try:
         check(*arguments)
     except Refused as e:
-        raise Definite(str(e)) from None
+        raise definite(Reason.INVALID, str(e)) from None

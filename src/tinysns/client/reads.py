@@ -4,6 +4,8 @@ import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
+from functools import partial
+from numbers import Integral
 
 from tinysns.client import results
 from tinysns.client._links.link import A, Method, Q
@@ -11,10 +13,11 @@ from tinysns.client._links.masters import Masters
 from tinysns.client._links.retrying import Refusals
 from tinysns.client._reads.calls import read
 from tinysns.client._reads.timeline import batches_of
-from tinysns.client.errors import Definite, Indefinite, Unreachable, require
+from tinysns.client.errors import CursorAhead, Indefinite, Reason, Unreachable, definite, require
 from tinysns.client.limits import Limits
 from tinysns.client.pages import Pages
 from tinysns.client.results import Listing, TimelinePost
+from tinysns.client.timeline import Timeline
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import check_name
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
@@ -36,22 +39,33 @@ class Reads(Pages):
         self._masters, self._limits, self._waits = masters, limits, waits
         self._token, self._check_connected = token, check_connected
 
-    async def timeline(
-        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
-    ) -> AsyncGenerator[TimelinePost]:
-        """Yield the posts of all authors that `user` follows, after this position. Then wait for new ones.
+    def timeline(
+        self,
+        user: str,
+        after_position: int = 0,
+        *,
+        newest: int = 0,
+        only: Sequence[str] = (),
+        from_now: bool = False,
+        deletions: bool = False,
+    ) -> Timeline:
+        """Return the posts of all authors that `user` follows, after this position, and then new ones as they come.
 
         Each post arrives once and in order, even if masters fail. If you read slowly, the service waits for you.
 
         `newest`: start this many posts before the end, as in `history`; 0: at `after_position`.
         `only`: read only from these masters ("address:port").
-        Raise Definite for an unknown user, and CursorAhead for a position that this cluster has not reached: start
-        again from 0.
+        `from_now`: leave out the posts that exist when the timeline opens.
+        `deletions`: also return a DeletedPost for each post that is deleted after `after_position`.
+        The timeline raises Definite for an unknown user, and CursorAhead for a position that this cluster has not
+        reached: start again from 0.
         """
-        async with aclosing(self._batches(user, after_position, only, newest=newest)) as batches:
-            async for batch in batches:
-                for post in batch:
-                    yield post
+        if from_now and newest:
+            raise definite(Reason.INVALID, f"a timeline starts with the newest {newest} posts or from now, not both")
+        request = partial(
+            _request, user, after_position, newest or int(from_now), backlog=from_now, deletions=deletions
+        )
+        return Timeline(self._batches(request, only, with_start=True), after_position)
 
     def timeline_batches(
         self,
@@ -67,7 +81,7 @@ class Reads(Pages):
         An empty batch means that there are no more posts at the moment. One comes after each `heartbeat_ms` without
         posts; 0: never.
         """
-        return self._batches(user, after_position, only, idle_ms=heartbeat_ms, newest=newest)
+        return self._batches(partial(_request, user, after_position, newest), only, idle_ms=heartbeat_ms)
 
     async def history(
         self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
@@ -85,7 +99,7 @@ class Reads(Pages):
     ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
-        reading = self._batches(user, after_position, only, until_now=True, newest=newest, waiting=waiting)
+        reading = self._batches(partial(_request, user, after_position, newest, until_now=True), only, waiting=waiting)
         async with aclosing(reading) as batches:
             while True:
                 try:
@@ -100,23 +114,17 @@ class Reads(Pages):
 
     async def _batches(
         self,
-        user: str,
-        after_position: int,
+        request_of: Callable[[], sns_pb2.TimelineRequest],
         only: Sequence[str],
         *,
         idle_ms: int = 0,
-        until_now: bool = False,
-        newest: int = 0,
         waiting: Waiting | None = None,
+        with_start: bool = False,
     ) -> AsyncGenerator[list[TimelinePost]]:
         self._check_connected()
-        require(check_name, user)
-        if not 0 <= newest < 1 << 32:
-            raise Definite(f"newest is a number of posts, or 0 for all, not {newest}")
-        request = sns_pb2.TimelineRequest(user=user, after_position=after_position, until_now=until_now, newest=newest)
-        idle_seconds = idle_ms / 1000 if idle_ms else None
-        with waiting or self._waiting_for(user) as waiting:
-            reading = batches_of(self._masters, waiting, request, only, idle_seconds, self._token)
+        request, idle_seconds = request_of(), idle_ms / 1000 if idle_ms else None
+        with waiting or self._waiting_for(request.user) as waiting:
+            reading = batches_of(self._masters, waiting, request, only, idle_seconds, self._token, with_start)
             async with aclosing(reading) as batches:
                 async for batch in batches:
                     yield batch
@@ -130,6 +138,15 @@ class Reads(Pages):
         require(check_name, user)
         return results.decode_listing(await self._read("a list", calls.list_users, sns_pb2.ListRequest(user=user)))
 
+    async def get_post(self, author: str, position: int) -> TimelinePost | None:
+        """Return the post of `author` at this position, or None if there is none. This needs no token."""
+        _check_number("position", position, 64)
+        try:
+            page = await self.author_page(author, max(0, position - 1), limit=1, forwards=True)
+        except CursorAhead:
+            return None
+        return next((post for post in page.posts if post.position == position), None)
+
     async def delete_post(self, author: str, position: int) -> bool:
         """Delete a post. Return False if there is none at this position, perhaps because an earlier try deleted it.
 
@@ -137,8 +154,7 @@ class Reads(Pages):
         or not. Raise UpgradeNeeded, or Definite for an unknown author or a missing token.
         """
         require(check_name, author)
-        if not 0 <= position < 1 << 64:
-            raise Definite(f"{position} is not a position; use that of a post")
+        _check_number("position", position, 64)
         request = sns_pb2.DeletePostRequest(author=author, position=position)
         refusals = Refusals(self._limits.deadline_seconds)
         try:
@@ -169,3 +185,15 @@ class Reads(Pages):
     def _unanswered(self, waiting: Waiting, only: Sequence[str] = ()) -> Unreachable:
         why = waiting.reason or f"tried {', '.join(only or self._masters.order)}"
         return Unreachable(f"no master has answered in time ({why})")
+
+
+def _request(user: str, after_position: int, newest: int, **flags: bool) -> sns_pb2.TimelineRequest:
+    require(check_name, user)
+    _check_number("after_position", after_position, 64)
+    _check_number("newest", newest, 32)
+    return sns_pb2.TimelineRequest(user=user, after_position=after_position, newest=newest, **flags)  # type: ignore[arg-type]
+
+
+def _check_number(name: str, value: int, bits: int) -> None:
+    if not isinstance(value, Integral) or not 0 <= value < 1 << bits:
+        raise definite(Reason.INVALID, f"{name} is a whole number from 0 to {(1 << bits) - 1}, not {value!r:.80}")

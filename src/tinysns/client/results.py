@@ -15,6 +15,16 @@ class TimelinePost:
     text: str
     time_unix_ns: int
 
+    @property
+    def deleted(self) -> bool:
+        """Whether this reports the deletion of the post at `position`, in a timeline with `deletions`."""
+        return isinstance(self, DeletedPost)
+
+
+@dataclass(frozen=True, slots=True)
+class DeletedPost(TimelinePost):
+    """The deletion of a post. It has no text and no time. Its position is that of the post, so it is no cursor."""
+
 
 @dataclass(frozen=True, slots=True)
 class Listing:
@@ -60,6 +70,10 @@ def decode_posts(posts: sns_pb2.Posts, after_position: int) -> list[TimelinePost
     return [
         TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in posts.posts if p.position > after_position
     ]
+
+
+def decode_deletions(posts: sns_pb2.Posts) -> list[TimelinePost]:
+    return [DeletedPost(p.position, p.author, "", 0) for p in posts.deleted]
 
 
 def decode_post_page(reply: sns_pb2.PostPage, request: sns_pb2.PostsRequest) -> PostPage:

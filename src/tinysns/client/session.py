@@ -1,15 +1,17 @@
 """A sequence of writes that take effect exactly once and in order. _writes/sender.py brings them to the masters."""
 
 import asyncio
+import json
 import math
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from hashlib import sha256
 
 from tinysns.client._links.masters import Masters
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client._writes.pipeline import PostPipeline, each_text, packed
 from tinysns.client._writes.sender import Sender
-from tinysns.client.errors import Definite, Unreachable, refusal, require
+from tinysns.client.errors import Definite, Indefinite, Reason, Refusal, Unreachable, definite, refusal, require
 from tinysns.client.limits import Limits
 from tinysns.client.waits import Waits
 from tinysns.domain.writes import (
@@ -23,6 +25,7 @@ from tinysns.domain.writes import (
     Unfollow,
     Write,
     check_write,
+    user_of,
 )
 from tinysns.rpc.bearer import check_token
 from tinysns.runtime.tasks import Tasks
@@ -58,6 +61,8 @@ class Session:
         self._waiting = waits.waiting("a write")
         self._sender = Sender(masters, tasks, outbox, self._waiting, limits.try_seconds, token, is_one_of_many=rests)
         self._closed = False
+        self._sibling = partial(Session, masters, tasks, limits, waits, rests=rests, on_submit=on_submit, token=token)
+        self._siblings = set[Session]()  # see `_call_once`
         self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
         self._queued = 0  # callers that wait in `room`
@@ -71,16 +76,33 @@ class Session:
         """Log in. The first login creates the user, with the outcome DONE. Later ones have WELCOME_BACK."""
         return await self._call(Login(user))
 
-    async def register(self, user: str, token: str) -> Answer:
+    async def register(self, user: str, token: str, *, new: bool = False) -> Answer:
         """Register a name. From then on, only calls with this token (`Client.user`) can use it.
 
         Only the token's hash is sent, so this works without TLS. But a client needs TLS to use the name afterwards.
 
         Use a random token: secrets.token_urlsafe(32). An empty token makes the name free for everyone. Raise Refusal
         with DENIED if the name has another token, and ValueError for a token that no call could send.
+
+        `new`: raise Refusal with the reason NAME_TAKEN if the user exists. After Indefinite, repeat the call with the
+        same token.
         """
         check_token(token)
-        return await self._call(Register(user, sha256(token.encode()).digest() if token else b""))
+        register = Register(user, sha256(token.encode()).digest() if token else b"")
+        if not new:
+            return await self._call(register)
+        if not token:
+            raise definite(Reason.INVALID, "a new name needs a token, such as secrets.token_urlsafe(32)")
+        is_created = False
+        try:
+            if is_created := (await self._call_once(Login(user), token)).outcome is Outcome.DONE:
+                return await self._call(register)
+        except Definite as e:
+            if e.reason is not Reason.DENIED:
+                if is_created:
+                    raise Indefinite(f"{e}; {user!r} was created, so register it again with the same token") from None
+                raise
+        raise Refusal(Outcome.WELCOME_BACK, f"the name {user!r} is taken; choose another one")
 
     async def follow(self, user: str, target: str) -> Answer:
         """Raise Refusal with UNKNOWN_USER or ALREADY_FOLLOWING."""
@@ -90,9 +112,14 @@ class Session:
         """Raise Refusal with UNKNOWN_USER, NOT_FOLLOWING or INVALID_TARGET."""
         return await self._call(Unfollow(user, target))
 
-    async def post(self, author: str, texts: str | Sequence[str]) -> int:
-        """Post one text, or all of `texts` or none. Return the first position. Raise Refusal with UNKNOWN_USER."""
-        return (await self._call(Post(author, tuple(each_text(texts))))).position
+    async def post(self, author: str, texts: str | Sequence[str], *, key: str = "") -> int:
+        """Post one text, or all of `texts` or none. Return the first position. Raise Refusal with UNKNOWN_USER.
+
+        `key`: a random text that names this post. After Indefinite, repeat the call with the same arguments, in any
+        client. It takes effect once, and returns the same position. It can overtake unanswered writes of this session.
+        """
+        post = Post(author, tuple(each_text(texts)))
+        return (await (self._call_once(post, key) if key else self._call(post))).position
 
     async def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, with several batches in flight. Return how many.
@@ -107,6 +134,23 @@ class Session:
         for batch in packed(texts):
             await flow.add(batch)
         return await flow.finish()
+
+    async def _call_once(self, write: Write, key: str) -> Answer:
+        """Make this the first write of a session whose id follows from the key. A repetition gets the stored answer."""
+        if self._closed:
+            raise Definite("this session is closed")
+        if not isinstance(key, str):
+            raise definite(Reason.INVALID, f"a key is a str, not {type(key).__name__}")
+        require(check_write, write)
+        fields = [user_of(write), key, *(write.texts if isinstance(write, Post) else ())]
+        session_id = int.from_bytes(sha256(json.dumps(fields).encode()).digest()[:8]) or 1
+        sibling = self._sibling(Outbox(lambda: session_id), 1)
+        self._siblings.add(sibling)
+        try:
+            return await sibling._call(write)
+        finally:
+            self._siblings.remove(sibling)
+            sibling.fail("its call has ended")
 
     async def _call(self, write: Write) -> Answer:
         seconds = self._limits.deadline_seconds
@@ -186,6 +230,8 @@ class Session:
     def fail(self, sentence: str) -> None:
         """Close the session without waiting for its task. Unanswered writes fail with this sentence."""
         self._closed = True
+        for sibling in self._siblings:
+            sibling.fail(sentence)
         self._sender.close()
         self._outbox.close(sentence)
         self._settled()

@@ -6,6 +6,7 @@ from tinysns.client._deriving import for_user
 from tinysns.client.reads import Reads
 from tinysns.client.results import TimelinePost
 from tinysns.client.session import Session
+from tinysns.client.timeline import Timeline
 from tinysns.domain.writes import Answer
 
 
@@ -41,24 +42,29 @@ class User:
     post = for_user(_session, Session.post)
     post_all = for_user(_session, Session.post_all)
     delete_post = for_user(_reads, Reads.delete_post)
+    get_post = for_user(_reads, Reads.get_post)
     history = for_user(_reads, Reads.history)
     timeline_page = for_user(_reads, Reads.timeline_page)
+    author_page = for_user(_reads, Reads.author_page)
     followers_page = for_user(_reads, Reads.followers_page)
     following_page = for_user(_reads, Reads.following_page)
 
-    async def register(self, token: str) -> Answer:
+    async def register(self, token: str, *, new: bool = False) -> Answer:
         """Protect the name with this token, and send it with all later calls. An empty token frees the name.
 
         Use a random token, such as secrets.token_urlsafe(32), and store it first: a lost token cannot be recovered.
+        `new`: raise Refusal with the reason NAME_TAKEN if the user exists.
         """
         with_token = self._calls_with(token)  # first, because it rejects a token that this client cannot send
-        answer = await self._session.register(self.name, token)
+        answer = await self._session.register(self.name, token, new=new)
         self._reads, self._session = with_token
         return answer
 
-    def timeline(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[TimelinePost]:
-        """Yield the posts of the authors that this user follows. Then wait for new ones."""
-        return self._reads.timeline(self.name, after_position, newest=newest)
+    def timeline(
+        self, after_position: int = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
+    ) -> Timeline:
+        """Return the posts of the authors that this user follows, as `Client.timeline` does."""
+        return self._reads.timeline(self.name, after_position, newest=newest, from_now=from_now, deletions=deletions)
 
     def timeline_batches(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `timeline` in batches. No batch is empty: for heartbeats, use the method of Client."""

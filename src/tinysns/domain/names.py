@@ -18,6 +18,8 @@ class Refused(ValueError):
 
 def check_name(name: str) -> None:
     """Raise Refused unless `name` is a valid user name."""
+    if not isinstance(name, str):
+        raise Refused(f"a user name is a str, not {type(name).__name__}")
     if not _NAME.fullmatch(name):
         raise Refused(
             f"a user name has 1 to {MAX_NAME_CHARACTERS} of the characters A-Z a-z 0-9 _ - . and nothing else,"
@@ -31,6 +33,8 @@ def check_texts(texts: list[str] | tuple[str, ...]) -> None:
         raise Refused(f"a batch has 1 to {MAX_BATCH_POSTS} posts, not {len(texts)}")
     total = 0
     for text in texts:
+        if not isinstance(text, str):
+            raise Refused(f"a post is a str, not {type(text).__name__}")
         try:
             size = len(text.encode())
         except UnicodeEncodeError:

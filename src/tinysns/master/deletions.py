@@ -4,7 +4,7 @@ A deletion is a log item without a session, because a second one does no harm: n
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import grpc
 
@@ -72,6 +72,9 @@ class Deletions:
             self._waiting.discard(changed)
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
+        self._wake()
+
+    def deleted(self, authors: Collection[str]) -> None:
         self._wake()
 
     def installed(self, applied_index: int) -> None:

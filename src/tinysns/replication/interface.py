@@ -1,7 +1,7 @@
 """The interface between the consensus member and the services that use it."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from tinysns.domain.writes import Answer, Command, Effect
@@ -30,6 +30,9 @@ class Listener(Protocol):
 
     def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
         """Handle the effects of applied entries. Every read transaction that begins from here on sees them."""
+
+    def deleted(self, authors: Collection[str]) -> None:
+        """Handle deletions of posts by these authors, in the entries of the last call of `applied`."""
 
     def installed(self, applied_index: int) -> None:
         """Handle a snapshot that has replaced the state, at `applied_index`. Continue all reads from their cursors."""

@@ -10,7 +10,7 @@ from the hub (timeline.py).
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
 
@@ -36,6 +36,8 @@ class Subscription:
         self.following = following  # shared by all subscriptions of this user
         self.on_news = on_news
         self.collecting = False
+        self.has_deletions = False
+        """Whether a followed author has deleted a post since `collect`."""
         self.ended = ""
         """Why the timeline must end: this master has stopped serving, or the token has changed."""
         self.queued_bytes = 0
@@ -85,7 +87,7 @@ class Subscription:
 
     def collect(self) -> None:
         """Start to queue posts."""
-        self.collecting = True
+        self.collecting, self.has_deletions = True, False
 
     def take(self) -> list[Batch]:
         """Remove and return queued batches, up to about BATCH_BYTES."""
@@ -139,6 +141,12 @@ class Hub:
                     for subscription in self._by_user.get(user, ()):
                         subscription.registered(token_sha256, effect.entry_index)
         self.index = applied_index
+
+    def deleted(self, authors: Collection[str]) -> None:
+        for user in {reader.user for author in authors for reader in self._audience.of(author)}:
+            for subscription in self._by_user[user]:
+                subscription.has_deletions = True
+                subscription.on_news()
 
     def installed(self, applied_index: int) -> None:
         self.index = applied_index

@@ -1,11 +1,11 @@
-"""The queries of GetPosts and GetUsers. Each checks the token and reads the page in one transaction."""
+"""The queries of GetPosts and GetUsers. Only the page of a timeline needs a token."""
 
 from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
-from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import parse
 from tinysns.service.admission import check_cursor, check_token
 from tinysns.storage import pages
@@ -55,10 +55,11 @@ def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> b
     return page.SerializeToString()
 
 
-def _user_page(request: sns_pb2.UsersRequest, proof: bytes, view: ReadView) -> bytes:
+def _user_page(request: sns_pb2.UsersRequest, _: bytes, view: ReadView) -> bytes:
     user, of = request.followers_of or request.followed_by, pages.Names.USERS
     if user:
-        check_token(user, pages.token_of(view, user), proof)
+        if pages.token_of(view, user) is None:
+            raise unknown_user(user)
         of = pages.Names.FOLLOWERS if request.followers_of else pages.Names.FOLLOWING
     users, more = pages.names(view, of, user, request.prefix, request.cursor, request.limit)
     total = pages.count_names(view, of, user, request.prefix) if request.count else 0

@@ -10,6 +10,8 @@ Invariant: while the hub queues posts, each one after the cursor is queued, or h
    sent the last one. Then the task ends: a timeline that has caught up has none.
 3. The stream pulls live posts (feed.py). Posts at or below the cursor are skipped.
 4. If the queue overflows, or if a snapshot replaces the state, the timeline is behind again.
+5. A timeline that asks for deletions is also behind after each one. It reads them from SQLite after its last page, so
+   that none comes before its post.
 """
 
 import asyncio
@@ -21,7 +23,7 @@ from typing import NamedTuple, TypeAlias
 
 import grpc
 
-from tinysns.domain.positions import end_of
+from tinysns.domain.positions import end_of, entry_of
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
 from tinysns.service.admission import check_cursor, check_token
@@ -53,11 +55,16 @@ class Delivery(NamedTuple):
     cursor: int = 0
     caught_up: bool = False
     end_position: int = 0
+    deleted: Sequence[tuple[int, str]] = ()  # position and author
+    deletions_cursor: int = 0
 
     def serialised(self) -> bytes:
         posts = b"".join([batch.native for batch in self.batches])
-        if self.cursor or self.caught_up or self.end_position:
+        if self.cursor or self.caught_up or self.end_position or self.deletions_cursor:
             fields = Posts(cursor=self.cursor, caught_up=self.caught_up, end_position=self.end_position)
+            fields.deletions_cursor = self.deletions_cursor
+            for position, author in self.deleted:
+                fields.deleted.add(position=position, author=author)
             return posts + fields.SerializeToString()
         return posts
 
@@ -99,6 +106,8 @@ class Timeline:
         self._subscription = sources.hub.open(request.user, on_news)
         self._cursor = 0  # last position handled, whether sent or filtered out
         self._stored_index: int | None = None  # None: no stored post is missing
+        self._collected_index = 0  # `_stored_index` when the hub began to queue
+        self._deletions_index = 0  # deletions up to it are sent; 0: it asks for none
         self._page_posts = FIRST_PAGE_POSTS
         self._unsent = deque[News]()
         self._sent: asyncio.Future[None] | None = None  # on which the task waits for `_unsent`
@@ -108,7 +117,11 @@ class Timeline:
     @property
     def has_news(self) -> bool:
         """Whether `pull` has work. That includes a dropped queue, for which the hub calls `on_news` only once."""
-        return bool(self._unsent or self._sent or self._subscription.queued_bytes) or not self._subscription.collecting
+        return bool(self._unsent or self._sent or self._subscription.queued_bytes) or self._must_catch_up
+
+    @property
+    def _must_catch_up(self) -> bool:
+        return not self._subscription.collecting or (self._subscription.has_deletions and self._deletions_index > 0)
 
     @property
     def is_behind(self) -> bool:
@@ -126,7 +139,7 @@ class Timeline:
                 self._sent.set_result(None)
                 self._sent = None
             return None
-        if not subscription.collecting:
+        if self._must_catch_up:
             self._task = asyncio.create_task(self._catch_up(is_new=False), name="catch up")
             return None
         while batches := subscription.take():
@@ -155,6 +168,8 @@ class Timeline:
             while self._stored_index is not None:
                 async with sources.turns:
                     await self._send(await self._read_page())
+            if 0 < self._deletions_index < self._collected_index:
+                await self._send(await self._read_deletions())
             self._task = None
         except (CallFailed, NotServing) as e:
             self._unsent.append(Ended(e))
@@ -196,7 +211,14 @@ class Timeline:
         news: list[News] = [Opened()] if is_new else []
         if request.backlog:
             news.append(Delivery([Batch(opening.backlog)] if opening.backlog else (), self._cursor))
-        return news + self._deliveries(opening.page.posts, covered_index, opening.page.complete)
+        news += self._deliveries(opening.page.posts, covered_index, opening.page.complete)
+        if request.deletions and not request.until_now:
+            after_index = max(1, entry_of(request.after_position) - 1) if request.after_position else index
+            self._deletions_index = min(request.deletions_cursor or after_index, index)
+            first = news[1] if len(news) > 1 else Delivery()
+            assert isinstance(first, Delivery)
+            news[1:2] = [first._replace(deletions_cursor=self._deletions_index)]
+        return news
 
     async def _read_opening(self, request: TimelineRequest, characters: int) -> tuple[Opening, set[str]]:
         """Return the opening, and the users who were active during its query. Repeat it if the state is replaced."""
@@ -215,6 +237,13 @@ class Timeline:
         async with sources.queue.slot() as characters:
             page = await sources.reads.run(Reader.timeline, user, self._cursor, self._page_posts, characters)
         return self._deliveries(page.posts, page.applied_index, page.complete)
+
+    async def _read_deletions(self) -> list[News]:
+        sources, after_index, last_index = self._sources, self._deletions_index, self._collected_index
+        async with sources.turns, sources.queue.slot():
+            deleted = await sources.reads.run(Reader.deletions, self._request.user, after_index, last_index)
+        self._deletions_index = last_index
+        return [Delivery(deleted=deleted, deletions_cursor=last_index)] if deleted else []
 
     def _deliveries(self, posts: Sequence[StoredPost], applied_index: int, is_complete: bool) -> list[News]:
         """Move the cursor over a page of stored posts, and return its messages."""
@@ -243,7 +272,7 @@ class Timeline:
         """Let the hub queue all posts from here on."""
         self._subscription.collect()
         # The follows can be newer than the hub, which may then misroute posts up to their index.
-        self._stored_index = max(self._sources.hub.index, self._subscription.following.index)
+        self._stored_index = self._collected_index = max(self._sources.hub.index, self._subscription.following.index)
 
     def _not_sent(self, batches: Iterable[Batch]) -> list[Batch]:
         """Return the posts after the cursor, and move the cursor to the last of them."""

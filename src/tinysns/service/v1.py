@@ -11,9 +11,10 @@ import grpc
 
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
+from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse, send
 from tinysns.service import pages
-from tinysns.service.admission import admit, proof_of
+from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.feed import Timelines
 from tinysns.service.queries import in_pieces
@@ -72,7 +73,7 @@ class SnsService:
         user = parse(sns_pb2.ListRequest, raw).user
         async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
-        await admit(self._reads, user, proof_of(context))
+        proof_of(context)  # it needs no token, but reports one that came without TLS
         lists = await self._reads.run(_lists, user)
         return joined_if_fitting(await self._reads.users(), lists)
 
@@ -97,6 +98,8 @@ def _answering(handler: _Handler, *, definite: bool = True) -> _Handler:
 
 def _lists(reader: Reader, user: str) -> bytes | None:
     """Return the followers and follows of `user`, serialised. Return None if they are too long for a message."""
+    if reader.token_of(user)[1] is None:
+        raise unknown_user(user)
     if (lists := reader.lists(user, MAX_MESSAGE_BYTES)) is None:
         return None
     followers = in_pieces(lambda names: sns_pb2.ListReply(followers=names), lists.followers)

@@ -45,6 +45,8 @@ _SWEEP_SECONDS = 0.02
 _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
 
+MAX_KEPT_DELETIONS = 10_000  # they fit into one message
+
 _POSTS_PER_STATEMENT = 128
 # Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.
 # A failed commit ends the process anyway.
@@ -113,8 +115,7 @@ class Database:
         database.executemany(f"INSERT INTO follows VALUES (?, ?, ?, {FOREVER})", changes.begun)
         database.executemany("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended)
         _insert_posts(database, changes.posts)
-        if changes.deleted:
-            database.executemany("DELETE FROM posts WHERE author = ? AND position = ?", changes.deleted)
+        _delete_posts(database, changes.deleted)
         retention = ledger.retention
         self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
         if changes.tokens:
@@ -200,6 +201,13 @@ def _translate_locks(path: Path) -> Iterator[None]:
         if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:  # the other bits are details
             raise
         raise StateLocked(path, other_lockers(path)) from e
+
+
+def _delete_posts(database: sqlite3.Connection, deleted: Sequence[tuple[int, str, int]]) -> None:
+    for entry_index, author, position in deleted:
+        if database.execute("DELETE FROM posts WHERE author = ? AND position = ?", (author, position)).rowcount:
+            row = database.execute("INSERT INTO deletions VALUES (NULL, ?, ?, ?)", (entry_index, author, position))
+            database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
 
 
 def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, int, str]]) -> None:

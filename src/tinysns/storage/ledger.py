@@ -54,8 +54,8 @@ class Changes:
     """the SHA-256 of each name's new token; empty if the name was released"""
     posts: list[tuple[str, int, int, str]] = field(default_factory=list)
     """(author, position, time_unix_ns, text)"""
-    deleted: list[tuple[str, int]] = field(default_factory=list)
-    """(author, position) of posts"""
+    deleted: list[tuple[int, str, int]] = field(default_factory=list)
+    """(entry index, author, position) of posts"""
     sessions: set[int] = field(default_factory=set)
     """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
@@ -125,7 +125,7 @@ class Ledger:
             case Expiry():
                 self.retention.expire(item, entry_index)
             case Deletion(author, position) if position < position_at(entry_index, 0):
-                changes.deleted.append((author, position))
+                changes.deleted.append((entry_index, author, position))
             case LevelRise(level, limit_posts) if level > self.level:
                 self.level, self.retention.limit_posts = level, min(limit_posts, FOREVER)
                 changes.has_level_risen = True

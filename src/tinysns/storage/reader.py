@@ -105,6 +105,15 @@ class Reader:
             is_kept = view.gone_position() < position < FOREVER
             return is_kept and view.database.execute(query, (author, position)).fetchone() is not None
 
+    def deletions(self, user: str, after_index: int, last_index: int) -> list[tuple[int, str]]:
+        """Return position and author of the posts that these log entries have deleted from the user's timeline."""
+        query = """
+            SELECT position, author FROM deletions WHERE entry > :after AND entry <= :last AND EXISTS (
+              SELECT 1 FROM follows WHERE user = :user AND target = author AND since < position AND position < until
+            ) ORDER BY entry"""
+        with self._views.view() as view:
+            return view.database.execute(query, {"user": user, "after": after_index, "last": last_index}).fetchall()
+
     def following(self, user: str) -> tuple[int, set[str]]:
         """Return the applied index, and the authors that the user follows at that index."""
         with self._views.view() as view:

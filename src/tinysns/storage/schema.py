@@ -30,6 +30,15 @@ CREATE TABLE IF NOT EXISTS accounts(
   token_sha256 BLOB NOT NULL
 ) WITHOUT ROWID
 """
+_DELETIONS = """
+CREATE TABLE IF NOT EXISTS deletions(
+  number INTEGER PRIMARY KEY,
+  entry INTEGER NOT NULL,
+  author TEXT NOT NULL,
+  position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry)
+"""
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
@@ -96,6 +105,10 @@ CREATE TABLE sessions(
 
 -- Registered names, and the SHA-256 of their tokens. Anyone can use the other names.
 {_ACCOUNTS};
+
+-- The newest deletions of posts, for timelines that resume. entry: the log entry that deleted the post.
+-- Release 0.3.0 writes none, so members can differ here.
+{_DELETIONS};
 
 PRAGMA application_id = {_APPLICATION_ID};
 PRAGMA user_version = {levels.NEWEST};
@@ -200,7 +213,7 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 
 
 def complete_schema(database: sqlite3.Connection) -> None:
-    """Add the columns, the table, the index and the trigger that states of earlier versions lack."""
+    """Add the columns, tables, indexes and the trigger that states of earlier versions lack."""
     # The level comes before the limit, which shows the release, so that an interrupted call finds the same one again.
     level = levels.REMOVALS if "limit_posts" in _columns(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
@@ -210,6 +223,7 @@ def complete_schema(database: sqlite3.Connection) -> None:
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
     database.execute(_FOLLOWED)
+    database.executescript(_DELETIONS)
     if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):
         count = "UPDATE meta SET user_count = (SELECT count(*) FROM users)"
         database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from tinysns.domain.writes import Effect
+from tinysns.domain.writes import Deletion, Effect
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.storage.database import Database, translate_damage
 from tinysns.storage.disk import check_access, other_lockers, sync_file, sync_folder
@@ -69,6 +69,7 @@ class StateMachine:
         self._changes: Changes | None = None  # of the open transaction
         self._failure: BaseException | None = None  # set if the ledger is ahead of the file for good
         self._writing = threading.Lock()  # guards the ledger and the open transaction
+        self._deleted_authors = set[str]()
         self._unreadable_logged = False
         self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
@@ -185,6 +186,11 @@ class StateMachine:
                 self._commit(applied_index)
             self._applied_index = applied_index
             return effects
+
+    def take_deleted_authors(self) -> set[str]:
+        """Return the authors whose posts were deleted since the last call. Call this between two calls of `apply`."""
+        authors, self._deleted_authors = self._deleted_authors, set()
+        return authors
 
     def commit(self) -> None:
         """Commit the transaction that `apply` has left open, if there is one."""
@@ -311,6 +317,8 @@ class StateMachine:
         effects = self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
         for item in entry.items:
             self._ledger.apply(item, index, changes)
+            if isinstance(item, Deletion):
+                self._deleted_authors.add(item.author)
         if entry.unreadable:
             self._log_unreadable(index)
         return effects

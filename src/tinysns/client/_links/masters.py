@@ -203,6 +203,20 @@ class Masters:
         self._tasks.start("keep links", self._keep())
         await self._connect_to_wanted(seconds)
 
+    async def connect_all(self) -> None:
+        """Wait for all links that writes and reads need, with their spares. Raise Definite if the client is closed."""
+        self._choice.writes = self._choice.reads = True
+        while len(self.connected()) < min(LINKS, len(self.route.order)) or self._is_connecting(()) or self._lacks_links:
+            if self._left:
+                raise Definite(self._left)
+            for address in self._wanted():
+                self._dial(address)
+            await self.changed(self._timeout_seconds)
+
+    @property
+    def _lacks_links(self) -> bool:
+        return any(address not in self._links for address in self._wanted())
+
     async def _connect_to_wanted(self, seconds: float) -> None:
         """Wait up to `seconds` for the preferred master. Otherwise, the first calls go to the fastest one."""
         if wanted := self._wanted():
@@ -226,7 +240,7 @@ class Masters:
 
     async def _keep(self) -> None:
         while True:
-            if any(address not in self._links for address in self._wanted()):
+            if self._lacks_links:
                 await self._wait_for_turn()
                 for address in self._wanted():
                     self._dial(address)

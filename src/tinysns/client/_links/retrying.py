@@ -15,18 +15,18 @@ from tinysns.client._links.backoff import Backoff
 from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.stream import Failure, Late
-from tinysns.client.errors import CursorAhead, Definite, Unreachable, UpgradeNeeded
+from tinysns.client.errors import Definite, Reason, Unreachable, UpgradeNeeded, definite
 from tinysns.client.waits import Waiting
 from tinysns.rpc.failures import info, retry_seconds
 
+_DENYING = grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED
 # Errors that all masters would return.
 _FINAL = (
     grpc.StatusCode.NOT_FOUND,
     grpc.StatusCode.INVALID_ARGUMENT,
     grpc.StatusCode.OUT_OF_RANGE,
     grpc.StatusCode.FAILED_PRECONDITION,
-    grpc.StatusCode.PERMISSION_DENIED,
-    grpc.StatusCode.UNAUTHENTICATED,
+    *_DENYING,
 )
 
 # The part of its deadline for which a change waits for a member. A try that the deadline cuts off is indefinite.
@@ -92,8 +92,8 @@ def raise_if_final(error: Failure) -> None:
     if isinstance(error, grpc.aio.AioRpcError):
         reason, _ = info(error)
         if error.code() in _FINAL or reason == "TOO_LONG":  # "overloaded" has the same code, but is not final
-            kind = {"CURSOR_AHEAD": CursorAhead, "UPGRADE_NEEDED": UpgradeNeeded}.get(reason, Definite)
-            raise kind(error.details() or error.code().name) from error
+            other = Reason.DENIED if error.code() in _DENYING else Reason.INVALID
+            raise definite(Reason.__members__.get(reason, other), error.details() or error.code().name) from error
 
 
 def too_old(error: Failure) -> UpgradeNeeded | None:

@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from tinysns.client.errors import Definite, Forgotten, Indefinite, SnsError, UnknownOutcome
+from tinysns.client.errors import Definite, Forgotten, Indefinite, Reason, SnsError, UnknownOutcome, definite
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Answer, Outcome, Write
 
@@ -116,7 +116,7 @@ class Outbox:
                 UnknownOutcome(detail or "the answer to this write comes from a newer release; update this program"),
             )
         elif answer.outcome is Outcome.INVALID:
-            _fail(item, Definite(detail or "the service refuses this write as malformed"))
+            _fail(item, definite(Reason.INVALID, detail or "the service refuses this write as malformed"))
             self._refused_number = min(number, self._refused_number or number)
         elif not item.future.done():
             item.future.set_result(answer)

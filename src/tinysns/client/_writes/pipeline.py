@@ -6,11 +6,11 @@ After a failure, the posts that certainly took effect are therefore the first on
 
 import asyncio
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Protocol
 
 from tinysns.client._deriving import Run
-from tinysns.client.errors import Indefinite, SnsError, refusal
+from tinysns.client.errors import Indefinite, Reason, SnsError, definite, refusal
 from tinysns.domain.writes import Answer, Post, Write
 
 # Larger batches are not faster. All batches in flight are sent again when a master dies: 4 MiB with a full window.
@@ -106,7 +106,9 @@ def _looked_at(answer: asyncio.Future[Answer]) -> None:
 
 
 def each_text(texts: str | Iterable[str]) -> Iterable[str]:
-    """Treat a string as one text, and not as one text for each character."""
+    """Treat a string as one text, and not as one text for each character. Raise Definite for other values."""
+    if isinstance(texts, Mapping | bytes | bytearray) or not isinstance(texts, Iterable):
+        raise definite(Reason.INVALID, f"pass a str or a list of them as the post, not {type(texts).__name__}")
     return (texts,) if isinstance(texts, str) else texts
 
 
@@ -114,7 +116,7 @@ def packed(texts: str | Iterable[str]) -> Iterator[tuple[str, ...]]:
     """Group texts into batches of limited size."""
     batch, size_bytes = list[str](), 0
     for text in each_text(texts):
-        text_bytes = len(text.encode(errors="surrogatepass"))  # `add` rejects text that is not valid UTF-8
+        text_bytes = len(str(text).encode(errors="surrogatepass"))  # `add` rejects all but valid text
         if batch and (len(batch) == _BATCH_POSTS or size_bytes + text_bytes > _BATCH_BYTES):
             yield tuple(batch)
             batch, size_bytes = [], 0

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19tinysns/wire/v1/sns.proto\x12\ntinysns.v1\"\xa5\x02\n\x07\x43ommand\x12\x0f\n\x07session\x18\x01 \x01(\x06\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\"\n\x05login\x18\x03 \x01(\x0b\x32\x11.tinysns.v1.LoginH\x00\x12$\n\x06\x66ollow\x18\x04 \x01(\x0b\x32\x12.tinysns.v1.FollowH\x00\x12(\n\x08unfollow\x18\x05 \x01(\x0b\x32\x14.tinysns.v1.UnfollowH\x00\x12 \n\x04post\x18\x06 \x01(\x0b\x32\x10.tinysns.v1.PostH\x00\x12(\n\x08register\x18\x08 \x01(\x0b\x32\x14.tinysns.v1.RegisterH\x00\x12\r\n\x05since\x18\x07 \x01(\x04\x12\r\n\x05proof\x18\t \x01(\x0c\x12\x12\n\nkeep_posts\x18\n \x01(\x04\x42\x07\n\x05write\"k\n\x08\x43ommands\x12%\n\x08\x63ommands\x18\x01 \x03(\x0b\x32\x13.tinysns.v1.Command\x12(\n\x0bwith_tokens\x18\x02 \x03(\x0b\x32\x13.tinysns.v1.Command\x12\x0e\n\x06tokens\x18\x03 \x03(\t\"\x15\n\x05Login\x12\x0c\n\x04user\x18\x01 \x01(\t\"&\n\x06\x46ollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"(\n\x08Unfollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"%\n\x04Post\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\r\n\x05texts\x18\x02 \x03(\t\".\n\x08Register\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x14\n\x0ctoken_sha256\x18\x02 \x01(\x0c\"r\n\x06\x41nswer\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12$\n\x07outcome\x18\x02 \x01(\x0e\x32\x13.tinysns.v1.Outcome\x12\x10\n\x08position\x18\x03 \x01(\x04\x12\x10\n\x08\x65xpected\x18\x04 \x01(\x04\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\".\n\x07\x41nswers\x12#\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x12.tinysns.v1.Answer\"\x9f\x01\n\x0fTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x16\n\x0e\x61\x66ter_position\x18\x02 \x01(\x04\x12\x14\n\x0cheartbeat_ms\x18\x03 \x01(\r\x12\x11\n\tuntil_now\x18\x04 \x01(\x08\x12\x0e\n\x06newest\x18\x05 \x01(\r\x12\x0f\n\x07\x62\x61\x63klog\x18\x06 \x01(\x08\x12\r\n\x05quiet\x18\x07 \x01(\x08\x12\r\n\x05token\x18\x08 \x01(\t\"T\n\x0cTimelinePost\x12\x10\n\x08position\x18\x01 \x01(\x04\x12\x0e\n\x06\x61uthor\x18\x02 \x01(\t\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0ctime_unix_ns\x18\x04 \x01(\x04\"i\n\x05Posts\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\x04\x12\x11\n\tcaught_up\x18\x03 \x01(\x08\x12\x14\n\x0c\x65nd_position\x18\x04 \x01(\x04\"a\n\rTimelineOrder\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\x0c\n\x04open\x18\x02 \x01(\x0c\x12\x12\n\nheartbeats\x18\x03 \x01(\x08\x12\x1c\n\x14is_counted_elsewhere\x18\x04 \x01(\x08\"k\n\x0cTimelineNews\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\r\n\x05posts\x18\x02 \x01(\x0c\x12$\n\x03\x65nd\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.TimelineEnd\x12\x14\n\x0cheartbeat_ms\x18\x04 \x01(\r\"=\n\x0bTimelineEnd\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x10\n\x08sentence\x18\x02 \x01(\t\x12\x0e\n\x06status\x18\x03 \x01(\x0c\"r\n\x0cPostsRequest\x12\x15\n\x0btimeline_of\x18\x01 \x01(\tH\x00\x12\x10\n\x06\x61uthor\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\x04\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x10\n\x08\x66orwards\x18\x05 \x01(\x08\x42\x08\n\x06source\"A\n\x08PostPage\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0c\n\x04more\x18\x02 \x01(\x08\"\x85\x01\n\x0cUsersRequest\x12\x16\n\x0c\x66ollowers_of\x18\x01 \x01(\tH\x00\x12\x15\n\x0b\x66ollowed_by\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x0e\n\x06prefix\x18\x05 \x01(\t\x12\r\n\x05\x63ount\x18\x06 \x01(\x08\x42\x08\n\x06source\"6\n\x08UserPage\x12\r\n\x05users\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\r\n\x05total\x18\x03 \x01(\x04\"\x1b\n\x0bListRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"@\n\tListReply\x12\r\n\x05users\x18\x01 \x03(\t\x12\x11\n\tfollowers\x18\x02 \x03(\t\x12\x11\n\tfollowing\x18\x03 \x03(\t\"5\n\x11\x44\x65letePostRequest\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\" \n\x0f\x44\x65letePostReply\x12\r\n\x05\x66ound\x18\x01 \x01(\x08\"\"\n\x12HasTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"#\n\x10HasTimelineReply\x12\x0f\n\x07is_open\x18\x01 \x01(\x08*\xd3\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x08\n\x04\x44ONE\x10\x01\x12\x10\n\x0cWELCOME_BACK\x10\x02\x12\x10\n\x0cUNKNOWN_USER\x10\x03\x12\x15\n\x11\x41LREADY_FOLLOWING\x10\x04\x12\x11\n\rNOT_FOLLOWING\x10\x05\x12\x12\n\x0eINVALID_TARGET\x10\x06\x12\x07\n\x03GAP\x10\x07\x12\x13\n\x0fSESSION_EXPIRED\x10\x08\x12\x0b\n\x07INVALID\x10\t\x12\n\n\x06\x44\x45NIED\x10\n\x12\x0c\n\x08NO_SPACE\x10\x0b\x32\xc0\x04\n\x03Sns\x12\x35\n\x05Write\x12\x13.tinysns.v1.Command\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12\x37\n\x06Writes\x12\x14.tinysns.v1.Commands\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12<\n\x08Timeline\x12\x1b.tinysns.v1.TimelineRequest\x1a\x11.tinysns.v1.Posts0\x01\x12\x44\n\tTimelines\x12\x19.tinysns.v1.TimelineOrder\x1a\x18.tinysns.v1.TimelineNews(\x01\x30\x01\x12:\n\x08GetPosts\x12\x18.tinysns.v1.PostsRequest\x1a\x14.tinysns.v1.PostPage\x12:\n\x08GetUsers\x12\x18.tinysns.v1.UsersRequest\x1a\x14.tinysns.v1.UserPage\x12\x36\n\x04List\x12\x17.tinysns.v1.ListRequest\x1a\x15.tinysns.v1.ListReply\x12H\n\nDeletePost\x12\x1d.tinysns.v1.DeletePostRequest\x1a\x1b.tinysns.v1.DeletePostReply\x12K\n\x0bHasTimeline\x12\x1e.tinysns.v1.HasTimelineRequest\x1a\x1c.tinysns.v1.HasTimelineReplyB\x17Z\x15tinysns/wire/v1;snsv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19tinysns/wire/v1/sns.proto\x12\ntinysns.v1\"\xa5\x02\n\x07\x43ommand\x12\x0f\n\x07session\x18\x01 \x01(\x06\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\"\n\x05login\x18\x03 \x01(\x0b\x32\x11.tinysns.v1.LoginH\x00\x12$\n\x06\x66ollow\x18\x04 \x01(\x0b\x32\x12.tinysns.v1.FollowH\x00\x12(\n\x08unfollow\x18\x05 \x01(\x0b\x32\x14.tinysns.v1.UnfollowH\x00\x12 \n\x04post\x18\x06 \x01(\x0b\x32\x10.tinysns.v1.PostH\x00\x12(\n\x08register\x18\x08 \x01(\x0b\x32\x14.tinysns.v1.RegisterH\x00\x12\r\n\x05since\x18\x07 \x01(\x04\x12\r\n\x05proof\x18\t \x01(\x0c\x12\x12\n\nkeep_posts\x18\n \x01(\x04\x42\x07\n\x05write\"k\n\x08\x43ommands\x12%\n\x08\x63ommands\x18\x01 \x03(\x0b\x32\x13.tinysns.v1.Command\x12(\n\x0bwith_tokens\x18\x02 \x03(\x0b\x32\x13.tinysns.v1.Command\x12\x0e\n\x06tokens\x18\x03 \x03(\t\"\x15\n\x05Login\x12\x0c\n\x04user\x18\x01 \x01(\t\"&\n\x06\x46ollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"(\n\x08Unfollow\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\"%\n\x04Post\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\r\n\x05texts\x18\x02 \x03(\t\".\n\x08Register\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x14\n\x0ctoken_sha256\x18\x02 \x01(\x0c\"r\n\x06\x41nswer\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12$\n\x07outcome\x18\x02 \x01(\x0e\x32\x13.tinysns.v1.Outcome\x12\x10\n\x08position\x18\x03 \x01(\x04\x12\x10\n\x08\x65xpected\x18\x04 \x01(\x04\x12\x0e\n\x06\x64\x65tail\x18\x05 \x01(\t\".\n\x07\x41nswers\x12#\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x12.tinysns.v1.Answer\"\xcc\x01\n\x0fTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\x12\x16\n\x0e\x61\x66ter_position\x18\x02 \x01(\x04\x12\x14\n\x0cheartbeat_ms\x18\x03 \x01(\r\x12\x11\n\tuntil_now\x18\x04 \x01(\x08\x12\x0e\n\x06newest\x18\x05 \x01(\r\x12\x0f\n\x07\x62\x61\x63klog\x18\x06 \x01(\x08\x12\r\n\x05quiet\x18\x07 \x01(\x08\x12\r\n\x05token\x18\x08 \x01(\t\x12\x11\n\tdeletions\x18\t \x01(\x08\x12\x18\n\x10\x64\x65letions_cursor\x18\n \x01(\x04\"T\n\x0cTimelinePost\x12\x10\n\x08position\x18\x01 \x01(\x04\x12\x0e\n\x06\x61uthor\x18\x02 \x01(\t\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0ctime_unix_ns\x18\x04 \x01(\x04\"\xae\x01\n\x05Posts\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\x04\x12\x11\n\tcaught_up\x18\x03 \x01(\x08\x12\x14\n\x0c\x65nd_position\x18\x04 \x01(\x04\x12)\n\x07\x64\x65leted\x18\x05 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x18\n\x10\x64\x65letions_cursor\x18\x06 \x01(\x04\"a\n\rTimelineOrder\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\x0c\n\x04open\x18\x02 \x01(\x0c\x12\x12\n\nheartbeats\x18\x03 \x01(\x08\x12\x1c\n\x14is_counted_elsewhere\x18\x04 \x01(\x08\"k\n\x0cTimelineNews\x12\x10\n\x08timeline\x18\x01 \x01(\r\x12\r\n\x05posts\x18\x02 \x01(\x0c\x12$\n\x03\x65nd\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.TimelineEnd\x12\x14\n\x0cheartbeat_ms\x18\x04 \x01(\r\"=\n\x0bTimelineEnd\x12\x0c\n\x04\x63ode\x18\x01 \x01(\r\x12\x10\n\x08sentence\x18\x02 \x01(\t\x12\x0e\n\x06status\x18\x03 \x01(\x0c\"r\n\x0cPostsRequest\x12\x15\n\x0btimeline_of\x18\x01 \x01(\tH\x00\x12\x10\n\x06\x61uthor\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\x04\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x10\n\x08\x66orwards\x18\x05 \x01(\x08\x42\x08\n\x06source\"A\n\x08PostPage\x12\'\n\x05posts\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.TimelinePost\x12\x0c\n\x04more\x18\x02 \x01(\x08\"\x85\x01\n\x0cUsersRequest\x12\x16\n\x0c\x66ollowers_of\x18\x01 \x01(\tH\x00\x12\x15\n\x0b\x66ollowed_by\x18\x02 \x01(\tH\x00\x12\x0e\n\x06\x63ursor\x18\x03 \x01(\t\x12\r\n\x05limit\x18\x04 \x01(\r\x12\x0e\n\x06prefix\x18\x05 \x01(\t\x12\r\n\x05\x63ount\x18\x06 \x01(\x08\x42\x08\n\x06source\"6\n\x08UserPage\x12\r\n\x05users\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\r\n\x05total\x18\x03 \x01(\x04\"\x1b\n\x0bListRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"@\n\tListReply\x12\r\n\x05users\x18\x01 \x03(\t\x12\x11\n\tfollowers\x18\x02 \x03(\t\x12\x11\n\tfollowing\x18\x03 \x03(\t\"5\n\x11\x44\x65letePostRequest\x12\x0e\n\x06\x61uthor\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\" \n\x0f\x44\x65letePostReply\x12\r\n\x05\x66ound\x18\x01 \x01(\x08\"\"\n\x12HasTimelineRequest\x12\x0c\n\x04user\x18\x01 \x01(\t\"#\n\x10HasTimelineReply\x12\x0f\n\x07is_open\x18\x01 \x01(\x08*\xd3\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x08\n\x04\x44ONE\x10\x01\x12\x10\n\x0cWELCOME_BACK\x10\x02\x12\x10\n\x0cUNKNOWN_USER\x10\x03\x12\x15\n\x11\x41LREADY_FOLLOWING\x10\x04\x12\x11\n\rNOT_FOLLOWING\x10\x05\x12\x12\n\x0eINVALID_TARGET\x10\x06\x12\x07\n\x03GAP\x10\x07\x12\x13\n\x0fSESSION_EXPIRED\x10\x08\x12\x0b\n\x07INVALID\x10\t\x12\n\n\x06\x44\x45NIED\x10\n\x12\x0c\n\x08NO_SPACE\x10\x0b\x32\xc0\x04\n\x03Sns\x12\x35\n\x05Write\x12\x13.tinysns.v1.Command\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12\x37\n\x06Writes\x12\x14.tinysns.v1.Commands\x1a\x13.tinysns.v1.Answers(\x01\x30\x01\x12<\n\x08Timeline\x12\x1b.tinysns.v1.TimelineRequest\x1a\x11.tinysns.v1.Posts0\x01\x12\x44\n\tTimelines\x12\x19.tinysns.v1.TimelineOrder\x1a\x18.tinysns.v1.TimelineNews(\x01\x30\x01\x12:\n\x08GetPosts\x12\x18.tinysns.v1.PostsRequest\x1a\x14.tinysns.v1.PostPage\x12:\n\x08GetUsers\x12\x18.tinysns.v1.UsersRequest\x1a\x14.tinysns.v1.UserPage\x12\x36\n\x04List\x12\x17.tinysns.v1.ListRequest\x1a\x15.tinysns.v1.ListReply\x12H\n\nDeletePost\x12\x1d.tinysns.v1.DeletePostRequest\x1a\x1b.tinysns.v1.DeletePostReply\x12K\n\x0bHasTimeline\x12\x1e.tinysns.v1.HasTimelineRequest\x1a\x1c.tinysns.v1.HasTimelineReplyB\x17Z\x15tinysns/wire/v1;snsv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,8 +32,8 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tinysns.wire.v1.sns_pb2', _
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'Z\025tinysns/wire/v1;snsv1'
-  _globals['_OUTCOME']._serialized_start=2061
-  _globals['_OUTCOME']._serialized_end=2272
+  _globals['_OUTCOME']._serialized_start=2176
+  _globals['_OUTCOME']._serialized_end=2387
   _globals['_COMMAND']._serialized_start=42
   _globals['_COMMAND']._serialized_end=335
   _globals['_COMMANDS']._serialized_start=337
@@ -53,37 +53,37 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ANSWERS']._serialized_start=754
   _globals['_ANSWERS']._serialized_end=800
   _globals['_TIMELINEREQUEST']._serialized_start=803
-  _globals['_TIMELINEREQUEST']._serialized_end=962
-  _globals['_TIMELINEPOST']._serialized_start=964
-  _globals['_TIMELINEPOST']._serialized_end=1048
-  _globals['_POSTS']._serialized_start=1050
-  _globals['_POSTS']._serialized_end=1155
-  _globals['_TIMELINEORDER']._serialized_start=1157
-  _globals['_TIMELINEORDER']._serialized_end=1254
-  _globals['_TIMELINENEWS']._serialized_start=1256
-  _globals['_TIMELINENEWS']._serialized_end=1363
-  _globals['_TIMELINEEND']._serialized_start=1365
-  _globals['_TIMELINEEND']._serialized_end=1426
-  _globals['_POSTSREQUEST']._serialized_start=1428
-  _globals['_POSTSREQUEST']._serialized_end=1542
-  _globals['_POSTPAGE']._serialized_start=1544
-  _globals['_POSTPAGE']._serialized_end=1609
-  _globals['_USERSREQUEST']._serialized_start=1612
-  _globals['_USERSREQUEST']._serialized_end=1745
-  _globals['_USERPAGE']._serialized_start=1747
-  _globals['_USERPAGE']._serialized_end=1801
-  _globals['_LISTREQUEST']._serialized_start=1803
-  _globals['_LISTREQUEST']._serialized_end=1830
-  _globals['_LISTREPLY']._serialized_start=1832
-  _globals['_LISTREPLY']._serialized_end=1896
-  _globals['_DELETEPOSTREQUEST']._serialized_start=1898
-  _globals['_DELETEPOSTREQUEST']._serialized_end=1951
-  _globals['_DELETEPOSTREPLY']._serialized_start=1953
-  _globals['_DELETEPOSTREPLY']._serialized_end=1985
-  _globals['_HASTIMELINEREQUEST']._serialized_start=1987
-  _globals['_HASTIMELINEREQUEST']._serialized_end=2021
-  _globals['_HASTIMELINEREPLY']._serialized_start=2023
-  _globals['_HASTIMELINEREPLY']._serialized_end=2058
-  _globals['_SNS']._serialized_start=2275
-  _globals['_SNS']._serialized_end=2851
+  _globals['_TIMELINEREQUEST']._serialized_end=1007
+  _globals['_TIMELINEPOST']._serialized_start=1009
+  _globals['_TIMELINEPOST']._serialized_end=1093
+  _globals['_POSTS']._serialized_start=1096
+  _globals['_POSTS']._serialized_end=1270
+  _globals['_TIMELINEORDER']._serialized_start=1272
+  _globals['_TIMELINEORDER']._serialized_end=1369
+  _globals['_TIMELINENEWS']._serialized_start=1371
+  _globals['_TIMELINENEWS']._serialized_end=1478
+  _globals['_TIMELINEEND']._serialized_start=1480
+  _globals['_TIMELINEEND']._serialized_end=1541
+  _globals['_POSTSREQUEST']._serialized_start=1543
+  _globals['_POSTSREQUEST']._serialized_end=1657
+  _globals['_POSTPAGE']._serialized_start=1659
+  _globals['_POSTPAGE']._serialized_end=1724
+  _globals['_USERSREQUEST']._serialized_start=1727
+  _globals['_USERSREQUEST']._serialized_end=1860
+  _globals['_USERPAGE']._serialized_start=1862
+  _globals['_USERPAGE']._serialized_end=1916
+  _globals['_LISTREQUEST']._serialized_start=1918
+  _globals['_LISTREQUEST']._serialized_end=1945
+  _globals['_LISTREPLY']._serialized_start=1947
+  _globals['_LISTREPLY']._serialized_end=2011
+  _globals['_DELETEPOSTREQUEST']._serialized_start=2013
+  _globals['_DELETEPOSTREQUEST']._serialized_end=2066
+  _globals['_DELETEPOSTREPLY']._serialized_start=2068
+  _globals['_DELETEPOSTREPLY']._serialized_end=2100
+  _globals['_HASTIMELINEREQUEST']._serialized_start=2102
+  _globals['_HASTIMELINEREQUEST']._serialized_end=2136
+  _globals['_HASTIMELINEREPLY']._serialized_start=2138
+  _globals['_HASTIMELINEREPLY']._serialized_end=2173
+  _globals['_SNS']._serialized_start=2390
+  _globals['_SNS']._serialized_end=2966
 # @@protoc_insertion_point(module_scope)

@@ -127,7 +127,7 @@ class Answers(_message.Message):
     def __init__(self, answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
 
 class TimelineRequest(_message.Message):
-    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet", "token")
+    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet", "token", "deletions", "deletions_cursor")
     USER_FIELD_NUMBER: _ClassVar[int]
     AFTER_POSITION_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -136,6 +136,8 @@ class TimelineRequest(_message.Message):
     BACKLOG_FIELD_NUMBER: _ClassVar[int]
     QUIET_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
+    DELETIONS_FIELD_NUMBER: _ClassVar[int]
+    DELETIONS_CURSOR_FIELD_NUMBER: _ClassVar[int]
     user: str
     after_position: int
     heartbeat_ms: int
@@ -144,7 +146,9 @@ class TimelineRequest(_message.Message):
     backlog: bool
     quiet: bool
     token: str
-    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ..., token: _Optional[str] = ...) -> None: ...
+    deletions: bool
+    deletions_cursor: int
+    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ..., token: _Optional[str] = ..., deletions: _Optional[bool] = ..., deletions_cursor: _Optional[int] = ...) -> None: ...
 
 class TimelinePost(_message.Message):
     __slots__ = ("position", "author", "text", "time_unix_ns")
@@ -159,16 +163,20 @@ class TimelinePost(_message.Message):
     def __init__(self, position: _Optional[int] = ..., author: _Optional[str] = ..., text: _Optional[str] = ..., time_unix_ns: _Optional[int] = ...) -> None: ...
 
 class Posts(_message.Message):
-    __slots__ = ("posts", "cursor", "caught_up", "end_position")
+    __slots__ = ("posts", "cursor", "caught_up", "end_position", "deleted", "deletions_cursor")
     POSTS_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     CAUGHT_UP_FIELD_NUMBER: _ClassVar[int]
     END_POSITION_FIELD_NUMBER: _ClassVar[int]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    DELETIONS_CURSOR_FIELD_NUMBER: _ClassVar[int]
     posts: _containers.RepeatedCompositeFieldContainer[TimelinePost]
     cursor: int
     caught_up: bool
     end_position: int
-    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ..., end_position: _Optional[int] = ...) -> None: ...
+    deleted: _containers.RepeatedCompositeFieldContainer[TimelinePost]
+    deletions_cursor: int
+    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ..., end_position: _Optional[int] = ..., deleted: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., deletions_cursor: _Optional[int] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
     __slots__ = ("timeline", "open", "heartbeats", "is_counted_elsewhere")

@@ -1,0 +1,167 @@
+"""A live timeline as an object: iterate over it, read it with a time limit, or close it from any thread."""
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import suppress
+from typing import Any, NoReturn, Self
+
+from tinysns.client._deriving import Run
+from tinysns.client._process import check_loop
+from tinysns.client._reads.timeline import Start
+from tinysns.client.errors import Reason, definite
+from tinysns.client.results import TimelinePost
+from tinysns.runtime.tasks import cancel
+
+
+class Timeline(AsyncGenerator[TimelinePost]):
+    """The result of `Client.timeline`. It opens at its first use, and stays open after a timeout or cancellation.
+
+    It ends with `close`, with the end of an `async with` block, with an error, or when nothing refers to it.
+    """
+
+    def __init__(self, batches: AsyncGenerator[list[TimelinePost]], cursor: int) -> None:
+        self._batches, self._cursor = batches, cursor
+        self._posts = deque[TimelinePost]()
+        # A task reads the next batch, so that the cancellation of a caller does not reach the generator.
+        self._reading: asyncio.Task[list[TimelinePost]] | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._is_open = self._is_closed = False
+
+    @property
+    def cursor(self) -> int:
+        """The `after_position` from which another timeline continues this one, once this one is open."""
+        return self._cursor
+
+    async def open(self) -> Self:
+        """Wait until the timeline has its starting point, and return it. `async with` calls this. Raise Definite."""
+        while not self._is_open:
+            await self._read()
+        return self
+
+    async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
+        """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_seconds):
+                while (post := self._take()) is None:
+                    await self._read()
+                return post
+        return None
+
+    def close(self) -> None:
+        """End the timeline and the loops over it. You can call this from any thread, and repeat the call."""
+        self._is_closed = True
+        if self._loop is not None:
+            with suppress(RuntimeError):  # the loop is closed, and has ended the timeline
+                self._loop.call_soon_threadsafe(lambda: asyncio.ensure_future(self.aclose()))
+
+    async def aclose(self) -> None:
+        self._is_closed = True
+        self._posts.clear()
+        if self._reading is not None:
+            await cancel(self._reading)
+        await self._batches.aclose()
+
+    async def __aenter__(self) -> Self:
+        try:
+            return await self.open()
+        except BaseException:
+            await self.aclose()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def asend(self, _: None, /) -> TimelinePost:
+        while (post := self._take()) is None:
+            if self._is_closed:
+                raise StopAsyncIteration
+            await self._wait_for_batch()
+        return post
+
+    async def athrow(self, error: Any, *_: Any) -> NoReturn:
+        await self.aclose()
+        raise error
+
+    def __del__(self) -> None:
+        if self._reading is not None:  # without it, asyncio closes the generator
+            with suppress(RuntimeError):
+                self._reading.get_loop().call_soon_threadsafe(self._reading.cancel)
+
+    def _take(self) -> TimelinePost | None:
+        """Return a post that has arrived. Other threads may call this."""
+        with suppress(IndexError):
+            if not self._is_closed:
+                post = self._posts.popleft()
+                if not post.deleted:
+                    self._cursor = post.position
+                return post
+        return None
+
+    async def _read(self) -> None:
+        if self._is_closed:
+            raise definite(Reason.CLOSED, "this timeline is closed; open another one from its cursor")
+        await self._wait_for_batch()
+
+    async def _wait_for_batch(self) -> None:
+        check_loop(self._loop)
+        if self._reading is None:
+            self._loop = asyncio.get_running_loop()
+            if self._is_closed:  # by another thread, which has not seen the loop
+                return
+            self._reading = self._loop.create_task(_next(self._batches), name="read a timeline")
+            self._reading.add_done_callback(lambda task: task.cancelled() or task.exception())  # nobody may ask
+        reading = self._reading
+        if not reading.done():
+            await asyncio.wait((reading,))
+        if reading is self._reading:  # otherwise, another caller has taken the batch
+            self._reading = None
+            self._is_closed |= reading.cancelled() or reading.exception() is not None
+            if not reading.cancelled():
+                self._keep(reading.result())
+
+    def _keep(self, batch: list[TimelinePost]) -> None:
+        if isinstance(batch, Start):
+            self._is_open, self._cursor = True, batch.cursor
+        self._posts += batch
+
+
+async def _next(batches: AsyncGenerator[list[TimelinePost]]) -> list[TimelinePost]:
+    return await anext(batches, [])
+
+
+class BlockingTimeline(Iterator[TimelinePost]):
+    """The result of `BlockingClient.timeline`: a Timeline without asyncio. `with` opens and closes it."""
+
+    def __init__(self, timeline: Timeline, wait: Run) -> None:
+        self._timeline, self._wait = timeline, wait
+
+    @property
+    def cursor(self) -> int:
+        """The `after_position` from which another timeline continues this one, once this one is open."""
+        return self._timeline.cursor
+
+    def open(self) -> Self:
+        """Wait until the timeline has its starting point, and return it. Raise Definite."""
+        self._wait(self._timeline.__aenter__())
+        return self
+
+    def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
+        """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
+        return self._timeline._take() or self._wait(self._timeline.get(timeout_seconds))
+
+    def close(self) -> None:
+        """End the timeline and the loops over it. You can call this from any thread, and repeat the call."""
+        self._timeline.close()
+
+    def __enter__(self) -> Self:
+        return self.open()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __next__(self) -> TimelinePost:
+        try:
+            return self._timeline._take() or self._wait(self._timeline.asend(None))
+        except StopAsyncIteration:
+            raise StopIteration from None

@@ -1,0 +1,84 @@
+"""A live timeline outlasts timeouts, and ends when it is closed from anywhere or dropped."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+
+import pytest
+
+from tests.client.conftest import PATIENT, SOON_SECONDS
+from tests.client.double import Cluster
+from tests.waiting import until
+from tinysns.client import BlockingClient, Client, Definite, Reason, UpgradeNeeded
+from tinysns.domain.writes import Follow, Login, Post
+
+
+@pytest.fixture(autouse=True)
+def _bob_follows_ada(cluster: Cluster) -> None:
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+
+
+async def test_a_timeout_leaves_a_timeline_open(cluster: Cluster, client: Client) -> None:
+    async with client.timeline("bob") as posts:
+        assert isinstance(posts, AsyncGenerator)
+        for n in range(3):
+            assert await posts.get(0.01) is await posts.get(0) is None
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(anext(posts), 0.01)
+            cluster.write(Post("ada", (str(n),)))
+            assert (await anext(posts)).text == str(n)
+    assert cluster.leader.timelines == 1, "it was opened once"
+
+
+async def test_polling_without_a_wait_gets_the_posts(cluster: Cluster, client: Client) -> None:
+    cluster.write(Post("ada", ("a",)))
+    async with asyncio.timeout(SOON_SECONDS):
+        posts = client.timeline("bob")
+        while (post := await posts.get(0)) is None:  # noqa: ASYNC110  # that is the test
+            await asyncio.sleep(0.001)
+    assert (post.text, posts.cursor) == ("a", post.position)
+
+
+@pytest.mark.parametrize("how", ["close", "aclose", "drop", "drop after a timeout"])
+async def test_a_timeline_leaves_its_master(cluster: Cluster, client: Client, how: str) -> None:
+    cluster.write(Post("ada", ("a", "b")))
+    posts = client.timeline("bob")
+    await anext(posts)
+    if "timeout" in how:
+        await anext(posts)
+        assert await posts.get(0.01) is None
+    if how == "close":
+        await asyncio.to_thread(posts.close)
+    elif how == "aclose":
+        await posts.aclose()
+    if "close" in how:
+        assert [post async for post in posts] == []
+    del posts
+    await until(lambda: not any(link.timelines for link in client._masters.connected()))
+
+
+async def test_another_thread_ends_a_blocking_loop_and_a_blocking_wait(cluster: Cluster) -> None:
+    client = await asyncio.to_thread(BlockingClient(cluster.router_addresses, limits=PATIENT).connect)
+    try:
+        posts = (await asyncio.to_thread(client.user, "bob")).timeline()
+        assert await asyncio.to_thread(posts.get, 0.01) is None
+        looping, waiting = (asyncio.create_task(asyncio.to_thread(read)) for read in (lambda: [*posts], posts.get))
+        await until(lambda: cluster.leader.timelines)
+        posts.close()
+        assert await looping == []
+        with pytest.raises(Definite) as raised:
+            await waiting
+        assert raised.value.reason is Reason.CLOSED
+    finally:
+        await asyncio.to_thread(client.close)
+
+
+async def test_a_master_that_ignores_the_wish_for_deletions_is_reported(client: Client) -> None:
+    with pytest.raises(UpgradeNeeded, match="deletions"):
+        await client.timeline("bob", deletions=True).open()
+
+
+async def test_a_client_is_ready_once_it_has_its_spare(cluster: Cluster) -> None:
+    await cluster.masters[1].kill()
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await client.wait_until_ready()
+        assert client.connected == (cluster.masters[0].address, cluster.masters[2].address)
