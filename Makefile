@@ -20,7 +20,7 @@ export LC_ALL := C.UTF-8
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all play demo demo-three test test-long test-local test-quick sim fuzz setup setup-chaos setup-lab \
+.PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz setup setup-chaos setup-lab \
   setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
   bench-loopback bench-crowd bench-scale bench-peers setup-peers test-old-hosts animation lint format clean
 
@@ -29,6 +29,10 @@ endif
 play:  ## start a local cluster without root, with a page where you kill processes (PLAY="--hosts 3")
 	@scripts/setup play
 	@exec build/play/bin/sns play $(PLAY)
+
+web:  ## start the example site for a running playground (WEB="--bind 127.0.0.1:8080")
+	@scripts/setup web
+	@exec build/web/bin/gunicorn --config examples/web/gunicorn.conf.py --chdir examples/web $(WEB) app:app
 
 demo: export ANSIBLE_INVENTORY := inventory/lab.yml
 demo: setup-lab  ## start four hosts, deploy, kill processes while clients post, and write a report

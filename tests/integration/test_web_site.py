@@ -1,0 +1,168 @@
+"""examples/web under gunicorn with two workers, in two browsers. Screenshots stay in the folder of each test."""
+
+import asyncio
+import os
+import shutil
+import subprocess
+import sys
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from tests.play.visitor import Visitor
+from tinysns.local.local_cluster import LocalCluster
+from tinysns.local.ports import free_ports
+
+SITE = Path(__file__).parents[2] / "examples/web"
+MARKUP = "<img src=x onerror=document.title='run'>"
+THREADS = 8  # of each worker: far fewer than the tabs that are closed
+TABS_AT_ONCE = 5  # a browser has six connections to a server
+
+
+def wait_until(holds: Callable[[], object], what: str) -> None:
+    deadline = time.monotonic() + 120
+    while not holds():
+        assert time.monotonic() < deadline, what
+        time.sleep(0.05)
+
+
+def status_of(address: str, cookie: str = "", **form: str) -> int:
+    data = urllib.parse.urlencode(form).encode() if form else None
+    request = urllib.request.Request(address, data, {"Cookie": f"account={cookie}"})
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+            return response.status
+    except urllib.error.HTTPError as e:
+        return e.code
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    with LocalCluster(tmp_path_factory.mktemp("site"), hosts=3) as cluster:
+        cluster.start()
+        asyncio.run(cluster.ready())
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster) -> Iterator[str]:
+    def answers() -> bool:
+        assert server.poll() is None
+        with suppress(OSError):
+            return status_of(f"http://{address}/sign-up") == 200
+        return False
+
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    options = ("--config", SITE / "gunicorn.conf.py", "--chdir", SITE, "--bind", address, "--threads", str(THREADS))
+    environment = os.environ | {"SNS_ROUTERS": ",".join(cluster.client_routers), "SNS_CA": str(cluster.ca)}
+    with subprocess.Popen(
+        (sys.executable, "-m", "gunicorn", "--preload", *options, "app:app"), env=environment
+    ) as server:
+        try:
+            wait_until(answers, "the site answers")
+            yield f"http://{address}"
+        finally:
+            server.terminate()
+
+
+@pytest.fixture(scope="module")
+def browsers(site: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Visitor, Visitor]]:
+    """Those of ann and of bob, who follows her."""
+    if not shutil.which("chromium"):
+        pytest.skip("there is no chromium on this machine")
+    with Visitor(tmp_path_factory.mktemp("ann")) as ann, Visitor(tmp_path_factory.mktemp("bob")) as bob:
+        for visitor, name in ((ann, "ann"), (bob, "bob")):
+            visitor.open(site, 760, 560, "light")
+            send(visitor, name)
+            visitor.see("nav", f"@{name}")
+        bob.click("a[href='/@ann']")
+        bob.see("#counts", "0 followers")
+        bob.click("main button")
+        bob.see("#counts", "1 follower ")
+        yield ann, bob
+
+
+def send(visitor: Visitor, text: str) -> None:
+    visitor.wait_for("document.querySelector('main input')?.focus() ?? document.activeElement.tagName == 'INPUT'")
+    visitor.ask("Input.insertText", text=text)
+    visitor.click("main button")
+
+
+def go_home(visitor: Visitor, site: str) -> None:
+    visitor.open(f"{site}/", 760, 560, "light")
+    visitor.see("#state", "live")
+
+
+def open_timelines(cluster: LocalCluster) -> int:
+    async def count() -> int:
+        return sum(status.open_streams for status in await asyncio.gather(*map(cluster.master_status, cluster.names)))
+
+    return asyncio.run(count())
+
+
+def test_a_follower_sees_each_post_once_through_a_kill_and_a_deleted_one_disappears(
+    cluster: LocalCluster, site: str, browsers: tuple[Visitor, Visitor], tmp_path: Path
+) -> None:
+    ann, bob = browsers
+    go_home(bob, site)
+    bob.value("window.isSamePage = true")
+    texts = ["Hello, world", MARKUP, "The leader is killed as I post this", "And the site is still here"]
+    for text in texts:
+        go_home(ann, site)
+        if "killed" in text:
+            cluster.kill_master(asyncio.run(cluster.leader()))
+        send(ann, text)
+        ann.see("#counts")
+    bob.see("article p", texts[-1])
+    assert bob.texts("article p") == ann.texts("article p") == texts[::-1]
+    (tmp_path / "profile.png").write_bytes(ann.screenshot())
+
+    cluster.kill_master(asyncio.run(cluster.leader()))
+    ann.click("article:nth-child(3) button")
+    bob.wait_for("document.querySelectorAll('article').length == 3")
+    assert bob.texts("article p") == [text for text in texts[::-1] if text != MARKUP]
+    (tmp_path / "home.png").write_bytes(bob.screenshot())
+    assert bob.value("window.isSamePage && document.title") == "Tiny SNS"
+    assert ann.errors == bob.errors == []
+
+
+def test_fifty_closed_tabs_leave_no_thread_or_timeline_behind(
+    cluster: LocalCluster, site: str, browsers: tuple[Visitor, Visitor]
+) -> None:
+    asyncio.run(cluster.ready())
+    for visitor in browsers:
+        visitor.open(f"{site}/@ann", 760, 560, "light")
+    for _ in range(50 // (2 * TABS_AT_ONCE)):
+        wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open")
+        visitors = browsers * TABS_AT_ONCE
+        tabs = [(visitor, visitor.ask("Target.createTarget", url=f"{site}/")["targetId"]) for visitor in visitors]
+        wait_until(lambda: open_timelines(cluster) >= THREADS - 1, "a worker would be full")
+        for visitor, tab in tabs:
+            visitor.ask("Target.closeTarget", targetId=tab)
+    wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open")
+    assert {status_of(f"{site}/@ann") for _ in range(4 * THREADS)} == {200}
+
+
+def test_errors_have_their_status_and_a_form_can_be_sent_twice(cluster: LocalCluster, site: str) -> None:
+    for _ in range(2):
+        assert status_of(f"{site}/sign-up", name="cem", token="secret") == 200
+        assert status_of(f"{site}/post", "cem:secret", text="once", key="k") == 200
+    assert status_of(f"{site}/sign-up", name="cem", token="another") == 409
+    assert status_of(f"{site}/sign-up", name="<b>", token="secret") == 400
+    assert status_of(f"{site}/post", "cem:secret", text="x" * 70_000, key="k") == 400
+    assert status_of(f"{site}/post", "cem:wrong", text="no", key="l") == 403
+    assert status_of(f"{site}/events", "cem:wrong") == 403
+    assert status_of(f"{site}/@nobody") == status_of(f"{site}/@cem/1") == 404
+
+    async def posts() -> list[tuple[str, int]]:
+        async with cluster.client() as client:
+            return [(post.text, post.position) for post in (await client.author_page("cem")).posts]
+
+    ((text, position),) = asyncio.run(posts())
+    assert (text, status_of(f"{site}/@cem/{position}")) == ("once", 200)
