@@ -11,6 +11,7 @@ import pytest
 
 from tinysns.client import Client, Definite, DeletedPost, Indefinite, Reason, SnsError, Timeline, User
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+from tinysns.service.timeline import FIRST_PAGE_POSTS
 
 CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 600.0}}}
 SECONDS = 120.0
@@ -78,6 +79,22 @@ async def test_deletions_are_neither_lost_nor_repeated_when_a_timeline_moves(
         assert await events(timeline, 1) == [(first + 1, True)]
         last = await ann.post("d")
         assert await events(timeline, 1) == [(last, False)]
+
+
+@pytest.mark.parametrize("earlier_posts", [0, 3 * FIRST_PAGE_POSTS])
+async def test_a_cursor_does_not_pass_a_deletion_that_is_still_to_come(
+    users: tuple[User, User], earlier_posts: int
+) -> None:
+    ann, bob = users
+    shown = await ann.post("shown")
+    await ann.post_all(["earlier"] * earlier_posts)
+    await ann.delete_post(shown)
+    await ann.post("later")
+    last, has_deletion = await ann.post("last"), False
+    async with bob.timeline(shown, deletions=True) as timeline:
+        while timeline.cursor < last:
+            has_deletion |= await events(timeline, 1) == [(shown, True)]
+    assert has_deletion, "a timeline that continues from this cursor would not report it"
 
 
 async def test_one_post_is_read_by_its_position(client: Client, users: tuple[User, User]) -> None:

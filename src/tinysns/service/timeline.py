@@ -10,8 +10,8 @@ Invariant: while the hub queues posts, each one after the cursor is queued, or h
    sent the last one. Then the task ends: a timeline that has caught up has none.
 3. The stream pulls live posts (feed.py). Posts at or below the cursor are skipped.
 4. If the queue overflows, or if a snapshot replaces the state, the timeline is behind again.
-5. A timeline that asks for deletions is also behind after each one. It reads them from SQLite after its last page, so
-   that none comes before its post.
+5. A timeline that asks for deletions is also behind after each one. It reads them from SQLite with each page, up to
+   the page's index. So none comes before its post, or after a post of a later entry.
 """
 
 import asyncio
@@ -169,7 +169,8 @@ class Timeline:
                 async with sources.turns:
                     await self._send(await self._read_page())
             if 0 < self._deletions_index < self._collected_index:
-                await self._send(await self._read_deletions())
+                async with sources.turns:
+                    await self._send(await self._with_deletions([], self._collected_index))
             self._task = None
         except (CallFailed, NotServing) as e:
             self._unsent.append(Ended(e))
@@ -208,17 +209,15 @@ class Timeline:
             following = subscription.following
             if following.index <= index and request.user not in active and active.isdisjoint(following.authors):
                 covered_index = max(index, hub.index)
-        news: list[News] = [Opened()] if is_new else []
+        news = list[News]()
         if request.backlog:
             news.append(Delivery([Batch(opening.backlog)] if opening.backlog else (), self._cursor))
         news += self._deliveries(opening.page.posts, covered_index, opening.page.complete)
         if request.deletions and not request.until_now:
             after_index = max(1, entry_of(request.after_position) - 1) if request.after_position else index
             self._deletions_index = min(request.deletions_cursor or after_index, index)
-            first = news[1] if len(news) > 1 else Delivery()
-            assert isinstance(first, Delivery)
-            news[1:2] = [first._replace(deletions_cursor=self._deletions_index)]
-        return news
+        news = await self._with_deletions(news, index, is_first=is_new and self._deletions_index > 0)
+        return [Opened(), *news] if is_new else news
 
     async def _read_opening(self, request: TimelineRequest, characters: int) -> tuple[Opening, set[str]]:
         """Return the opening, and the users who were active during its query. Repeat it if the state is replaced."""
@@ -236,14 +235,20 @@ class Timeline:
         sources, user = self._sources, self._request.user
         async with sources.queue.slot() as characters:
             page = await sources.reads.run(Reader.timeline, user, self._cursor, self._page_posts, characters)
-        return self._deliveries(page.posts, page.applied_index, page.complete)
+        news = self._deliveries(page.posts, page.applied_index, page.complete)
+        return await self._with_deletions(news, page.applied_index)
 
-    async def _read_deletions(self) -> list[News]:
-        sources, after_index, last_index = self._sources, self._deletions_index, self._collected_index
-        async with sources.turns, sources.queue.slot():
-            deleted = await sources.reads.run(Reader.deletions, self._request.user, after_index, last_index)
-        self._deletions_index = last_index
-        return [Delivery(deleted=deleted, deletions_cursor=last_index)] if deleted else []
+    async def _with_deletions(self, news: list[News], last_index: int, *, is_first: bool = False) -> list[News]:
+        """Add the unsent deletions up to `last_index` to the first message. `is_first`: always add their cursor."""
+        sources, deleted = self._sources, list[tuple[int, str]]()
+        if 0 < self._deletions_index < last_index:
+            deleted = await sources.reads.run(Reader.deletions, self._request.user, self._deletions_index, last_index)
+            self._deletions_index = last_index
+        if not deleted and not is_first:
+            return news
+        first = news[0] if news else Delivery()
+        assert isinstance(first, Delivery)
+        return [first._replace(deleted=deleted, deletions_cursor=self._deletions_index), *news[1:]]
 
     def _deliveries(self, posts: Sequence[StoredPost], applied_index: int, is_complete: bool) -> list[News]:
         """Move the cursor over a page of stored posts, and return its messages."""

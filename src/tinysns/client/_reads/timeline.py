@@ -69,7 +69,7 @@ async def batches_of(
                         if is_first and not message.deletions_cursor:
                             raise UpgradeNeeded(f"{link.address} cannot report deletions; upgrade it to release 0.4.0")
                         request.deletions_cursor = message.deletions_cursor or request.deletions_cursor
-                        posts += results.decode_deletions(message)
+                        posts = results.decode_deletions(message) + posts  # first, or a cursor would pass them
                     if start is not None:
                         yield start
                     is_first, start = False, None
