@@ -1,6 +1,7 @@
 """The calls of the library that a web site needs, on real masters."""
 
 import asyncio
+import math
 import os
 import pickle
 import signal
@@ -159,7 +160,8 @@ async def test_followers_are_public_and_errors_have_reasons(client: Client, user
             *(bob.post_all(texts) for texts in ({"text": "hi"}, [b"hi"], [{"text": "hi"}])),
             *(bob.follow(name) for name in (None, ["ann"], "a b")),
             *(bob.timeline(cursor).open() for cursor in (-1, "5", 1.5)),
-            bob.post("hi", key=5),
+            *(bob.post("hi", key=key) for key in (5, 0, b"")),
+            bob.timeline().get(math.nan),
             bob.get_post("5"),
         ],
     }

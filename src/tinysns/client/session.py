@@ -119,7 +119,7 @@ class Session:
         client. It takes effect once, and returns the same position. It can overtake unanswered writes of this session.
         """
         post = Post(author, tuple(each_text(texts)))
-        return (await (self._call_once(post, key) if key else self._call(post))).position
+        return (await (self._call(post) if key in ("", None) else self._call_once(post, key))).position
 
     async def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, with several batches in flight. Return how many.

@@ -1,6 +1,7 @@
 """A live timeline as an object: iterate over it, read it with a time limit, or close it from any thread."""
 
 import asyncio
+import math
 from collections import deque
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import suppress
@@ -41,6 +42,8 @@ class Timeline(AsyncGenerator[TimelinePost]):
 
     async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
         """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
+        if timeout_seconds is not None and math.isnan(timeout_seconds):  # it would delay other timers of the loop
+            raise definite(Reason.INVALID, "a timeout is a number of seconds or None, not nan")
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_seconds):
                 while (post := self._take()) is None:
