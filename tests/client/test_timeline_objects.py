@@ -1,7 +1,7 @@
 """A live timeline outlasts timeouts, and ends when it is closed from anywhere or dropped."""
 
 import asyncio
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Generator
 
 import pytest
 
@@ -70,6 +70,36 @@ async def test_another_thread_ends_a_blocking_loop_and_a_blocking_wait(cluster: 
         assert raised.value.reason is Reason.CLOSED
     finally:
         await asyncio.to_thread(client.close)
+
+
+async def test_a_cancelled_loop_ends_its_timeline_while_its_task_is_kept(cluster: Cluster, client: Client) -> None:
+    async def read() -> None:
+        async for _ in client.timeline("bob"):
+            pass
+
+    task = asyncio.create_task(read())
+    await until(lambda: cluster.leader.timelines)
+    task.cancel()
+    await until(lambda: not any(link.timelines for link in client._masters.connected()))
+    assert task.cancelled()
+
+
+async def test_a_blocking_timeline_is_a_generator_that_stays_ended_without_its_client(cluster: Cluster) -> None:
+    def use() -> None:
+        with BlockingClient(cluster.router_addresses, limits=PATIENT) as client:
+            thrown, closed = client.timeline("bob"), client.timeline("bob")
+            assert isinstance(thrown, Generator)
+            assert thrown.send(None).text == next(closed).text == "a"
+            with pytest.raises(KeyError):
+                thrown.throw(KeyError())
+            closed.close()
+        assert [*thrown] == [*closed] == []
+        with pytest.raises(Definite) as raised:
+            closed.get()
+        assert raised.value.reason is Reason.CLOSED
+
+    cluster.write(Post("ada", ("a", "b")))
+    await asyncio.to_thread(use)
 
 
 async def test_a_master_that_ignores_the_wish_for_deletions_is_reported(client: Client) -> None:

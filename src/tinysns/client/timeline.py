@@ -2,17 +2,20 @@
 
 import asyncio
 import math
+import traceback
 from collections import deque
-from collections.abc import AsyncGenerator, Iterator
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
-from typing import Any, NoReturn, Self
+from typing import Any, NoReturn, Self, TypeVar
 
 from tinysns.client._deriving import Run
 from tinysns.client._process import check_loop
 from tinysns.client._reads.timeline import Start
-from tinysns.client.errors import Reason, definite
+from tinysns.client.errors import Definite, Reason, definite
 from tinysns.client.results import TimelinePost
 from tinysns.runtime.tasks import cancel
+
+T = TypeVar("T")
 
 
 class Timeline(AsyncGenerator[TimelinePost]):
@@ -75,16 +78,25 @@ class Timeline(AsyncGenerator[TimelinePost]):
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def asend(self, _: None, /) -> TimelinePost:
-        while (post := self._take()) is None:
-            if self._is_closed:
-                raise StopAsyncIteration
-            await self._wait_for_batch()
+    async def __anext__(self) -> TimelinePost:
+        try:
+            while (post := self._take()) is None:
+                if self._is_closed:
+                    raise StopAsyncIteration
+                await self._wait_for_batch()
+        except asyncio.CancelledError as e:
+            # A cancelled task keeps this traceback, which must not keep the timeline open.
+            traceback.clear_frames(e.__traceback__)
+            del self
+            raise
         return post
 
-    async def athrow(self, error: Any, *_: Any) -> NoReturn:
+    async def asend(self, _: None, /) -> TimelinePost:
+        return await anext(self)
+
+    async def athrow(self, error: Any, value: Any = None, _: Any = None, /) -> NoReturn:
         await self.aclose()
-        raise error
+        raise error if value is None else value
 
     def __del__(self) -> None:
         if self._reading is not None:  # without it, asyncio closes the generator
@@ -103,7 +115,7 @@ class Timeline(AsyncGenerator[TimelinePost]):
 
     async def _read(self) -> None:
         if self._is_closed:
-            raise definite(Reason.CLOSED, "this timeline is closed; open another one from its cursor")
+            raise _closed()
         await self._wait_for_batch()
 
     async def _wait_for_batch(self) -> None:
@@ -129,6 +141,10 @@ class Timeline(AsyncGenerator[TimelinePost]):
         self._posts += batch
 
 
+def _closed() -> Definite:
+    return definite(Reason.CLOSED, "this timeline is closed; open another one from its cursor")
+
+
 async def _next(batches: AsyncGenerator[list[TimelinePost]]) -> list[TimelinePost]:
     return await anext(batches, [])
 
@@ -151,7 +167,7 @@ class BlockingTimeline(Iterator[TimelinePost]):
 
     def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
         """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
-        return self._timeline._take() or self._wait(self._timeline.get(timeout_seconds))
+        return self._timeline._take() or self._unless_closed(self._timeline.get(timeout_seconds), _closed)
 
     def close(self) -> None:
         """End the timeline and the loops over it. You can call this from any thread, and repeat the call."""
@@ -164,7 +180,21 @@ class BlockingTimeline(Iterator[TimelinePost]):
         self.close()
 
     def __next__(self) -> TimelinePost:
+        return self._timeline._take() or self._unless_closed(self._timeline.asend(None), StopIteration)
+
+    def send(self, _: None, /) -> TimelinePost:
+        return next(self)
+
+    def throw(self, error: Any, value: Any = None, _: Any = None, /) -> NoReturn:
+        self.close()
+        raise error if value is None else value
+
+    def _unless_closed(self, work: Coroutine[Any, Any, T], end: Callable[[], Exception]) -> T:
+        """Run `work`. Raise `end` if the timeline is closed, even if its client is closed as well."""
+        if self._timeline._is_closed:
+            work.close()
+            raise end()
         try:
-            return self._timeline._take() or self._wait(self._timeline.asend(None))
+            return self._wait(work)
         except StopAsyncIteration:
-            raise StopIteration from None
+            raise end() from None
