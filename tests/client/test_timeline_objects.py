@@ -2,13 +2,14 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, Generator
+from dataclasses import replace
 
 import pytest
 
 from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import BlockingClient, Client, Definite, Reason, UpgradeNeeded
+from tinysns.client import BlockingClient, Client, Definite, Reason, Unreachable, UpgradeNeeded
 from tinysns.domain.writes import Follow, Login, Post
 
 
@@ -100,6 +101,14 @@ async def test_a_blocking_timeline_is_a_generator_that_stays_ended_without_its_c
 
     cluster.write(Post("ada", ("a", "b")))
     await asyncio.to_thread(use)
+
+
+async def test_opening_a_timeline_has_a_time_limit(cluster: Cluster) -> None:
+    async with Client(cluster.router_addresses, limits=replace(PATIENT, deadline_seconds=0.2)) as client:
+        for master in cluster.masters:
+            await master.kill()
+        with pytest.raises(Unreachable):
+            await asyncio.wait_for(client.timeline("bob").open(), SOON_SECONDS)
 
 
 async def test_a_master_that_ignores_the_wish_for_deletions_is_reported(client: Client) -> None:

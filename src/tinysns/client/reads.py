@@ -65,7 +65,11 @@ class Reads(Pages):
         request = partial(
             _request, user, after_position, newest or int(from_now), backlog=from_now, deletions=deletions
         )
-        return Timeline(self._batches(request, only, with_start=True), after_position)
+        waiting = self._waiting_for(user)
+        batches = self._batches(request, only, waiting=waiting, with_start=True)
+        return Timeline(
+            batches, after_position, self._limits.deadline_seconds, partial(self._unanswered, waiting, only)
+        )
 
     def timeline_batches(
         self,

@@ -11,7 +11,7 @@ from typing import Any, NoReturn, Self, TypeVar
 from tinysns.client._deriving import Run
 from tinysns.client._process import check_loop
 from tinysns.client._reads.timeline import Start
-from tinysns.client.errors import Definite, Reason, definite
+from tinysns.client.errors import Definite, Reason, Unreachable, definite
 from tinysns.client.results import TimelinePost
 from tinysns.runtime.tasks import cancel
 
@@ -22,10 +22,18 @@ class Timeline(AsyncGenerator[TimelinePost]):
     """The result of `Client.timeline`. It opens at its first use, and stays open after a timeout or cancellation.
 
     It ends with `close`, with the end of an `async with` block, with an error, or when nothing refers to it.
+    `unanswered`: returns the error for an `open` that takes longer than `open_seconds`.
     """
 
-    def __init__(self, batches: AsyncGenerator[list[TimelinePost]], cursor: int) -> None:
+    def __init__(
+        self,
+        batches: AsyncGenerator[list[TimelinePost]],
+        cursor: int,
+        open_seconds: float,
+        unanswered: Callable[[], Unreachable],
+    ) -> None:
         self._batches, self._cursor = batches, cursor
+        self._open_seconds, self._unanswered = open_seconds, unanswered
         self._posts = deque[TimelinePost]()
         # A task reads the next batch, so that the cancellation of a caller does not reach the generator.
         self._reading: asyncio.Task[list[TimelinePost]] | None = None
@@ -38,9 +46,16 @@ class Timeline(AsyncGenerator[TimelinePost]):
         return self._cursor
 
     async def open(self) -> Self:
-        """Wait until the timeline has its starting point, and return it. `async with` calls this. Raise Definite."""
-        while not self._is_open:
-            await self._read()
+        """Wait until the timeline has its starting point, and return it. `async with` calls this.
+
+        Raise Unreachable after `Limits.deadline_seconds`, and Definite.
+        """
+        try:
+            async with asyncio.timeout(self._open_seconds):
+                while not self._is_open:
+                    await self._read()
+        except TimeoutError:
+            raise self._unanswered() from None
         return self
 
     async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
@@ -161,7 +176,7 @@ class BlockingTimeline(Iterator[TimelinePost]):
         return self._timeline.cursor
 
     def open(self) -> Self:
-        """Wait until the timeline has its starting point, and return it. Raise Definite."""
+        """Wait until the timeline has its starting point, and return it. Raise Unreachable or Definite."""
         self._wait(self._timeline.__aenter__())
         return self
 
