@@ -61,9 +61,7 @@ def site(cluster: LocalCluster) -> Iterator[str]:
     address = f"127.0.0.1:{free_ports(1)[0]}"
     options = ("--config", SITE / "gunicorn.conf.py", "--chdir", SITE, "--bind", address, "--threads", str(THREADS))
     environment = os.environ | {"SNS_ROUTERS": ",".join(cluster.client_routers), "SNS_CA": str(cluster.ca)}
-    with subprocess.Popen(
-        (sys.executable, "-m", "gunicorn", "--preload", *options, "app:app"), env=environment
-    ) as server:
+    with subprocess.Popen((sys.executable, "-m", "gunicorn", *options, "app:app"), env=environment) as server:
         try:
             wait_until(answers, "the site answers")
             yield f"http://{address}"
@@ -166,3 +164,11 @@ def test_errors_have_their_status_and_a_form_can_be_sent_twice(cluster: LocalClu
 
     ((text, position),) = asyncio.run(posts())
     assert (text, status_of(f"{site}/@cem/{position}")) == ("once", 200)
+
+
+def test_a_wrong_setting_is_the_last_line_of_a_failed_start(tmp_path: Path) -> None:
+    options = ("--config", SITE / "gunicorn.conf.py", "--chdir", SITE, "--bind", f"unix:{tmp_path}/s")
+    command, environment = (sys.executable, "-m", "gunicorn", *options, "app:app"), {"SNS_ROUTERS": "h1:port"}
+    done = subprocess.run(command, env=os.environ | environment, capture_output=True, text=True, timeout=120)
+    assert done.returncode != 0
+    assert "h1:port" in done.stderr.splitlines()[-1]
