@@ -162,9 +162,24 @@ client.post("ada", "hello")
 posts = client.timeline("bob")
 print(next(posts).text)
 """
+_KEEPS_ONLY_A_TIMELINE = """
+import sys
+from tinysns.client import BlockingClient
+def main():
+    global posts
+    client = BlockingClient(sys.argv[1]).connect()
+    client.post("ada", "hello")
+    posts = client.timeline("bob")
+    print(next(posts).text)
+main()
+"""
 
 
-@pytest.mark.parametrize("program", [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT], ids=["asyncio", "blocking"])
+@pytest.mark.parametrize(
+    "program",
+    [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT, _KEEPS_ONLY_A_TIMELINE],
+    ids=["asyncio", "blocking", "timeline"],
+)
 async def test_a_program_that_does_not_close_its_client_ends_without_warnings(cluster: Cluster, program: str) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
     command, pipe = (sys.executable, "-c", program, *cluster.router_addresses), asyncio.subprocess.PIPE

@@ -1,6 +1,7 @@
 """What the two streams of a link have in common, and the errors with which they end."""
 
 import asyncio
+import sys
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from typing import Generic, TypeAlias, TypeVar
@@ -66,7 +67,7 @@ class Stream(ABC, Generic[Q, A]):
         await self._call.write(message)
 
     def _send_soon(self) -> None:
-        if self._sending is None and not self.over:
+        if self._sending is None and not self.over and not sys.is_finalizing():  # then, no event loop runs
             self._sending = self._tasks.start(f"write {self._name}", self._send())
 
     async def _send(self) -> None:
