@@ -135,6 +135,7 @@ async def test_a_new_name_goes_to_one_caller_who_can_repeat_the_call(
     (token,) = (token for token, result in zip(tokens, results, strict=True) if not isinstance(result, SnsError))
     assert {result.reason for result in results if isinstance(result, SnsError)} == {Reason.NAME_TAKEN}
     await client.user(name).register(token, new=True)
+    await client.user(name, token=token).register(token, new=True)
     await client.user(name, token=token).post("mine")
     for taken in (name, ann.name):
         with pytest.raises(Definite) as raised:

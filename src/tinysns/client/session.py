@@ -61,7 +61,7 @@ class Session:
         self._waiting = waits.waiting("a write")
         self._sender = Sender(masters, tasks, outbox, self._waiting, limits.try_seconds, token, is_one_of_many=rests)
         self._closed = False
-        self._sibling = partial(Session, masters, tasks, limits, waits, rests=rests, on_submit=on_submit, token=token)
+        self._sibling = partial(Session, masters, tasks, limits, waits, rests=rests, on_submit=on_submit)
         self._siblings = set[Session]()  # see `_call_once`
         self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
@@ -144,7 +144,9 @@ class Session:
         require(check_write, write)
         fields = [user_of(write), key, *(write.texts if isinstance(write, Post) else ())]
         session_id = int.from_bytes(sha256(json.dumps(fields).encode()).digest()[:8]) or 1
-        sibling = self._sibling(Outbox(lambda: session_id), 1)
+        # A session belongs to its first token. A sign-up has none, also if it is repeated with the new one.
+        token = self._sender.token if isinstance(write, Post) else ""
+        sibling = self._sibling(Outbox(lambda: session_id), 1, token=token)
         self._siblings.add(sibling)
         try:
             return await sibling._call(write)
