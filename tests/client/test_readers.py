@@ -13,6 +13,7 @@ from tests.waiting import until
 from tinysns.client import Client, Limits
 from tinysns.client._links import timing
 from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
+from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import Route
 from tinysns.domain import pace
@@ -210,6 +211,22 @@ async def test_many_timelines_that_wait_for_the_same_link_use_all_voters(
     cluster.spread = cluster.masters
     async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
         await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)
+
+
+async def test_many_timelines_that_open_before_the_second_link_is_ready_need_no_moves(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    follow, delays_seconds = Link._follow, iter([0.0])
+
+    async def late_except_the_first(link: Link) -> None:
+        await asyncio.sleep(next(delays_seconds, 0.3))
+        await follow(link)
+
+    monkeypatch.setattr(Link, "_follow", late_except_the_first)
+    monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)
+    cluster.spread = cluster.masters
+    async with following(cluster, 3 * pace.FEW_CLIENTS):
+        assert [master.timelines for master in cluster.masters] == [pace.FEW_CLIENTS] * 3
 
 
 async def test_only_one_master_counts_a_client_that_has_timelines_on_several(cluster: Cluster) -> None:

@@ -122,8 +122,8 @@ class Masters:
         if not only and (homes := await self._reach_homes(avoid)):
             if avoid:
                 self._mover.wake()
-            elif all(link.movable for link in homes):  # else the others would get their share only by moves
-                await self._connect_to(self._wanted(), self._answer_seconds)
+            else:
+                await self._connect_to_more_homes()
             if homes := self._homes(avoid):
                 return spreading.least_used(homes)
         link = (await self._candidates(avoid, only))[0]
@@ -184,6 +184,14 @@ class Masters:
             except TimeoutError:
                 self._are_homes_silent = True
         return self._homes(avoid)
+
+    async def _connect_to_more_homes(self) -> None:
+        """Wait once for each wanted master, while all homes carry timelines. Else it gets its share only by moves."""
+        tried = set[str]()
+        # Timelines that open during a wait can make the client want more homes.
+        while all(link.movable for link in self._homes()) and not tried.issuperset(wanted := self._wanted()):
+            tried.update(wanted)
+            await self._connect_to(wanted, self._answer_seconds)
 
     def _homes(self, avoid: Collection[Link] = ()) -> list[Link]:
         """Return the links to homes that are ready, in the order of this client."""
