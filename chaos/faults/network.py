@@ -4,9 +4,11 @@ They affect only the service: filters match its ports, and faults of a network c
 """
 
 import ipaddress
+import shlex
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import ClassVar
 
 from chaos.cluster import ClusterView
@@ -14,6 +16,7 @@ from chaos.faults.base import Target, Victim, pick
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import InventoryHost
 from chaos.remotes import Remotes
+from tinysns.local.cuts import Cuts
 
 _LOST_PERCENT = 10  # of the packets in each direction
 
@@ -93,6 +96,22 @@ class Partition(_BetweenHosts):
     """The host cannot exchange packets with other hosts. Clients still reach it."""
 
     kind = "partition"
+    needs_real_host = False
+
+    def possible(self, host: InventoryHost) -> str:
+        return "" if host.playground else super().possible(host)
+
+    def do(self, place: Place) -> str:
+        # The playground writes to the file, and may run as another user.
+        return f"umask 0; : >> {_cut_file(place)}" if place.host.playground else super().do(place)
+
+    def proof(self, place: Place) -> str:
+        if not place.host.playground:
+            return super().proof(place)
+        return f'stopped=$(grep -c . {_cut_file(place)})\necho "$stopped connections stopped"'
+
+    def undo(self, place: Place) -> str:
+        return f"rm -f {_cut_file(place)}" if place.host.playground else super().undo(place)
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), _drop("daddr", others)
@@ -120,6 +139,7 @@ class Partial(Partition):
     """The host and one standby cannot exchange packets. Both still reach all others."""
 
     kind = "partial"
+    needs_real_host = True
     needs_standbys = True
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
@@ -244,6 +264,11 @@ test ! -e /run/sns-chaos/routes || while read -r route; do
   ip route replace $route dev "$card"
 done < /run/sns-chaos/routes
 rm -f /run/sns-chaos/routes"""
+
+
+def _cut_file(place: Place) -> str:
+    """Return the file that cuts the network of the playground (tinysns/local/cuts.py), quoted for a shell."""
+    return shlex.quote(str(Cuts(Path(place.host.playground)).file(host.name for host in place.others)))
 
 
 def _drop(side: str, hosts: Sequence[InventoryHost]) -> str:

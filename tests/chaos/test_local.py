@@ -25,15 +25,17 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
         monkeypatch.setenv("SNS_CONFIG", str(playground.folder / "h1/client.toml"))
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
         output = playground.folder / "reports"
-        faults = "kill:leader,pause:reader,restart:router,minority:leader"
+        faults = "kill:leader,pause:reader,restart:router,minority:leader,partition:leader,split:leader"
         load = "--writers 1 --followers 1 --readers 5"
-        run = f"sns-chaos run --local --faults {faults} --windows 4 --window-seconds 2 {load} -o {output}"
+        run = f"sns-chaos run --local --faults {faults} --windows 6 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
         assert "sns-chaos run --local --plan " in (output / "latest/report.html").read_text()
     assert report["verdict"] == "pass", printed
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
-    assert [by_kind[kind]["problem"] for kind in ("kill", "pause", "restart", "minority")] == [""] * 4
+    kinds = ("kill", "pause", "restart", "minority", "partition", "split")
+    assert [by_kind[kind]["problem"] for kind in kinds] == [""] * 6
+    assert all("connections stopped" in by_kind[kind]["evidence"] for kind in ("partition", "split"))
     assert all(fault["course_ms"] for fault in report["faults"])
     assert all(fault["probe_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])
     assert by_kind["restart"]["course_disconnected"]
@@ -45,8 +47,8 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
 
 def test_faults_of_hosts_are_rejected() -> None:
     host = dataclasses.replace(HOSTS[0], playground="/x")
-    with pytest.raises(CannotRun, match=r"^partition, power: only possible on real hosts"):
-        split_by_support(Remotes(Inventory(Path("/x"), (host,))), read_faults("partition,kill,power"))
+    with pytest.raises(CannotRun, match=r"^partial, power: only possible on real hosts"):
+        split_by_support(Remotes(Inventory(Path("/x"), (host,))), read_faults("partial,kill,power"))
 
 
 def test_settings_of_another_cluster_are_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

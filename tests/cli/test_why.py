@@ -146,7 +146,7 @@ def test_an_empty_file_is_a_cause_with_a_next_step(
     file: str, sns: Sns, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host = LocalHost("h1", 1, True, {}, *[NOWHERE] * 8)
-    for name, table in (settings_files(tmp_path, [host], {}, ["false"]) | {file: {}}).items():
+    for name, table in (settings_files(tmp_path, host, [host], {}, ["false"]) | {file: {}}).items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(to_toml(table))
     monkeypatch.setattr(client_config, "CONFIG", tmp_path / "h1/client.toml")

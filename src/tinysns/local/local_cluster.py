@@ -27,7 +27,8 @@ import grpc
 
 from tinysns.client import Client, Limits
 from tinysns.local import keeper
-from tinysns.local.local_settings import LocalHost, Table, certificate, settings_files, to_toml
+from tinysns.local.cuts import Cuts
+from tinysns.local.local_settings import LocalHost, Table, certificate, relay_routes, settings_files, to_toml
 from tinysns.local.ports import free_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
@@ -50,6 +51,7 @@ for member in members:
 for member in members:
     founding.confirm(member)
 """
+_NETWORK = "network"
 _LONGEST_SOCKET_PATH = 107  # unix(7)
 _STOP_SECONDS = 30.0
 _AGAIN_SECONDS = 0.05
@@ -70,7 +72,8 @@ class LocalCluster:
 
     `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
     ("h2/master"). Those for "router" are for backup routers, too. `run_master`, `run_slave`: what Python runs as such a
-    process. `metrics`: whether each process serves them.
+    process. `metrics`: whether each process serves them. `can_be_cut`: whether the hosts reach each other through
+    network.py, so that `cuts` take effect.
 
     For another release: `python` is that of its environment, and `adapt` returns what it understands of the settings in
     a file.
@@ -87,6 +90,7 @@ class LocalCluster:
         run_master: Sequence[str] = ("-m", "tinysns.master"),
         run_slave: Sequence[str] = ("-m", "tinysns.slave"),
         metrics: bool = False,
+        can_be_cut: bool = False,
         python: str | Path = sys.executable,
         adapt: Callable[[str, Table], Table] = lambda kind, table: table,
     ) -> None:
@@ -115,7 +119,11 @@ class LocalCluster:
         self.client_routers = tuple(self.hosts[name].tls_router for name in self.voters)
         if len(f"{self.folder}/{self.names[-1]}/run/slave.sock") > _LONGEST_SOCKET_PATH:
             raise CannotStart(f"{self.folder} is too long a path for sockets; use a shorter one")
-        files = settings_files(self.folder, [*self.hosts.values()], settings or {}, (*self._python, *run_master))
+        self.cuts, self._can_be_cut = Cuts(self.folder), can_be_cut
+        files: dict[str, Table] = {}
+        for host in self.hosts.values():
+            seen = [other.seen_by(host) if can_be_cut else other for other in self.hosts.values()]
+            files |= settings_files(self.folder, host, seen, settings or {}, (*self._python, *run_master))
         try:
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)  # it holds keys
             self._take_folder()  # first: another cluster may be reading its settings
@@ -142,6 +150,8 @@ class LocalCluster:
         """Start everything that is not running. Raises CannotStart."""
         self._take_folder()
         self.create()
+        if self._can_be_cut and _NETWORK not in self._processes:
+            self._start_network()
         for name in ("router", *self.names):
             self.revive(name)
 
@@ -183,6 +193,26 @@ class LocalCluster:
                 start_new_session=True,  # Ctrl-C is for the process that started it
             )
 
+    def _start_network(self) -> None:
+        """Return once the relays listen. A master that found none would connect to its peers directly."""
+        self.cuts.folder.mkdir(exist_ok=True)
+        self.cuts.remove_all()
+        routes = relay_routes([*self.hosts.values()])
+        with (self.folder / f"{_NETWORK}.log").open("ab") as log:
+            process = self._processes[_NETWORK] = subprocess.Popen(
+                (sys.executable, "-P", "-m", "tinysns.local.network", self.folder, *routes),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                env=self._environment,
+                start_new_session=True,
+            )
+        assert process.stdout is not None
+        with process.stdout:
+            if not process.stdout.readline():
+                process.wait()
+        self.check_network()
+
     def _take_folder(self) -> None:
         """Start the keeper, which holds the lock of the folder. Raises CannotStart if another cluster uses it."""
         if self._keeper is not None:
@@ -212,9 +242,10 @@ class LocalCluster:
     def end(self) -> None:
         """Stop all processes in order. The keeper kills what is still there then, like masters without a slave."""
         try:
-            for process in self._processes.values():
+            servers = [process for name, process in self._processes.items() if name != _NETWORK]  # they still need it
+            for process in servers:
                 process.terminate()
-            for process in self._processes.values():
+            for process in servers:
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(_STOP_SECONDS)
         finally:
@@ -313,11 +344,18 @@ class LocalCluster:
         await until(routed, f"all routers know all masters; see the logs in {self.folder}")
 
     def check_processes(self) -> None:
-        """Raise CannotStart if a slave or the router has ended by itself."""
-        for name, process in self._processes.items():
-            if process.poll() is not None:
-                log = (self.folder / f"{name}.log").read_text(errors="replace")
-                raise CannotStart(f"{name} has ended: {_last_line(log)}")
+        """Raise CannotStart if a slave, the router or the network has ended by itself."""
+        for name in self._processes:
+            self._check(name)
+
+    def check_network(self) -> None:
+        """Raise CannotStart if the process of the network has ended."""
+        self._check(_NETWORK)
+
+    def _check(self, name: str) -> None:
+        if self._processes[name].poll() is not None:
+            log = (self.folder / f"{name}.log").read_text(errors="replace")
+            raise CannotStart(f"{name} has ended: {_last_line(log)}")
 
 
 def _last_line(text: str) -> str:

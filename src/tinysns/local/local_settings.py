@@ -1,8 +1,9 @@
 """The settings files of a local cluster, with what a deploy writes into them (roles/*/templates). Pure."""
 
 import json
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import permutations
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -29,51 +30,76 @@ class LocalHost:
     tls_master: str
     tls_router: str
 
+    def seen_by(self, other: "LocalHost") -> "LocalHost":
+        """Return this host with the addresses of the relays through which another one reaches it (network.py)."""
+        if other is self:
+            return self
+
+        def relay(address: str) -> str:
+            return f"127.1.{other.node}.{self.node}:{address.rpartition(':')[2]}"
+
+        peers, inner_master, inner_router = map(relay, self.inner_addresses)
+        return replace(self, peers=peers, inner_master=inner_master, inner_router=inner_router)
+
+    @property
+    def inner_addresses(self) -> tuple[str, str, str]:
+        """The addresses that only other hosts use."""
+        return self.peers, self.inner_master, self.inner_router
+
+
+def relay_routes(hosts: Sequence[LocalHost]) -> Iterator[str]:
+    """Yield the arguments for network.py."""
+    for sender, receiver in permutations(hosts, 2):
+        for address, target in zip(receiver.seen_by(sender).inner_addresses, receiver.inner_addresses, strict=True):
+            yield f"{sender.name},{receiver.name},{address},{target}"
+
 
 def settings_files(
-    folder: Path, hosts: Sequence[LocalHost], given: Mapping[str, Table], master_command: Sequence[str]
+    folder: Path, host: LocalHost, hosts: Sequence[LocalHost], given: Mapping[str, Table], master_command: Sequence[str]
 ) -> dict[str, Table]:
-    """Return the content of each settings file below `folder`. `given`: the `settings` of LocalCluster."""
+    """Return the content of each settings file of one host, below `folder`.
+
+    `hosts`: all, as this one reaches them. `given`: the `settings` of LocalCluster.
+    """
     members = [
         {
-            "name": host.name,
-            "node": host.node,
-            "address": host.master,
-            "slave": host.slave,
-            "peers": host.peers,
-            "inner": host.inner_master,
-            "tls": host.tls_master,
+            "name": one.name,
+            "node": one.node,
+            "address": one.master,
+            "slave": one.slave,
+            "peers": one.peers,
+            "inner": one.inner_master,
+            "tls": one.tls_master,
         }
-        | ({} if host.votes else {"votes": False})
-        for host in hosts
+        | ({} if one.votes else {"votes": False})
+        for one in hosts
     ]
-    voters = [host for host in hosts if host.votes]
-    tls_routers = [host.tls_router for host in voters]
-    everywhere = {"members": members, "routers": [host.router for host in voters], "tls_routers": tls_routers}
+    voters = [one for one in hosts if one.votes]
+    tls_routers = [voter.tls_router for voter in voters]
+    everywhere = {"members": members, "routers": [voter.router for voter in voters], "tls_routers": tls_routers}
     files: dict[str, Table] = {}
 
-    def write(host: LocalHost, kind: str, file: str, table: Table) -> None:
+    def write(kind: str, file: str, table: Table) -> None:
         own = {"name": host.name, "metrics": host.metrics.get(kind, "")} | everywhere
         files[file] = own | dict(table) | dict(given.get(kind, {})) | dict(given.get(f"{host.name}/{kind}", {}))
 
-    def tls(host: LocalHost, role: str, listen: str) -> Table:
+    def tls(role: str, listen: str) -> Table:
         ca, own, key = certificate(folder, f"{host.name}.{role}")
-        inner_routers = [host.inner_router for host in voters]
+        inner_routers = [voter.inner_router for voter in voters]
         return {"ca": ca, "certificate": own, "key": key, "listen": listen, "routers": inner_routers}
 
-    for host in hosts:
-        place = folder / host.name
-        routing = {"listen": host.router, "tls": tls(host, "router", host.inner_router)}
-        master = {"listen": host.master, "data": place / "data", "runtime": place / "run", "reserve_mb": 1}
-        write(host, "master", f"{host.name}/master.toml", master | {"tls": tls(host, "master", host.inner_master)})
-        slave = {"listen": host.slave, "runtime": place / "run", "silence_seconds": _SILENCE_SECONDS}
-        slave |= {"master_command": [*master_command, place / "master.toml"]}
-        if host is hosts[0]:
-            write(host, "router", "router.toml", routing)
-        elif host.votes:
-            slave |= {"backup_router": routing | dict(given.get("router", {}))}
-        write(host, "slave", f"{host.name}/slave.toml", slave)
-        files[f"{host.name}/client.toml"] = {"routers": tls_routers, "ca": folder / "pki/ca.pem"}
+    place = folder / host.name
+    routing = {"listen": host.router, "tls": tls("router", host.inner_router)}
+    master = {"listen": host.master, "data": place / "data", "runtime": place / "run", "reserve_mb": 1}
+    write("master", f"{host.name}/master.toml", master | {"tls": tls("master", host.inner_master)})
+    slave = {"listen": host.slave, "runtime": place / "run", "silence_seconds": _SILENCE_SECONDS}
+    slave |= {"master_command": [*master_command, place / "master.toml"]}
+    if host is hosts[0]:
+        write("router", "router.toml", routing)
+    elif host.votes:
+        slave |= {"backup_router": routing | dict(given.get("router", {}))}
+    write("slave", f"{host.name}/slave.toml", slave)
+    files[f"{host.name}/client.toml"] = {"routers": tls_routers, "ca": folder / "pki/ca.pem"}
     return files
 
 

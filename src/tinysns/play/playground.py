@@ -101,7 +101,7 @@ def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalClust
         hosts, readers = _size(setup, folder)
         _check_resources(folder, hosts + readers)
         settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
-        cluster = LocalCluster(folder, hosts, readers=readers, first_ports=ports, settings=settings)
+        cluster = LocalCluster(folder, hosts, readers=readers, first_ports=ports, settings=settings, can_be_cut=True)
     except BaseException:
         if keep is None:
             shutil.rmtree(folder, ignore_errors=True)

@@ -4,7 +4,7 @@ import contextlib
 from typing import Literal
 
 
-def name_process(role: Literal["master", "slave", "router"]) -> None:
+def name_process(role: Literal["master", "slave", "router", "network"]) -> None:
     """Name this process `tinysns-ROLE`. Call it on the main thread, before the imports that take long.
 
     Commands that only help a process, such as `tinysns.slave stop-master`, must not take its name.
