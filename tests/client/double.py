@@ -364,6 +364,7 @@ class Router(Process, router_pb2_grpc.RouterServicer):
         self.term: int | None = None
         self.empty = False
         self.is_deserted = False  # its host was removed, so masters do not report to it
+        self.is_cut_off = False  # it knows masters, but no leader
         self.asked = 0
         self.answer_seconds = 0.0  # which it takes for an answer
         self.stays: list[str] = []  # what each Watch asked for
@@ -390,6 +391,8 @@ class Router(Process, router_pb2_grpc.RouterServicer):
         route = router_pb2.Route() if self.is_deserted else self.cluster.route()
         if self.term is not None:
             route.term = self.term
+        if self.is_cut_off:
+            route.leader = ""
         return route
 
     async def GetMasters(self, request: router_pb2.MastersRequest, context: Context) -> router_pb2.Masters:

@@ -97,6 +97,27 @@ async def test_a_router_to_which_no_master_reports_is_left(monkeypatch: pytest.M
         await _route_has(client, 2)
 
 
+async def test_a_new_client_does_not_wait_at_a_router_that_knows_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 3600.0)
+    async with Cluster(routers=3) as cluster:
+        cluster.routers[0].is_cut_off = cluster.routers[1].is_cut_off = True
+        async with Client(cluster.router_addresses[:1], limits=PATIENT) as client:
+            await until(lambda: client.route.leader == cluster.leader.address)
+
+
+async def test_a_new_client_tries_each_router_only_once_while_none_knows_a_leader(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 3600.0)
+    async with Cluster(routers=3) as cluster:
+        for router in cluster.routers:
+            router.is_cut_off = True
+        async with Client(cluster.router_addresses[:1], limits=PATIENT):
+            await until(lambda: sum(len(router.stays) for router in cluster.routers) >= 4)
+            await asyncio.sleep(0.5)
+            assert sum(len(router.stays) for router in cluster.routers) == 4
+
+
 async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None:
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses) as client:
         first, second = cluster.routers

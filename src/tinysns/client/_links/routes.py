@@ -2,11 +2,12 @@
 
 A client needs routers only to connect. If all of them are lost, it continues with the last route.
 
-    connect        ask one router; if it fails or does not answer at once, ask the next one as well
-    follow         watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
-    lower terms    the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
-                   them: it is a new cluster
-    no leader      if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
+    connect         ask one router; if it fails or does not answer at once, ask the next one as well
+    follow          watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
+    lower terms     the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
+                    them: it is a new cluster
+    no leader       if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
+    never a leader  a new client tries each router once without that wait, because the first may be cut off
 
 Each route names the routers, so a client can outlive all routers that it was given.
 """
@@ -92,6 +93,7 @@ class Routes:
         self._answered = ""  # the router that answered last
         self._channel: grpc.aio.Channel | None = None  # on which `find` got its answer, until `watch` takes it over
         self._term = 0  # of the last route with a leader that was accepted
+        self._watched = set[str]()  # the routers that were tried while no route had named a leader
         self._lower_since: float | None = None  # when the first lower term arrived after it
 
     async def find(self, deadline_seconds: float) -> None:
@@ -176,6 +178,9 @@ class Routes:
             self._on_route(replace(self.current, log_index=answer.log_index))
 
         loop, answered, leave_at = asyncio.get_running_loop(), False, math.inf
+        if not self._term and router not in self._watched:
+            self._watched.add(router)
+            leave_at = loop.time()
         request = router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True, router=router)
         with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):  # it is lost; the caller tries the next router
             async with asyncio.timeout(None) as silence:
