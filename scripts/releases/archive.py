@@ -22,6 +22,7 @@ from releases import ROOT, BuildError, hash_of, member, run
 
 REQUIREMENTS = ROOT / "requirements" / "hosts.txt"
 PACKAGE = ROOT / "src" / "tinysns"
+NOT_FOR_HOSTS = frozenset(("__pycache__", "lessons"))  # folders in it; the lessons have servers that are broken
 
 INSTALL_ROOT = "tinysns"  # unpacked below /opt: /opt/tinysns/<id>/site
 LAST_MEMBER = "zz-complete"  # the last file in the archive: a host that has it has the whole release
@@ -66,8 +67,12 @@ def release_id(hosts: Hosts) -> str:
 
 def _inputs() -> Iterator[Path]:
     yield from (Path(__file__).resolve(), Path(member.__file__).resolve(), REQUIREMENTS)
-    yield from (path for path in PACKAGE.rglob("*") if path.is_file() and "__pycache__" not in path.parts)
+    yield from (path for path in PACKAGE.rglob("*") if path.is_file() and _is_for_hosts(path))
     yield from member.sources()
+
+
+def _is_for_hosts(path: Path) -> bool:
+    return NOT_FOR_HOSTS.isdisjoint(path.relative_to(PACKAGE).parts)
 
 
 def build(hosts: Hosts, release: str, archive: Path, wheels: Path) -> None:
@@ -78,7 +83,7 @@ def build(hosts: Hosts, release: str, archive: Path, wheels: Path) -> None:
         site = Path(folder, "site")
         install(hosts, site)
         (site / member.MEMBER.name).write_bytes(compiled_member)
-        shutil.copytree(PACKAGE, site / "tinysns", ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(PACKAGE, site / "tinysns", ignore=shutil.ignore_patterns(*NOT_FOR_HOSTS))
         strip(site)
         if hosts.python == THIS_PYTHON:
             byte_compile(site, f"/opt/{INSTALL_ROOT}/{release}/site")

@@ -134,6 +134,14 @@ def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
     assert [name for name in names if name.startswith(f"{prefix}/site/tinysns/__pycache__/")]  # byte code is in it
 
 
+def test_hosts_get_no_server_that_is_broken_on_purpose() -> None:
+    with tarfile.open(archive.ensure(HERE, REPOSITORY / "build").path) as tar:
+        names = tar.getnames()
+    assert (archive.PACKAGE / "lessons/broken.py").exists()
+    assert [name for name in names if name.endswith("/tinysns/replication/replica.py")]
+    assert [name for name in names if "/tinysns/lessons" in name] == []
+
+
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
     """A release file for this Python and for 3.98. Its archives exist already, and contain only their Python."""

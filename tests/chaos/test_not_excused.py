@@ -25,8 +25,8 @@ from tinysns.local.local_cluster import LocalCluster
 
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    slave = str(Path(__file__).with_name("lying_slave.py"))
-    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_slave=(slave,)) as service:
+    slave = ("-m", "tinysns.lessons.broken", "slave")
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_slave=slave) as service:
         service.start()
         asyncio.run(service.ready())
         yield service

@@ -2,7 +2,6 @@
 
 import asyncio
 from contextlib import closing
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -16,7 +15,7 @@ from chaos.run import finish
 from chaos.traffic.library_clients import Mixer
 from chaos.traffic.processes import Load, Traffic
 from chaos.waiting import retry
-from tests.chaos.lying_master import UNLUCKY
+from tinysns.lessons.broken import UNLUCKY
 from tinysns.local.local_cluster import LocalCluster
 
 RUN = "planted"
@@ -31,8 +30,8 @@ class QuickMixer(Mixer):
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     """Return the result of a run without any fault."""
     folder = tmp_path_factory.mktemp("run")
-    master = str(Path(__file__).with_name("lying_master.py"))
-    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_master=(master,)) as service:
+    master = ("-m", "tinysns.lessons.broken", "planted")
+    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_master=master) as service:
         service.start()
         asyncio.run(service.ready())
         load = Load(writers=3, followers=1, mixers=2)

@@ -14,6 +14,7 @@ from tinysns.cli import (
     client_config,
     deleting,
     inspecting,
+    lesson,
     members,
     options,
     play,
@@ -63,7 +64,7 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     """Print the version and a hash of the code, which distinguishes builds of one version."""
     if wanted:
         package, digest = Path(__file__).parents[1], hashlib.sha256()
-        for path in sorted(package.rglob("*.py")):
+        for path in sorted({*package.rglob("*.py")} - {*package.glob("lessons/*")}):  # hosts have no lessons
             digest.update(f"{path.relative_to(package)}\0".encode() + path.read_bytes())
         click.echo(f"sns, version {__version__}, build {digest.hexdigest()[:12]}")
         context.exit()
@@ -283,7 +284,8 @@ def help_(context: click.Context, command: str | None) -> None:
     main.main([command, "--help"] if command else ["--help"], context.find_root().info_name)
 
 
-for _command in (*read_commands.COMMANDS, *inspecting.COMMANDS, *members.COMMANDS, deleting.delete, play.play):
+_GROUPS = (*read_commands.COMMANDS, *inspecting.COMMANDS, *members.COMMANDS)
+for _command in (*_GROUPS, deleting.delete, play.play, lesson.lesson):
     main.add_command(_command)
 for _command in main.commands.values():
     _command.epilog = _EPILOG  # the help of each command also explains exit status and routers

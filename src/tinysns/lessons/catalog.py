@@ -1,0 +1,133 @@
+"""The four lessons. The steps of each are the same with and without its rule: only the masters differ (broken.py)."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing
+from dataclasses import dataclass
+
+from tinysns.client import Client, TimelinePost
+from tinysns.lessons.scene import ANN, BOB, LEADER, STANDBYS, Scene, is_answered
+from tinysns.wire.v1 import master_pb2
+
+
+@dataclass(frozen=True, slots=True)
+class Lesson:
+    """`kept_by`: the file below src/tinysns and the method that keep the rule."""
+
+    question: str
+    rule: str
+    steps: Callable[[Scene], Awaitable[None]]
+    why: str
+    kept_by: tuple[str, str]
+
+
+async def _kill_leader_that_alone_has_the_post(scene: Scene) -> None:
+    before = await scene.status(LEADER)
+    scene.cut_off_leader()
+    scene.say(f"The network between {LEADER} and the standbys is cut.")
+    posting = scene.start_post()
+    await scene.status(LEADER, lambda status: status.last_index > before.last_index)
+    if not await is_answered(posting):
+        scene.say(f"{LEADER} has it in its log, and does not answer.")
+    scene.kill_leader()
+    await _let_client_retry(scene, posting)
+    await scene.read_all()
+
+
+async def _kill_leader_before_its_answer(scene: Scene) -> None:
+    before = await scene.status(LEADER)
+    scene.cut_off_leader(is_one_way=True)
+    scene.say(f"The network loses all that the standbys send to {LEADER}.")
+    posting = scene.start_post()
+    for standby in STANDBYS:
+        await scene.status(standby, lambda status: status.last_index > before.last_index)
+    scene.say(f"All three hosts have it in their logs. {LEADER} does not know that, and cannot answer.")
+    scene.kill_leader()
+    await _let_client_retry(scene, posting)
+    await scene.read_all()
+
+
+async def _let_client_retry(scene: Scene, posting: "asyncio.Task[None]") -> None:
+    if not posting.done():
+        scene.say(f"{ANN}'s client sends the post again.")
+    await posting
+
+
+async def _post_while_bob_is_away(scene: Scene) -> None:
+    async with (await scene.client(LEADER)).timeline(BOB, newest=1) as timeline:
+        await scene.post()
+        scene.receive(f"{BOB} has his timeline open on {LEADER}, and receives", [await anext(timeline)])
+        scene.kill_leader()
+        await scene.post()
+        await scene.post()
+        posts = [await anext(timeline)]  # only this call opens it again
+        while not posts[-1].text.endswith("/3"):
+            posts.append(await anext(timeline))
+        scene.receive(f"{BOB}'s client opens the timeline on another host, and receives", posts)
+
+
+async def _read_from_replaced_leader(scene: Scene) -> None:
+    bob = await scene.client(LEADER)
+    await scene.post()
+    scene.cut_off_leader()
+    scene.say(f"The network between {LEADER} and the standbys is cut.")
+    new = await scene.new_leader()
+    await scene.connect_ann(new)
+    of_old, of_new = await scene.status(LEADER), await scene.status(new)
+    still = f" {LEADER} still calls itself leader, in term {of_old.term}." if of_old.role == master_pb2.LEADER else ""
+    scene.say(f"{new} is elected for term {of_new.term}.{still}")
+    await scene.post()
+    scene.say(f"{BOB} opens his timeline on {LEADER}.")
+    reading = scene.start(_first_posts(bob, scene.cluster.masters[LEADER]))
+    await scene.status(LEADER, lambda status: status.open_streams or reading.done())
+    if not await is_answered(reading):
+        scene.cluster.cuts.remove_all()
+        scene.say(f"{LEADER} does not answer. The cut ends.")
+    scene.receive(f"{LEADER} answers", await reading)
+
+
+async def _first_posts(bob: Client, master: str) -> list[TimelinePost]:
+    """Return the posts that this master has for bob when it opens his timeline."""
+    async with aclosing(bob.timeline_batches(BOB, only=[master])) as batches:
+        return await anext(batches)
+
+
+LESSONS = {
+    "quorum": Lesson(
+        "Why wait for other hosts?",
+        "answer only after a quorum has the post",
+        _kill_leader_that_alone_has_the_post,
+        "A post that only the leader has is lost with the leader. Any two quorums share a host, and that host votes"
+        " only for a candidate that has the post. So an acknowledgement must wait for a quorum: until then, the client"
+        " keeps the post and can send it again.",
+        ("replication/replica.py", "Replica.submit"),
+    ),
+    "numbers": Lesson(
+        "Why number each write?",
+        "number each write",
+        _kill_leader_before_its_answer,
+        "A client without an answer cannot know whether its post is stored, so it must send it again. Each write has a"
+        " session and a number, and all masters record which numbers they have applied. They answer a repeated write"
+        " from that record, and store nothing.",
+        ("storage/sessions.py", "Sessions.recall"),
+    ),
+    "cursor": Lesson(
+        "Why does a timeline need a cursor?",
+        "resume from a cursor",
+        _post_while_bob_is_away,
+        "Others go on posting while a client changes its master, and the next master cannot know what the client has."
+        " A post has the same position on all masters. So the client sends the position of its last post, the cursor,"
+        " and the timeline continues after it.",
+        ("service/timeline.py", "Timeline._open"),
+    ),
+    "reads": Lesson(
+        "Why can't a leader just answer a read?",
+        "confirm leadership before a read",
+        _read_from_replaced_leader,
+        "A leader that is cut off does not notice that the others have replaced it. So a quorum must confirm the leader"
+        " before each read, and the master must have applied all that was committed until then. A master that cannot"
+        " reach a quorum returns nothing rather than old data.",
+        ("replication/replica.py", "Replica.read_barrier"),
+    ),
+}
+"""By name, which is also that of the broken variant."""

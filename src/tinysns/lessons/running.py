@@ -1,0 +1,104 @@
+"""Run a lesson twice, each time on a new cluster of its own, and report what happens line by line."""
+
+import asyncio
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import AsyncExitStack, contextmanager
+from dataclasses import dataclass
+from enum import StrEnum, auto
+from pathlib import Path
+
+import uvloop
+
+from chaos.checks.delivery import Delivered
+from tinysns.client import SnsError
+from tinysns.lessons.catalog import LESSONS, Lesson
+from tinysns.lessons.scene import LEADER, STANDBYS, Scene
+from tinysns.local.local_cluster import LocalCluster
+from tinysns.runtime.errors import CannotStart
+
+_PART_SECONDS = 300  # it takes about five on an idle machine
+# With the usual timeouts, a busy machine could replace the leader before the lesson does. A leader that is cut off
+# would also step down before a call reaches it.
+_SETTINGS = {
+    "master": {"consensus": {"election_ms": 1500, "disk_stall_ms": 60_000}},
+    f"{LEADER}/master": {"consensus": {"election_ms": 120_000, "disk_stall_ms": 60_000}},
+}
+
+
+class Kind(StrEnum):
+    PART = auto()  # the heading of one of the two runs
+    STEP = auto()
+    WRONG = auto()  # a finding of the checker
+    RIGHT = auto()  # it has none
+    WHY = auto()
+    FAILED = auto()  # the lesson could not run
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    kind: Kind
+    text: str
+
+
+def run(name: str, show: Callable[[Line], object]) -> None:
+    """Run the lesson with this name. Its last line is of the kind WHY or FAILED."""
+    uvloop.run(_run(name, show))
+
+
+async def _run(name: str, show: Callable[[Line], object]) -> None:
+    lesson = LESSONS[name]
+    try:
+        is_wrong_without = await _run_part("Without the rule", lesson, ("tinysns.lessons.broken", name), show)
+        is_wrong_with = await _run_part("With the rule", lesson, ("tinysns.master",), show)
+    except BrokenPipeError:  # the reader of the lines has left
+        raise
+    except (CannotStart, SnsError, OSError) as e:  # including TimeoutError
+        show(Line(Kind.FAILED, f"the lesson cannot go on: {str(e) or 'a step takes too long; run it again'}"))
+        return
+    file, method = lesson.kept_by
+    if is_wrong_without and not is_wrong_with:
+        show(Line(Kind.WHY, f"{lesson.why} The rule is in {method}, in src/tinysns/{file}."))
+    else:
+        show(Line(Kind.FAILED, "this result is unexpected, please report it with the steps above"))
+
+
+async def _run_part(heading: str, lesson: Lesson, master: tuple[str, ...], show: Callable[[Line], object]) -> bool:
+    """Return whether the checker has a finding. `master`: its module and arguments."""
+    show(Line(Kind.PART, heading))
+    with _cluster(master) as cluster:
+        async with asyncio.timeout(_PART_SECONDS), AsyncExitStack() as stack:
+            scene = Scene(cluster, stack, lambda text: show(Line(Kind.STEP, text)))
+            await scene.begin()
+            await lesson.steps(scene)
+    delivered = scene.check()
+    for line in _verdict(delivered):
+        show(line)
+    return bool(delivered.wrong)
+
+
+@contextmanager
+def _cluster(master: tuple[str, ...]) -> Iterator[LocalCluster]:
+    folder = Path(tempfile.mkdtemp(prefix="tinysns-lesson-"))
+    try:
+        hosts = 1 + len(STANDBYS)
+        with LocalCluster(folder, hosts, settings=_SETTINGS, run_master=("-m", *master), can_be_cut=True) as cluster:
+            cluster.delete_at_end(folder)
+            try:
+                cluster.start()
+                yield cluster
+            finally:
+                for name in cluster.names:  # an orderly end would wait for the hosts that are gone
+                    cluster.kill_host(name)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def _verdict(delivered: Delivered) -> Iterator[Line]:
+    for kind, findings in delivered.wrong.items():
+        for finding in findings:
+            word = "missing" if kind == "lost" else kind  # a master may still have it
+            yield Line(Kind.WRONG, f'The checker finds "{finding.text}" {word}: {finding.sentence}.')
+    if not delivered.wrong:
+        yield Line(Kind.RIGHT, "The checker finds nothing wrong: bob has each acknowledged post once, and in order.")

@@ -1,0 +1,52 @@
+"""What `sns lesson` does beside the lessons, which test_live_page.py runs."""
+
+import ast
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+import tinysns
+from tinysns.lessons.catalog import LESSONS
+from tinysns.local import keeper
+
+PACKAGE = Path(tinysns.__file__).parent
+LESSON = (sys.executable, "-m", "tinysns.cli", "lesson")
+
+
+@pytest.mark.parametrize("name", LESSONS)
+def test_the_method_that_keeps_a_rule_exists(name: str) -> None:
+    file, method = LESSONS[name].kept_by
+    classes = (node for node in ast.parse((PACKAGE / file).read_text()).body if isinstance(node, ast.ClassDef))
+    assert method in {f"{owner.name}.{getattr(node, 'name', '')}" for owner in classes for node in owner.body}
+
+
+def test_no_server_imports_the_lessons() -> None:
+    importers = {path.relative_to(PACKAGE).parts[0] for path in PACKAGE.rglob("*.py") if ".lessons" in path.read_text()}
+    assert importers == {"cli", "lessons", "play"}
+
+
+def test_an_unknown_name_is_refused_with_the_known_ones() -> None:
+    done = subprocess.run((*LESSON, "quorums"), capture_output=True, text=True)
+    assert done.returncode == 2
+    assert all(word in done.stderr for word in ("'quorums'", *LESSONS))
+
+
+@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL])
+def test_an_interrupted_lesson_leaves_nothing(tmp_path_factory: pytest.TempPathFactory, ending: signal.Signals) -> None:
+    temporary = tmp_path_factory.mktemp("l")  # short, for the paths of sockets
+    environment = os.environ | {"TMPDIR": str(temporary)}
+    with subprocess.Popen((*LESSON, "reads"), stdout=subprocess.PIPE, text=True, env=environment) as process:
+        assert process.stdout is not None
+        assert any("is cut" in line for line in process.stdout)
+        (folder,) = temporary.iterdir()
+        process.send_signal(ending)
+        assert process.wait() == (130 if ending is signal.SIGINT else -signal.SIGKILL)
+    deadline = time.monotonic() + 120
+    while left := [*keeper._processes(str(folder)), *temporary.iterdir()]:
+        assert time.monotonic() < deadline, left
+        time.sleep(0.05)
