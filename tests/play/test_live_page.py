@@ -144,7 +144,80 @@ def test_a_paused_leader_is_replaced_and_returns_as_a_standby(page: Visitor, loo
     assert page.see(f"{card(leader)} .master small") == pid
     see_replay(page, leader, term)
     page.see(ROWS, f"{leader} is paused")
+    page.see(ROWS, f"{leader} is resumed, and {leader} still calls itself leader")
+    assert "starting" not in page.value(f"replay.failover.steps.map(step => step.roles.{leader})")
     look("resumed")
+
+
+@on_both_screens
+def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page: Visitor, look: Look) -> None:
+    leader, position = page.wait_until_healthy(), last_post(page)
+    term, pid = term_of(page, leader), page.see(f"{card(leader)} .master small")
+    page.click("#try-cut")
+    see_arrival(page, "sent during the cut", position)
+    successor = page.see(".host[data-role=leader] h2", f"^(?!{leader}).+")
+    page.see(f"{card(leader)} .role", "cut off")
+    page.see("#headline", r"^3 of 4: h\d leads$")
+    others = [host for host in page.texts(".host h2") if host not in (leader, successor)]
+    assert page.texts(f"{card(leader)} .network span") == ["reaches none"]
+    assert page.texts(f"{card(successor)} .network span") == [f"reaches {' '.join(others)}"]
+    assert term_of(page, successor) > term_of(page, leader) == term
+    see_replay(page, leader, term)
+    page.see(ROWS, f"{leader} misses its quorum, and steps down")
+    steps = page.value("replay.failover.steps")
+    kinds = [step["what"] for step in steps]
+    if kinds.index("durable") < kinds.index("stepped_down"):  # on a busy machine, the election can take longer
+        page.see(ROWS, rf"is elected for term \d+; {leader} still calls itself leader of term {term}$")
+        page.see(ROWS, f"commits an entry on a quorum; {leader} cannot$")
+    page.click(f"{ROWS}:last-child")
+    look("cut")
+    page.click(f"{card(leader)} .cut")
+    page.wait_until_healthy()
+    assert page.texts(".network span") == ["reaches all"] * 5
+    assert page.see(f"{card(leader)} .master small") == pid
+
+
+@on_both_screens
+def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_joined(page: Visitor, look: Look) -> None:
+    position = last_post(page)
+    page.click("#try-split")
+    page.see("#headline", "^2 of 4: no quorum, 1 post waits$")
+    page.wait_for("!view.cluster.hosts.some(host => host.report.leads)")
+    assert page.texts("#posts li:first-child") == ["annsent during the splitwaits"]
+    look("split")
+    page.click("#try-split")
+    see_arrival(page, "sent during the split", position)
+    page.wait_until_healthy()
+    page.click(f"{ROWS}:last-child")
+    look("joined")
+
+
+@pytest.mark.parametrize(
+    ("page", "name", "finding"),
+    [
+        (LAPTOP, "quorum", '"hello/1" missing'),
+        (LAPTOP, "numbers", '"hello/1" duplicated'),
+        (PHONE, "cursor", '"hello/2" missing'),
+        (LAPTOP, "reads", '"hello/2" missing'),
+    ],
+    indirect=["page"],
+    ids=lambda value: value if str(value).isalpha() else "",
+)
+def test_a_lesson_has_its_anomaly_only_without_the_rule(page: Visitor, look: Look, name: str, finding: str) -> None:
+    playground = "JSON.stringify([view.cluster.hosts.map(host => [host.pids, host.cut_from]), view.traffic.posts])"
+    before = page.value(playground)
+    page.click("#try-lessons")
+    page.click(f"#questions [name={name}]")
+    page.wait_for(f"view.traffic.lesson?.name === '{name}' && !view.traffic.lesson.is_running")
+    look(name)
+    page.see("#why", r"The rule is in \S+, in src/tinysns/\S+\.py\.$")
+    assert page.texts("#parts h3") == ["Without the rule", "With the rule"]
+    [wrong] = page.texts("#parts .wrong")
+    assert finding in wrong
+    assert page.texts("#parts section:first-child .wrong") == [wrong]
+    assert len(page.texts("#parts section:last-child .right")) == 1
+    page.click("#lessons form button")
+    assert page.value(playground) == before
 
 
 @on_both_screens
@@ -190,7 +263,7 @@ def test_a_post_stays_text_and_inside_its_row(page: Visitor, look: Look) -> None
     for text in (MARKUP, f"a{chr(0x301) * 120} {'long ' * 60}"):
         position = last_post(page)
         page.value(f"document.getElementById('text').value = {json.dumps(text)}")
-        page.click("form button")
+        page.click("#form button")
         see_arrival(page, "", position)
         assert page.texts("#posts li:first-child bdi") == ["ann", text]
     look("posts")
@@ -235,11 +308,11 @@ def test_another_site_can_neither_inject_faults_nor_read(playground: Playground)
 
     def status(method: str, path: str, headers: dict[str, str]) -> int:
         connection = http.client.HTTPConnection(host)
-        order = {"host": "h9", "kind": "master", "on": False, "paused": True}
+        order = {"host": "h9", "hosts": ["h9"], "name": "h9", "kind": "master", "on": False, "paused": True}
         connection.request(method, path, json.dumps(order), headers)
         return connection.getresponse().status
 
-    for action in ("kill", "switch", "pause"):
+    for action in ("kill", "switch", "pause", "cut", "lesson"):
         assert status("POST", f"/{token}/{action}", own) == 409  # allowed, but there is no such host
     assert status("POST", f"/{token}/post", own) == 400
     for wrong in ({"Origin": "http://other.example"}, {"Origin": "null"}, {"Host": "other.example:80"}):

@@ -20,6 +20,7 @@ LOGS: Logs = {
 KILL = [Moment(100.0, StepKind.KILLED, "h1"), Moment(100.1, StepKind.STARTED, "h1")]
 WRITES = [Measured(1, 99.9, 4.0), Measured(2, 100.0, 16.0)]
 _SIGNS = {"leader": "L", "standby": ".", "searching": "?", "candidate": "!", "starting": "^", "silent": "-"}
+_SIGNS |= {"old_leader": "l", "cut_off": "/"}
 
 
 def replay(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured]) -> list[str]:
@@ -94,6 +95,25 @@ def test_a_paused_leader_may_acknowledge_one_more_write() -> None:
     assert replay(LOGS, [Moment(99.89, StepKind.PAUSED, "h1")], WRITES)[1] == "0 x.. paused h1"
 
 
+def test_a_resumed_leader_is_the_same_master_and_follows_once() -> None:
+    logs = {**LOGS, "h1": [*LOGS["h1"], Elected(leader="h2", term=3, at=100.95)]}
+    pause = [Moment(100.0, StepKind.PAUSED, "h1"), Moment(100.8, StepKind.RESUMED, "h1")]
+    assert replay(logs, pause, WRITES)[-3:] == ["16 xL. answered", "800 lL. resumed h1", "900 .L. back h1"]
+
+
+def test_a_leader_that_is_cut_off_calls_itself_leader_until_it_steps_down() -> None:
+    kinds = {100.0: StepKind.CUT_OFF, 100.5: StepKind.STEPPED_DOWN, 100.8: StepKind.RECONNECTED}
+    found = replay(LOGS, [Moment(at, kind, "h1") for at, kind in kinds.items()], WRITES)
+    assert (found[1], found[4]) == ("0 l.. cut_off h1", "10 lL? elected h2")
+    assert found[-3:] == ["500 /L. stepped_down h1", "800 ?L. reconnected h1", "900 .L. followed h1"]
+
+
+def test_a_master_that_is_killed_during_a_cut_does_not_return_with_the_network() -> None:
+    kinds = {100.0: StepKind.CUT_OFF, 100.005: StepKind.KILLED, 100.5: StepKind.RECONNECTED}
+    logs = {**LOGS, "h1": LOGS["h1"][:1]}
+    assert replay(logs, [Moment(at, kind, "h1") for at, kind in kinds.items()], WRITES)[-1] == "16 xL. answered"
+
+
 def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:
     found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
     assert (found[:2], found[-1]) == (["0 L..- led h1", "0 -..- failed h1"], "14 -L.- followed h3")
@@ -115,3 +135,12 @@ def test_a_master_that_reports_to_lead_is_no_leader_without_a_quorum_of_voters()
 def test_a_replaced_leader_is_none_even_before_it_knows() -> None:
     found = overview([host("h1", 2, leads=True), host("h2", 3, leads=True), host("h3", 3)], 3)
     assert [*found.roles.values()] == [Role.SEARCHING, Role.LEADER, Role.STANDBY]
+
+
+def test_only_voters_that_reach_each_other_count_for_a_quorum() -> None:
+    hosts = [host("h1", 2, leads=True), host("h2", 2), host("h3", 2), host("h4", 2)]
+    for one, others in zip(hosts, (("h3", "h4"),) * 2 + (("h1", "h2"),) * 2, strict=True):
+        one.cut_from, one.is_cut_off = frozenset(others), True
+    found = overview(hosts, 4)
+    assert (found.leader, found.running) == ("", 2)
+    assert [*found.roles.values()] == [Role.OLD_LEADER, *[Role.CUT_OFF] * 3]

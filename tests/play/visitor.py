@@ -49,7 +49,8 @@ class Visitor(Page):
         self.wait_for(
             f"""(element => {{
                 if (!element || element.ariaDisabled === "true") return false;
-                element.scrollIntoView({{block: "nearest", inline: "start"}});
+                element.closest("#experiments article")?.scrollIntoView({{block: "nearest", inline: "start"}});
+                element.scrollIntoView({{block: "nearest"}});
                 const box = element.getBoundingClientRect();
                 const top = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2);
                 if (element.contains(top)) element.click();

@@ -27,6 +27,8 @@ const duration = ms => ms < 999.5 ? milliseconds(ms) : `${+(ms / 1000).toFixed(1
 // The word and the sign for each Role of state.py.
 const ROLES = {
   leader: ["leader", "★"],
+  old_leader: ["old leader", "☆"],
+  cut_off: ["cut off", "/"],
   standby: ["standby", "•"],
   reader: ["reader", "◦"],
   searching: ["no leader", "?"],

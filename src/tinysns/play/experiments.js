@@ -4,7 +4,7 @@
 const EXPERIMENTS = {
   "try-kill": ({cluster: {leader}}) => ({
     label: "Kill the leader",
-    action: leader && (() => inOrder(["kill", {host: leader, kind: "master"}], ["post", {text: "sent after the kill"}])),
+    action: leader && (() => send("kill", {host: leader, kind: "master", post: "sent after the kill"})),
   }),
 
   "try-quorum": ({cluster: {hosts, leader, quorum}}) => {
@@ -24,9 +24,22 @@ const EXPERIMENTS = {
     const paused = hosts.find(host => host.paused);
     if (paused) return {label: `Resume ${paused.name}`, action: () => send("pause", {host: paused.name, paused: false}), undoes: true};
     return {
-      label: "Pause the leader",
-      action: leader && (() => inOrder(["pause", {host: leader, paused: true}], ["post", {text: "sent during the pause"}])),
+      label: "Pause it",
+      action: leader && (() => send("pause", {host: leader, paused: true, post: "sent during the pause"})),
     };
+  },
+
+  "try-cut": ({cluster: {hosts, leader}}) => {
+    if (hosts.some(host => host.is_cut_off)) return {label: "Reconnect all hosts", action: () => send("reconnect", {}), undoes: true};
+    return {label: "Cut off the leader", action: leader && (() => send("cut", {hosts: [leader], post: "sent during the cut"}))};
+  },
+
+  // The leader's side is the largest one that has no quorum.
+  "try-split": ({cluster: {hosts, leader, quorum}}) => {
+    if (hosts.some(host => host.is_cut_off)) return {label: "Join", action: () => send("reconnect", {}), undoes: true};
+    const others = hosts.filter(host => host.votes && host.name !== leader).map(host => host.name);
+    const side = [leader, ...others].slice(0, quorum - 1);
+    return {label: "Split", action: leader && (() => send("cut", {hosts: side, post: "sent during the split"}))};
   },
 
   "try-crowd": ({cluster: {leader}, traffic: {crowd}}) => {
@@ -49,7 +62,7 @@ function openTimelines({hosts, roles}) {
 }
 
 function showExperiments(view) {
-  for (const [id, experiment] of Object.entries(EXPERIMENTS)) {
+  for (const [id, experiment] of Object.entries(EXPERIMENTS).filter(([id]) => $(id))) {
     const {label, action, undoes = false} = experiment(view);
     setText($(id), label);
     setAction($(id), action);

@@ -26,6 +26,7 @@ function showHosts({cluster, traffic}) {
   for (const host of cluster.hosts) {
     if (!cards.has(host.name)) cards.set(host.name, addCard(host.name, traffic));
     showCard(cards.get(host.name), host, cluster.roles[host.name], traffic);
+    showNetwork(cards.get(host.name).querySelector(".network"), host, cluster.hosts);
   }
   $("about-readers").hidden = cluster.hosts.every(host => host.votes);
 }
@@ -35,6 +36,7 @@ function addCard(name, canChange) {
   card.dataset.host = card.querySelector("h2").textContent = name;
   if (canChange) card.querySelector(".switch").ariaLabel = `Power of ${name}`;
   else card.querySelector(".switch").remove();
+  card.querySelector(".network").hidden = !canChange || view.cluster.hosts.length === 1;
   return $("hosts").appendChild(card);
 }
 
@@ -60,6 +62,16 @@ function showCard(card, host, role, canChange) {
   setText(pause, host.paused ? "resume" : "pause");
   pause.ariaLabel = `${pause.textContent} the master of ${host.name}`;
   setAction(pause, host.pids.master && (() => send("pause", {host: host.name, paused: !host.paused})));
+}
+
+function showNetwork(row, {name, on, cut_from, is_cut_off}, hosts) {
+  const reached = hosts.map(host => host.name).filter(other => other !== name && !cut_from.includes(other));
+  const text = row.querySelector("span"), button = row.querySelector("button");
+  row.classList.toggle("is-cut", is_cut_off);
+  setText(text, on ? `reaches ${cut_from.length ? reached.join(" ") || "none" : "all"}` : "network");
+  setText(button, is_cut_off ? "join" : "cut");
+  button.title = button.ariaLabel = is_cut_off ? `Reconnect ${name}` : `Cut ${name} off from the other hosts`;
+  setAction(button, () => is_cut_off ? send("reconnect", {host: name}) : send("cut", {hosts: [name]}));
 }
 
 function processRow(host, kind, canChange) {

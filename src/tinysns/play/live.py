@@ -3,14 +3,15 @@
 import asyncio
 import time
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.crowd import Crowd
-from tinysns.play.observer import Observer
+from tinysns.play.lesson import QUESTIONS, ShownLesson
+from tinysns.play.observer import Impossible, Observer
 from tinysns.play.slow_motion import Failover, Moment, Outage, StepKind, failover, last_outage
 from tinysns.play.state import Overview, overview
 from tinysns.play.users import Measured, ShownPost, Users
@@ -44,6 +45,8 @@ class Traffic:
     waiting_since: float
     faults: Sequence[Fault]
     crowd: Crowd | None
+    lesson: ShownLesson | None  # the last one
+    questions: Mapping[str, tuple[str, str]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +68,7 @@ class Live:
         self._faults = deque[Fault](maxlen=_SHOWN_FAULTS)
         self._outage: Outage | None = None
         self._crowd: tuple[Crowd, asyncio.Task[None]] | None = None
+        self._lesson: ShownLesson | None = None
         self.observer = Observer(cluster, tasks, self._on_change, self._on_fault)
         self.users = Users(client, tasks, self._on_change)
         self.failover: Failover | None = None
@@ -85,7 +89,8 @@ class Live:
         users = self.users
         writes = [write for write in users.writes if write.number > after_write]
         crowd = self._crowd[0] if self._crowd else None
-        traffic = Traffic([*users.posts], users.waiting, writes, users.waiting_since, [*self._faults], crowd)
+        posts, faults = [*users.posts], [*self._faults]
+        traffic = Traffic(posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS)
         cluster = overview([*self.observer.hosts.values()], len(self._cluster.voters))
         return PageState(time.time(), cluster, self.failover, [*users.problems.values()], traffic)
 
@@ -96,6 +101,16 @@ class Live:
         elif not present and self._crowd is not None:
             self._tasks.start("end of the crowd", cancel(self._crowd[1]))
             self._crowd = None
+        self._on_change()
+
+    def start_lesson(self, name: str) -> None:
+        """Raise Impossible."""
+        if name not in QUESTIONS:
+            raise Impossible(f"there is no lesson {name}")
+        if self._lesson and self._lesson.is_running:
+            raise Impossible("another lesson is running; wait for its end")
+        self._lesson = ShownLesson(name)
+        self._tasks.start("lesson", self._lesson.run(self._on_change))
         self._on_change()
 
     async def _probe(self) -> None:

@@ -5,16 +5,17 @@ import os
 import signal
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
 import grpc
 
 from tinysns.domain.events import Event
+from tinysns.local.cuts import Cut
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.slow_motion import Moment, StepKind
-from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report
+from tinysns.play.state import MASTER, NETWORK, ROUTER, SLAVE, Host, Report, quorum_of
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime import recent_log
@@ -48,6 +49,7 @@ class Observer:
         self.changes = deque[Moment](maxlen=_KEPT_CHANGES)
         """The faults and returns of masters."""
         self._leader, self._term = "", 0
+        self._cuts: dict[str, Cut] = {}
         self._killed: set[int] = set()  # by this class, which has reported the fault
         self._query = {name: asyncio.Event() for name in cluster.names}
         for name, host in self.hosts.items():
@@ -58,6 +60,7 @@ class Observer:
         first.pids[ROUTER] = 0
         tasks.start("router", self._watch(first, ROUTER, partial(cluster.pid, ROUTER), ROUTER))
         tasks.start("recent logs", self._read_logs())
+        tasks.start("network", self._watch_network())
 
     @property
     def leader_pid(self) -> int:
@@ -105,8 +108,28 @@ class Observer:
         self._set_paused(host, paused)
         self._on_change()
 
+    def cut(self, names: Sequence[str]) -> None:
+        """Cut these hosts off from all others. Raise Impossible."""
+        hosts = {self._host(name).name for name in names}
+        if not 0 < len(hosts) < len(self.hosts):
+            raise Impossible("a cut needs hosts on both of its sides")
+        try:
+            self._cluster.cuts.file(hosts).touch()
+        except OSError as e:
+            raise Impossible(f"cannot create {e.filename}: {e.strerror}") from e
+        self._read_cuts()
+
+    def reconnect(self, name: str) -> None:
+        """End the cuts that make this host a part of the smaller side. Without a name, end all. Raise Impossible."""
+        cuts = self._cluster.cuts
+        for file, cut in cuts.read().items():
+            if not name or self._host(name).name in self._smaller_sides(cut):
+                (cuts.folder / file).unlink(missing_ok=True)
+        self._read_cuts()
+
     def resume_all(self) -> None:
-        """Continue all paused processes, so that they can end in order."""
+        """Continue all paused processes and end all cuts, so that the hosts can end in order."""
+        self._cluster.cuts.remove_all()
         for host in self.hosts.values():
             if host.paused:
                 self._set_paused(host, False)
@@ -179,8 +202,45 @@ class Observer:
                     hangs = e.code() is grpc.StatusCode.DEADLINE_EXCEEDED  # else it is starting, or has ended
                     host.silent = hangs and pid == host.pids[MASTER] and not host.paused
                 else:
-                    host.silent, host.report = False, _report(status)
+                    before, host.report, host.silent = host.report, _report(status), False
+                    if host.cut_from and before and before.pid == pid and before.leads and not host.report.leads:
+                        self.changes.append(Moment(time.time(), StepKind.STEPPED_DOWN, host.name))
                 self._on_change()
+
+    async def _watch_network(self) -> None:
+        """Notice the cuts of other programs as well. Raise CannotStart if the process of the network ends."""
+        while True:
+            self._cluster.check_network()
+            self._read_cuts()
+            if any(host.report and host.report.leads for host in self._outnumbered()):
+                self.refresh()  # to see when it steps down
+            await asyncio.sleep(_POLL_SECONDS)
+
+    def _read_cuts(self) -> None:
+        if (found := self._cluster.cuts.read()) == self._cuts:
+            return
+        self._cuts, cuts = found, found.values()
+        was_outnumbered = {host.name for host in self._outnumbered()}
+        for name, host in self.hosts.items():
+            host.cut_from = frozenset(o for o in self.hosts if any(c.stops(name, o) or c.stops(o, name) for c in cuts))
+            host.is_cut_off = any(name in self._smaller_sides(cut) for cut in cuts)
+        now, outnumbered = time.time(), {host.name for host in self._outnumbered()}
+        self.changes += (Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered))
+        faults = [Moment(now, StepKind.CUT_OFF, name) for name in sorted(outnumbered - was_outnumbered)]
+        self.changes += faults
+        if faults:
+            self._on_fault(faults[0], NETWORK)
+        self._on_change()
+
+    def _outnumbered(self) -> Iterator[Host]:
+        """Yield the hosts that cuts separate from a quorum."""
+        voters = self._cluster.voters
+        return (h for h in self.hosts.values() if len({*voters} - h.cut_from) < quorum_of(len(voters)))
+
+    def _smaller_sides(self, cut: Cut) -> set[str]:
+        """Return the hosts on the smaller side of a cut; all of them if the sides are equal."""
+        sides = self.hosts.keys() & cut.hosts, self.hosts.keys() - cut.hosts
+        return {name for side in sides if 2 * len(side) <= len(self.hosts) for name in side}
 
     async def _read_logs(self) -> None:
         versions: dict[str, list[tuple[int, int]]] = {}

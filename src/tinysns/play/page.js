@@ -39,6 +39,7 @@ function show(next) {
   showExperiments(view);
   showPosts(traffic);
   showCrowd(view);
+  showLessons(traffic);
 }
 
 // No card may go on showing a leader. The browser tries to connect again by itself.
@@ -48,7 +49,7 @@ function showEnd() {
   writes = [];
   cards.clear();
   $("hosts").replaceChildren();
-  document.querySelectorAll("#experiments button").forEach(button => setAction(button, null));
+  document.querySelectorAll("#experiments button, #questions button").forEach(button => setAction(button, null));
   $("status").dataset.role = "off";
   setText($("headline"), `${what} has ended.`);
   setText($("detail"), `To start another one, run: ${command}`);

@@ -190,6 +190,7 @@ def _hosts(cluster: LocalCluster) -> str:
 
 def _print_instructions(cluster: LocalCluster, dialect: str, sns: str, page: str) -> None:
     kill = f"kill -9 $(cat {shlex.quote(str(cluster.folder / LEADER_PID))})"
+    cut = f"\n  touch {shlex.quote(str(cluster.cuts.file(['h1'])))}\n      cuts h1 off, until you delete that file"
     running, them = ("is running", "it") if len(cluster.names) == 1 else ("are running", "them")
     watch = f" Watch {them}, and make {them} fail, on this page:\n\n  {page}" if page else ""
     moved = ""
@@ -208,7 +209,7 @@ Or type these in other terminals:
 
   {sns} timeline {READER} --follow
       shows what {WRITER} posts
-  {sns} post {WRITER} "still here?"
+  {sns} post {WRITER} "still here?"{cut if len(cluster.names) > 1 else ""}
   {kill}
       kills the leader, as often as you like
 

@@ -7,21 +7,25 @@ function sentence({what, hosts, roles}, {old_term, term, leader, voters, steps})
   const who = names(hosts), verb = (one, many) => `${who} ${hosts.length > 1 ? many : one}`;
   const running = voters.filter(host => ["standby", "searching", "candidate"].includes(roles[host])).length;
   const hasAsked = steps.some(step => step.what === "asked" && step.hosts.includes(leader));  // not logged after a timeout
+  const oldLeader = Object.keys(roles).find(host => roles[host] === "old_leader");
   return {
     led: `${who} leads in term ${old_term}`,
     killed: `${verb("is", "are")} killed`,
     switched_off: `${verb("is", "are")} switched off`,
     paused: verb("is paused, and sends no heartbeats", "are paused, and send no heartbeats"),
+    cut_off: verb("is cut off, and reaches no quorum", "are cut off, and reach no quorum"),
     failed: verb("fails", "fail"),
     no_quorum: `${running} of ${voters.length}: no quorum, so writes wait`,
     started: verb("starts a new master", "start new masters"),
-    resumed: `${verb("is", "are")} resumed`,
+    resumed: `${verb("is", "are")} resumed${hosts.includes(oldLeader) ? `, and ${oldLeader} still calls itself leader` : ""}`,
+    reconnected: `${verb("is", "are")} reconnected`,
+    stepped_down: `${who} misses its quorum, and steps down`,
     lost: `${verb("loses", "lose")} contact with ${steps[0].hosts[0]}`,
     asked: `${verb("asks", "ask")} for votes`,
-    elected: `${who} ${hasAsked ? "" : "asks for votes, and "}is elected for term ${term}`,
+    elected: `${who} ${hasAsked ? "" : "asks for votes, and "}is elected for term ${term}${oldLeader ? `; ${oldLeader} still calls itself leader of term ${old_term}` : ""}`,
     followed: `${verb("follows", "follow")} ${leader}`,
     back: `${verb("is", "are")} back, and ${hosts.length > 1 ? "follow" : "follows"} ${leader} in term ${term}`,
-    durable: "a quorum has the waiting writes on disk",
+    durable: oldLeader ? `${leader} commits an entry on a quorum; ${oldLeader} cannot` : "a quorum has the waiting writes on disk",
     answered: "the waiting client has its answer",
   }[what];
 }

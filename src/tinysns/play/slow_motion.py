@@ -28,10 +28,13 @@ class StepKind(StrEnum):
     KILLED = auto()
     SWITCHED_OFF = auto()
     PAUSED = auto()
-    FAILED = auto()  # for an unknown reason, such as a kill or a cut network
+    CUT_OFF = auto()  # from a quorum
+    FAILED = auto()  # for an unknown reason
     NO_QUORUM = auto()
     STARTED = auto()  # a new master process runs
     RESUMED = auto()
+    RECONNECTED = auto()
+    STEPPED_DOWN = auto()  # a leader has noticed that it is cut off
     LOST = auto()  # a master has lost contact with the leader
     ASKED = auto()  # it asks for votes
     ELECTED = auto()
@@ -45,13 +48,28 @@ FAULTS = {
     StepKind.KILLED: Role.KILLED,
     StepKind.SWITCHED_OFF: Role.OFF,
     StepKind.PAUSED: Role.PAUSED,
+    StepKind.CUT_OFF: Role.CUT_OFF,
     StepKind.FAILED: Role.SILENT,
 }
-_RETURNS = (StepKind.STARTED, StepKind.RESUMED)
-_ABSENT = (*FAULTS.values(), Role.STARTING)
+_DOWN = (*FAULTS.values(), Role.OLD_LEADER)
+_ABSENT = (*_DOWN, Role.STARTING)
+_UP = {*Role} - {*_DOWN}
+# The roles in which a step is possible. In others, the master or the playground has noticed it too late, or the host
+# has a second fault.
+_POSSIBLE = {
+    StepKind.CUT_OFF: _UP,
+    StepKind.STARTED: {*_DOWN},
+    StepKind.RESUMED: {Role.PAUSED},
+    StepKind.RECONNECTED: {Role.CUT_OFF, Role.OLD_LEADER},
+    StepKind.STEPPED_DOWN: {Role.OLD_LEADER},
+    StepKind.LOST: _UP,
+    StepKind.ASKED: _UP,
+}
+_UNNOTICED = (StepKind.PAUSED, StepKind.RESUMED, StepKind.CUT_OFF, StepKind.RECONNECTED)  # by a leader
 _ROLES = FAULTS | {
     StepKind.STARTED: Role.STARTING,
-    StepKind.RESUMED: Role.STARTING,
+    StepKind.RECONNECTED: Role.SEARCHING,
+    StepKind.STEPPED_DOWN: Role.CUT_OFF,
     StepKind.LOST: Role.SEARCHING,
     StepKind.ASKED: Role.CANDIDATE,
     StepKind.ELECTED: Role.LEADER,
@@ -157,20 +175,28 @@ class _Steps:
     def __init__(self, roles: dict[str, Role], leader: str, readers: Sequence[str]) -> None:
         self.voters = [host for host in roles if host not in readers]
         self.steps = [Step(0.0, 0.0, StepKind.LED, [leader], roles)]
+        self._unaware = leader  # the old leader, as long as its master calls itself leader
+        self._following = set[str]()  # the new leader
 
     def add(self, ms: float, what: StepKind, host: str) -> None:
         role, had_quorum = self.steps[-1].roles.get(host), self._has_quorum()
-        down = role in FAULTS.values()
-        if (what in (StepKind.LOST, StepKind.ASKED) and down) or (what in _RETURNS and not down):
-            return  # the master or the playground noticed this too late
-        if what is StepKind.FOLLOWED and role in _ABSENT:
-            what = StepKind.BACK
+        if what in _POSSIBLE and role not in _POSSIBLE[what]:
+            return
+        if what is StepKind.FOLLOWED:
+            if host in self._following:
+                return
+            self._following.add(host)
+            what = StepKind.BACK if role in _ABSENT else what
+        if host == self._unaware and what not in _UNNOTICED:
+            self._unaware = ""
         for step in self.steps[self._place(ms, what, host) :]:
-            if host:
+            if host == self._unaware != "" and what is not StepKind.PAUSED:
+                step.roles[host] = Role.OLD_LEADER
+            elif host:
                 step.roles[host] = _ROLES.get(what, Role.STANDBY if host in self.voters else Role.READER)
         if what is StepKind.ELECTED:
             self._depose(but=host)
-        if had_quorum and not self._has_quorum():
+        if had_quorum and not self._has_quorum() and what is not StepKind.CUT_OFF:  # that step says it already
             self._place(ms, StepKind.NO_QUORUM, "")
             self._depose()
 
@@ -200,8 +226,8 @@ class _Steps:
 
 def _role_before(at: float, host: str, log: Sequence[Event], changes: Sequence[Moment], readers: Sequence[str]) -> Role:
     last = max((change for change in changes if change.host == host and change.at < at), default=None)
-    if last and last.what in FAULTS:
-        return FAULTS[last.what]
+    if last and last.what in (*FAULTS, StepKind.STEPPED_DOWN):
+        return _ROLES[last.what]
     if last and last.what is StepKind.STARTED and not any(isinstance(e, Elected) and last.at < e.at < at for e in log):
         return Role.STARTING
     return Role.READER if host in readers else Role.STANDBY

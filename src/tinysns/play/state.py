@@ -4,17 +4,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
 
-MASTER, SLAVE, ROUTER = "master", "slave", "router"
+MASTER, SLAVE, ROUTER, NETWORK = "master", "slave", "router", "network"
 
 
 class Role(StrEnum):
     LEADER = auto()
+    OLD_LEADER = auto()  # it calls itself leader, but was replaced or reaches no quorum
     STANDBY = auto()
     READER = auto()
     SEARCHING = auto()  # its master has no leader
     CANDIDATE = auto()  # it asks for votes
     STARTING = auto()
     PAUSED = auto()
+    CUT_OFF = auto()  # it runs, but reaches no quorum
     KILLED = auto()
     OFF = auto()
     SILENT = auto()  # it does not answer, for an unknown reason
@@ -34,7 +36,10 @@ class Report:
 
 @dataclass(slots=True)
 class Host:
-    """`pids`: of each kind of process on it; 0 while none runs. `silent`: its master did not answer the last query."""
+    """`pids`: of each kind of process on it; 0 while none runs. `silent`: its master did not answer the last query.
+
+    `cut_from`: the hosts with which it cannot exchange data. `is_cut_off`: it is not on the larger side of a cut.
+    """
 
     name: str
     pids: dict[str, int] = field(default_factory=dict)
@@ -43,11 +48,16 @@ class Host:
     paused: bool = False
     silent: bool = False
     report: Report | None = None
+    cut_from: frozenset[str] = frozenset()
+    is_cut_off: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """`roles`: of the hosts with a master. `running` of the `voters` answer. `leader` is empty if there is none."""
+    """`roles`: of the hosts with a master. `leader` is empty if there is none.
+
+    `running`: the most `voters` that answer and reach each other.
+    """
 
     hosts: Sequence[Host]
     roles: Mapping[str, Role]
@@ -63,11 +73,13 @@ def quorum_of(voters: int) -> int:
 
 def overview(hosts: Sequence[Host], voters: int) -> Overview:
     reports = {host.name: report for host in hosts if (report := _current_report(host))}
-    running = sum(host.votes for host in hosts if host.name in reports)
+    answering = [host for host in hosts if host.votes and host.name in reports]
+    reached = {host.name: sum(other.name not in host.cut_from for other in answering) for host in answering}
+    running = max(reached.values(), default=0)
     # A master that has lost its quorum, or was replaced, still reports for a moment that it leads.
     term = max((report.term for report in reports.values()), default=0)
-    leaders = [name for name, report in reports.items() if report.leads and report.term == term]
-    leader = leaders[0] if leaders and running >= quorum_of(voters) else ""
+    leaders = (name for name, report in reports.items() if report.leads and report.term == term)
+    leader = next((name for name in leaders if reached.get(name, running) >= quorum_of(voters)), "")
     roles = {host.name: _role(host, leader, term) for host in hosts if MASTER in host.pids}
     return Overview(hosts, roles, leader, running, voters, quorum_of(voters))
 
@@ -90,6 +102,10 @@ def _role(host: Host, leader: str, term: int) -> Role:
         return Role.STARTING
     if host.name == leader:
         return Role.LEADER
+    if report.leads and host.cut_from:
+        return Role.OLD_LEADER
+    if leader in host.cut_from or (host.is_cut_off and not leader):
+        return Role.CUT_OFF
     if not leader or report.term < term:
         return Role.SEARCHING
     if not report.serving:

@@ -29,35 +29,51 @@ from tinysns.play.live import Live
 from tinysns.play.observer import Impossible
 from tinysns.play.remote_cluster import RemoteCluster
 
-T = TypeVar("T")
+T = TypeVar("T", bound="_Order")
 
-_SCRIPTS = ("elements.js", "hosts.js", "experiments.js", "traffic.js", "replay.js", "page.js")
+_SCRIPTS = ("elements.js", "hosts.js", "experiments.js", "traffic.js", "replay.js", "lessons.js", "page.js")
 _LOCAL = ("127.0.0.1", "localhost")  # with any port: it can be another one at the near end of an SSH tunnel
 _NOTHING_SAVED = '<script type="application/json" id="saved">null</script>'
 _MAX_BODY_BYTES = 1024 * 1024
 _REST_SECONDS = 0.03  # between two views
 
 
-class _Kill(msgspec.Struct):
+class _Order(msgspec.Struct, kw_only=True):
+    post: str = ""  # sent right after the order: a second request would come after the failover
+
+
+class _Kill(_Order):
     host: str
     kind: str
 
 
-class _Switch(msgspec.Struct):
+class _Switch(_Order):
     host: str
     on: bool
 
 
-class _Pause(msgspec.Struct):
+class _Pause(_Order):
     host: str
     paused: bool
 
 
-class _Post(msgspec.Struct):
+class _Cut(_Order):
+    hosts: list[str]
+
+
+class _Reconnect(_Order):
+    host: str = ""  # empty: all
+
+
+class _Lesson(_Order):
+    name: str
+
+
+class _Post(_Order):
     text: str
 
 
-class _Crowd(msgspec.Struct):
+class _Crowd(_Order):
     present: bool
 
 
@@ -117,30 +133,36 @@ class WebPage:
 
 
 class PlaygroundPage(WebPage):
-    """Lets visitors inject faults, and post."""
+    """Lets visitors inject faults, post, and start lessons."""
 
     def __init__(self, live: Live, listener: socket.socket) -> None:
+        self._live, observer = live, live.observer
         actions = [
-            _action("/kill", _Kill, lambda order: live.observer.kill(order.host, order.kind)),
-            _action("/switch", _Switch, lambda order: live.observer.switch(order.host, order.on)),
-            _action("/pause", _Pause, lambda order: live.observer.pause(order.host, order.paused)),
-            _action("/post", _Post, lambda order: live.users.post(order.text)),
-            _action("/crowd", _Crowd, lambda order: live.set_crowd(order.present)),
+            self._action("/kill", _Kill, lambda order: observer.kill(order.host, order.kind)),
+            self._action("/switch", _Switch, lambda order: observer.switch(order.host, order.on)),
+            self._action("/pause", _Pause, lambda order: observer.pause(order.host, order.paused)),
+            self._action("/cut", _Cut, lambda order: observer.cut(order.hosts)),
+            self._action("/reconnect", _Reconnect, lambda order: observer.reconnect(order.host)),
+            self._action("/post", _Post, lambda order: live.users.post(order.text)),
+            self._action("/crowd", _Crowd, lambda order: live.set_crowd(order.present)),
+            self._action("/lesson", _Lesson, lambda order: live.start_lesson(order.name)),
         ]
         super().__init__(live, listener, actions)
 
+    def _action(self, path: str, kind: type[T], act: Callable[[T], None]) -> Route:
+        """No action waits for the cluster: a browser has only six connections, and needs one to end an outage."""
 
-def _action(path: str, kind: type[T], act: Callable[[T], None]) -> Route:
-    """No action waits for the cluster: a browser has only six connections, and needs one to end an outage."""
+        async def handle(request: Request) -> Response:
+            try:
+                order = msgspec.json.decode(await request.body(), type=kind)
+                act(order)
+                if order.post:
+                    self._live.users.post(order.post)
+            except (Impossible, SnsError) as e:
+                return PlainTextResponse(str(e), 409)
+            return Response(status_code=204)
 
-    async def handle(request: Request) -> Response:
-        try:
-            act(msgspec.json.decode(await request.body(), type=kind))
-        except (Impossible, SnsError) as e:
-            return PlainTextResponse(str(e), 409)
-        return Response(status_code=204)
-
-    return Route(path, handle, methods=["POST"])
+        return Route(path, handle, methods=["POST"])
 
 
 class _OriginCheck:
