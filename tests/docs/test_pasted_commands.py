@@ -28,10 +28,11 @@ sns() {
 
 @dataclass
 class Playground:
-    """`kill`: the command that it has printed."""
+    """`kill`, `cut`: the commands that it has printed."""
 
     user: Newcomer
     kill: str
+    cut: str
 
     def kill_the_leader(self) -> None:
         """The playground rewrites the file with the leader's pid a moment after each election."""
@@ -54,7 +55,7 @@ def _playground() -> Iterator[Playground]:
             settings = re.findall(r"SNS_CONFIG=\S+", printed)[:1]  # if this user has another cluster
             exports = (f"export {setting}" for setting in settings)
             user.prelude = "\n".join([ACTIVATE, UNBUFFERED_PYTHON, PATIENT_STATUS, *exports])
-            yield Playground(user, kill)
+            yield Playground(user, kill, re.findall(r"touch .*", printed)[0])
         deadline = time.monotonic() + 120
         while Path(folder).exists():  # it is deleted after the last process, which runs in the home folder
             assert time.monotonic() < deadline
@@ -80,7 +81,7 @@ def test_the_program_of_the_readme_prints_its_post_and_keeps_reading_through_a_k
 
 def test_the_tutorial_kills_the_leader_and_loses_no_post(playground: Playground) -> None:
     user = playground.user
-    _, activate, follow, read, post, status, explain = blocks(TUTORIAL)
+    _, activate, follow, read, post, status, explain, _, _ = blocks(TUTORIAL)
     assert user.paste(activate + follow).endswith(" ann: hello, eve\n")
     user.save("reader.py", *blocks(TUTORIAL, ("python",)))
     # The test takes the place of `sleep`, and lets each post go.
@@ -95,6 +96,23 @@ def test_the_tutorial_kills_the_leader_and_loses_no_post(playground: Playground)
     assert {lines[0], lines[-1]} <= set(inline_code(TUTORIAL))
     assert " leader " in user.paste(status)
     assert "SIGKILL" in user.paste(explain)
+
+
+def test_the_tutorial_posts_during_a_cut(playground: Playground) -> None:
+    user, file = playground.user, playground.cut.removeprefix("touch ")
+    user.paste(playground.cut)
+    try:
+        user.paste(f"until [ -s {file} ]; do sleep 0.1; done")  # the relay has stopped a connection
+        assert "posted at " in user.paste(blocks(TUTORIAL)[-2])
+    finally:
+        user.paste(f"rm {file}")
+
+
+def test_the_lesson_of_the_tutorial_loses_a_post_only_without_the_rule(playground: Playground) -> None:
+    without, with_rule = " ".join(playground.user.paste(blocks(TUTORIAL)[-1]).split()).split("With the rule")
+    assert {"missing", "nothing wrong"} <= set(inline_code(TUTORIAL))
+    assert ("missing" in without, "nothing wrong" in without) == (True, False)
+    assert ("missing" in with_rule, "nothing wrong" in with_rule) == (False, True)
 
 
 def test_the_commands_for_the_lab_show_a_post_and_the_leader(playground: Playground) -> None:
