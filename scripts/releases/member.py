@@ -56,7 +56,8 @@ def missing_tool() -> str:
     found = re.match(r"cargo (\d+)\.(\d+)", version)
     if not found or (int(found[1]), int(found[2])) < OLDEST_RUST:
         instead = f", not {found[1]}.{found[2]}" if found else ""
-        return f"Rust {OLDEST_RUST[0]}.{OLDEST_RUST[1]} or newer{instead} (from rustup; Debian 12: cargo-web)"
+        where = "from rustup; Debian 13: cargo; Debian 12: cargo-web"
+        return f"Rust {OLDEST_RUST[0]}.{OLDEST_RUST[1]} or newer{instead} ({where})"
     return "" if shutil.which("cc") else "a C compiler (Debian: gcc and libc6-dev)"
 
 
