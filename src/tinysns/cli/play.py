@@ -46,8 +46,20 @@ def _check_hosts(context: click.Context, parameter: click.Parameter, hosts: int 
 )
 @click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @click.option("--no-page", is_flag=True, help="Serve no page.")
+@click.option(
+    "--in-container",
+    is_flag=True,
+    help="Listen on all addresses, on ports that a container can publish: 3009 for the page, 3010 to 3045 for"
+    " programs. Outside a container, this opens the cluster to your network.",
+)
 def play(
-    hosts: int | None, readers: int | None, dialect: str, keep: Path | None, port: int | None, no_page: bool
+    hosts: int | None,
+    readers: int | None,
+    dialect: str,
+    keep: Path | None,
+    port: int | None,
+    no_page: bool,
+    in_container: bool,
 ) -> None:
     """Start a cluster on this machine, without root.
 
@@ -68,7 +80,7 @@ def play(
         running.fail(f"cannot load a library: {e}; {remedy}", EXIT_CANNOT_START)
     try:
         other = os.environ.get("SNS_ROUTERS") or os.environ.get("SNS_CONFIG") or client_config.CONFIG.exists()
-        setup = playground.Setup(hosts, readers, dialect, keep)
+        setup = playground.Setup(hosts, readers, dialect, keep, in_container)
         playground.run(setup, None if no_page else port or 0, _program(), found_by_sns=not other)
     except (CannotStart, TimeoutError, SnsError) as e:
         running.fail(str(e), EXIT_CANNOT_START)

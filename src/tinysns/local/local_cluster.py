@@ -29,6 +29,7 @@ from tinysns.client import Client, Limits
 from tinysns.local import keeper
 from tinysns.local.local_settings import LocalHost, Table, certificate, settings_files, to_toml
 from tinysns.local.ports import free_ports
+from tinysns.local.published import on_all_addresses, with_fixed_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
 from tinysns.runtime import pidlock
@@ -67,6 +68,7 @@ async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: 
 class LocalCluster:
     """`hosts` voters and then `readers` readers, named h1, h2 ... The router belongs to h1, and each other voter has a
     backup router. `first_ports`: the ports without TLS of the router and of h1's master; None: any free ones.
+    `published`: whether all ports without TLS are fixed, and open on all addresses (published.py).
 
     `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
     ("h2/master"). Those for "router" are for backup routers, too. `run_master`, `run_slave`: what Python runs as such a
@@ -83,6 +85,7 @@ class LocalCluster:
         *,
         readers: int = 0,
         first_ports: tuple[int, int] | None = None,
+        published: bool = False,
         settings: Mapping[str, Table] | None = None,
         run_master: Sequence[str] = ("-m", "tinysns.master"),
         run_slave: Sequence[str] = ("-m", "tinysns.slave"),
@@ -102,6 +105,8 @@ class LocalCluster:
         if first_ports:
             router, master = (f"127.0.0.1:{port}" for port in first_ports)
             self.hosts["h1"] = replace(self.hosts["h1"], router=router, master=master)
+        if published:
+            self.hosts = {name: with_fixed_ports(host) for name, host in self.hosts.items()}
         self.names = list(self.hosts)
         self.voters, self.readers = self.names[:hosts], self.names[hosts:]
         self.masters = {name: host.master for name, host in self.hosts.items()}
@@ -123,7 +128,8 @@ class LocalCluster:
                 (self.folder / name / "data").mkdir(parents=True, exist_ok=True)
                 (self.folder / name / "run").mkdir(exist_ok=True)
             for file, table in files.items():
-                (self.folder / file).write_text(to_toml(adapt(Path(file).stem, table)))
+                content = on_all_addresses(table) if published else table
+                (self.folder / file).write_text(to_toml(adapt(Path(file).stem, content)))
         except BaseException as e:  # including Ctrl-C
             self.end()
             if isinstance(e, OSError):

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import uvloop
 
+from tinysns.local import published
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.play import registration
 from tinysns.play.live import LEADER_PID, Live
@@ -25,6 +26,7 @@ from tinysns.runtime.settings import MasterSettings, load
 from tinysns.runtime.tasks import Tasks
 
 HOSTS = 4
+CONTAINER_PAGE_PORT = published.PORTS[0] - 1  # so that a container publishes one range
 _ENDINGS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 _USUAL_PORTS = (3010, 3011)  # of a deployed router and master
 _NEEDED_DISK_MB, _MEMORY_MB_OF_A_HOST = 100, 100  # a host has 2 MB on disk at first, and 60 MB in memory
@@ -38,6 +40,7 @@ class Setup:
     readers: int | None
     dialect: str
     keep: Path | None
+    in_container: bool = False
 
 
 def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> None:
@@ -49,7 +52,11 @@ def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> Non
     endings = [number for number in _ENDINGS if signal.getsignal(number) is not signal.SIG_IGN]  # such as by nohup
     for number in endings:
         signal.signal(number, signal.default_int_handler)
-    listener = None if port is None else listen(port)
+    if setup.in_container:
+        _check_published_ports()
+        listener = None if port is None else listen(port or CONTAINER_PAGE_PORT, published.ALL_ADDRESSES)
+    else:
+        listener = None if port is None else listen(port)
     with _claim(_USUAL_PORTS) as ports, _cluster(setup, ports) as cluster:
         print(f"Starting {_hosts(cluster)} ...", flush=True)
         settings = cluster.folder / "h1/client.toml"
@@ -59,7 +66,7 @@ def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> Non
         cluster.start()
         sns = program if link and found_by_sns else f"{_only(settings)} {program}"
         with suppress(asyncio.CancelledError):
-            uvloop.run(_serve(cluster, listener, endings, partial(_print_instructions, cluster, setup.dialect, sns)))
+            uvloop.run(_serve(cluster, listener, endings, partial(_print_instructions, cluster, setup, sns)))
         print("\nStopping ...", flush=True)
 
 
@@ -69,12 +76,22 @@ def _only(settings: Path) -> str:
     return f"{unset}SNS_CONFIG={shlex.quote(str(settings))}"
 
 
-def listen(port: int) -> socket.socket:
-    """Listen on this port of 127.0.0.1. Raise CannotStart."""
+def listen(port: int, address: str = "127.0.0.1") -> socket.socket:
+    """Listen on this port. Raise CannotStart."""
     try:
-        return socket.create_server(("127.0.0.1", port))
+        return socket.create_server((address, port))
     except OSError as e:
         raise CannotStart(f"cannot use port {port}: {os.strerror(e.errno or 0)}; name another one with --port") from e
+
+
+def _check_published_ports() -> None:
+    """Raise CannotStart if one is in use. The container publishes no others."""
+    for port in published.PORTS:
+        try:
+            socket.create_server((published.ALL_ADDRESSES, port)).close()
+        except OSError as e:
+            remedy = "end the program that uses it, or leave out --in-container"
+            raise CannotStart(f"cannot use port {port}: {os.strerror(e.errno or 0)}; {remedy}") from e
 
 
 @contextmanager
@@ -101,7 +118,9 @@ def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalClust
         hosts, readers = _size(setup, folder)
         _check_resources(folder, hosts + readers)
         settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
-        cluster = LocalCluster(folder, hosts, readers=readers, first_ports=ports, settings=settings)
+        cluster = LocalCluster(
+            folder, hosts, readers=readers, first_ports=ports, published=setup.in_container, settings=settings
+        )
     except BaseException:
         if keep is None:
             shutil.rmtree(folder, ignore_errors=True)
@@ -188,23 +207,27 @@ def _hosts(cluster: LocalCluster) -> str:
     return count(cluster.names, "host") + parts
 
 
-def _print_instructions(cluster: LocalCluster, dialect: str, sns: str, page: str) -> None:
+def _print_instructions(cluster: LocalCluster, setup: Setup, sns: str, page: str) -> None:
     kill = f"kill -9 $(cat {shlex.quote(str(cluster.folder / LEADER_PID))})"
     running, them = ("is running", "it") if len(cluster.names) == 1 else ("are running", "them")
     watch = f" Watch {them}, and make {them} fail, on this page:\n\n  {page}" if page else ""
     moved = ""
     if not cluster.router.endswith(f":{_USUAL_PORTS[0]}"):
         moved = f"Port {_USUAL_PORTS[0]} or {_USUAL_PORTS[1]} is in use, so the playground has other ports. "
+    terminals = "Or type these in other terminals:"
+    if setup.in_container:
+        routers = f"Outside the container, `sns` and `Client()` need this:\n\n  SNS_ROUTERS={','.join(cluster.routers)}"
+        terminals = f"{routers}\n\nInside the container, type these in other terminals:"
     text = f"""
 {_hosts(cluster)} {running}.{watch}
 
 {moved}Connect your own programs:
 
   Python and other languages   {cluster.router}   the router
-  course clients               {cluster.router}   dialect {dialect}
+  course clients               {cluster.router}   dialect {setup.dialect}
   grpcurl -plaintext           {cluster.masters["h1"]}   the master of h1
 
-Or type these in other terminals:
+{terminals}
 
   {sns} timeline {READER} --follow
       shows what {WRITER} posts
