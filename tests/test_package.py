@@ -127,7 +127,8 @@ def test_the_client_commands_work_without_the_servers(system: str, client: Path,
 
 
 def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(playground: Playground) -> None:
-    timeline, post, kill = playground.commands
+    timeline, post, cut, kill = playground.commands
+    playground.type(f"{cut} && rm {cut.removeprefix('touch ')}")
     playground.type(post)
     playground.type(kill)
     playground.type(post)

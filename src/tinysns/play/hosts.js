@@ -26,7 +26,8 @@ function showHosts({cluster, traffic}) {
   for (const host of cluster.hosts) {
     if (!cards.has(host.name)) cards.set(host.name, addCard(host.name, traffic));
     showCard(cards.get(host.name), host, cluster.roles[host.name], traffic);
-    showNetwork(cards.get(host.name).querySelector(".network"), host, cluster.hosts);
+    const network = cards.get(host.name).querySelector(".network");
+    if (network) showNetwork(network, host, cluster.hosts);
   }
   $("about-readers").hidden = cluster.hosts.every(host => host.votes);
 }
@@ -36,7 +37,7 @@ function addCard(name, canChange) {
   card.dataset.host = card.querySelector("h2").textContent = name;
   if (canChange) card.querySelector(".switch").ariaLabel = `Power of ${name}`;
   else card.querySelector(".switch").remove();
-  card.querySelector(".network").hidden = !canChange || view.cluster.hosts.length === 1;
+  if (!canChange || view.cluster.hosts.length === 1) card.querySelector(".network").remove();
   return $("hosts").appendChild(card);
 }
 
