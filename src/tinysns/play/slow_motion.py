@@ -65,7 +65,8 @@ _POSSIBLE = {
     StepKind.LOST: _UP,
     StepKind.ASKED: _UP,
 }
-_UNNOTICED = (StepKind.PAUSED, StepKind.RESUMED, StepKind.CUT_OFF, StepKind.RECONNECTED)  # by a leader
+# After these steps, the old leader still calls itself leader.
+_UNNOTICED = (StepKind.PAUSED, StepKind.RESUMED, StepKind.CUT_OFF, StepKind.RECONNECTED)
 _ROLES = FAULTS | {
     StepKind.STARTED: Role.STARTING,
     StepKind.RECONNECTED: Role.SEARCHING,
@@ -176,7 +177,7 @@ class _Steps:
         self.voters = [host for host in roles if host not in readers]
         self.steps = [Step(0.0, 0.0, StepKind.LED, [leader], roles)]
         self._unaware = leader  # the old leader, as long as its master calls itself leader
-        self._following = set[str]()  # the new leader
+        self._following = set[str]()  # the hosts that follow the new leader
 
     def add(self, ms: float, what: StepKind, host: str) -> None:
         role, had_quorum = self.steps[-1].roles.get(host), self._has_quorum()
@@ -190,7 +191,7 @@ class _Steps:
         if host == self._unaware and what not in _UNNOTICED:
             self._unaware = ""
         for step in self.steps[self._place(ms, what, host) :]:
-            if host == self._unaware != "" and what is not StepKind.PAUSED:
+            if host and host == self._unaware and what is not StepKind.PAUSED:
                 step.roles[host] = Role.OLD_LEADER
             elif host:
                 step.roles[host] = _ROLES.get(what, Role.STANDBY if host in self.voters else Role.READER)

@@ -7,7 +7,7 @@ A client needs routers only to connect. If all of them are lost, it continues wi
     lower terms     the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
                     them: it is a new cluster
     no leader       if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
-    never a leader  a new client tries each router once without that wait, because the first may be cut off
+    new client      until a route names a leader, try each router once without that wait: the first may be cut off
 
 Each route names the routers, so a client can outlive all routers that it was given.
 """
