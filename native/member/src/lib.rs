@@ -7,7 +7,8 @@
 //!       |  Event
 //!       v
 //!   member.rs                                 takes events in
-//!     failover.rs, succession.rs              a lost leader: who campaigns, and when
+//!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
+//!     handover.rs                             a leader that hands over, and bad disks
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     backlog.rs                              followers that are behind
 //!     snapshots.rs, copies.rs                 compaction, copies of the state
@@ -28,6 +29,7 @@ mod changes;
 mod copies;
 mod event;
 mod failover;
+mod handover;
 mod history;
 mod limits;
 mod log_writes;

@@ -10,6 +10,7 @@ use crate::changes::RecentCommit;
 use crate::copies::Copies;
 use crate::event::{Action, Disk, Event, Frame, Item, NodeId, Now, Role, Status, View};
 use crate::failover::Failover;
+use crate::handover::Handover;
 use crate::limits::Limits;
 use crate::log_writes::LogWrites;
 use crate::memberships::Memberships;
@@ -105,6 +106,7 @@ pub struct Member {
     pub(crate) last_round: Duration,
     pub(crate) reads: Reads,
     pub(crate) failover: Failover,
+    pub(crate) handover: Handover,
     /// The last entry that raft has handed out. After a start it begins at the compaction point, whose membership is
     /// known, and finds later changes of membership again in entries that the state has applied.
     pub(crate) raft_applied: u64,
@@ -152,6 +154,7 @@ impl Member {
         let mut member = Member {
             me,
             failover: Failover::new(me),
+            handover: Handover::new(),
             reads: Reads::new(me, incarnation),
             timing,
             limits,
@@ -223,7 +226,7 @@ impl Member {
     }
 
     fn deadline_with_tick_at(&self, tick_at: Duration) -> Duration {
-        let mut deadlines = vec![self.failover.isolate_at()];
+        let mut deadlines = vec![self.handover.isolate_at()];
         if !self.clock_stopped() {
             deadlines.push(self.failover.campaign_at());
             deadlines.push(self.feed_at());
@@ -276,7 +279,7 @@ impl Member {
         match event {
             Event::LinkUp { peer, incarnation, start } => self.link_up(peer, incarnation, start),
             Event::LinkLost { peer } => self.link_lost(peer),
-            Event::Silent { peer } => self.leader_lost(peer, "it was silent"),
+            Event::Silent { peer } => self.on_leader_lost(peer, "it was silent"),
             Event::Frame { from, frame } => self.receive(from, frame),
             Event::Propose { ticket, command } => {
                 *(if self.view.leads() { &mut self.local } else { &mut self.forwarded }) += 1;
@@ -284,7 +287,7 @@ impl Member {
             }
             Event::Read { ticket } => self.reads.add(ticket),
             Event::Written { order, took } => {
-                self.failover.wrote(took);
+                self.failover.on_written(took);
                 self.log_writes.durable_up_to(order);
                 self.complete_writes();
             }
@@ -292,11 +295,11 @@ impl Member {
             Event::Compact { index, keep, is_tight } => self.compact(index, keep, is_tight),
             Event::Lazy(lazy) => self.lazy = lazy,
             Event::Transfer => {
-                if !self.transfer() {
-                    self.transfer(); // all were asked before: the best one again
+                if !self.offer_leadership() {
+                    self.offer_leadership(); // all voters have had an offer: the best one gets another
                 }
             }
-            Event::Disk(disk) => self.disk_is(disk),
+            Event::Disk(disk) => self.on_disk_changed(disk),
             Event::Change(change) => self.change(change),
         }
     }
@@ -312,7 +315,7 @@ impl Member {
         }
         self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
         self.probe_again(peer);
-        self.ask_for_vote_again(peer);
+        self.request_vote_again(peer);
         if self.view.leads() {
             self.raft.ping(); // so that the peer knows its leader at once
         } else if peer == self.view.leader {
@@ -328,12 +331,12 @@ impl Member {
         self.queue.drop_items_of(peer);
         self.pending.link_lost(peer);
         self.probe_again(peer);
-        self.leader_lost(peer, "its link ended");
-        self.decide();
+        self.on_leader_lost(peer, "its link ended");
+        self.campaign_if_chosen();
     }
 
     fn receive(&mut self, from: NodeId, frame: Frame) {
-        if !self.links.contains_key(&from) || self.failover.isolated() {
+        if !self.links.contains_key(&from) || self.handover.is_isolated() {
             return;
         }
         if self.fetching.is_some() {
@@ -354,7 +357,7 @@ impl Member {
                     self.queue.extend(items);
                 }
             }
-            Frame::LogEnd(end) => self.hear_log_end(from, &end),
+            Frame::LogEnd(end) => self.on_log_end(from, &end),
         }
     }
 
@@ -414,12 +417,13 @@ impl Member {
     // -- time --------------------------------------------------------------------------------------------------------
 
     fn pass_time(&mut self) {
-        self.pass_disk_time();
+        self.hand_over_if_due();
+        self.isolate_if_due();
         if self.clock_stopped() {
             self.next_tick = self.now.monotonic + self.timing.tick;
             return;
         }
-        self.pass_succession_time();
+        self.campaign_if_due();
         if self.now.monotonic >= self.next_tick {
             // Missed ticks are not made up for: a process that did not run cannot know which peers were silent.
             let interval = self.tick_interval();
@@ -440,7 +444,7 @@ impl Member {
 
     /// Raft's clock stops while this member cannot take part in an election.
     fn clock_stopped(&self) -> bool {
-        self.failover.disk() == Disk::Stalled
+        self.handover.disk() == Disk::Stalled
             || self.fetching.is_some()
             || self.restoring > 0
             || self.would_lead_too_early()
@@ -450,7 +454,7 @@ impl Member {
     /// fsyncs in a row, and a second candidate would take votes from the first.
     fn tick_interval(&self) -> Duration {
         if self.view.leader == 0 && !self.view.leads() {
-            self.timing.tick.mul_f64(self.failover.patience(&self.timing))
+            self.timing.tick.mul_f64(self.failover.timeout_factor(&self.timing))
         } else {
             self.timing.tick
         }

@@ -92,7 +92,7 @@ impl Member {
         self.state_index = self.state_index.max(index);
         self.out.push(Action::Write(fetching.write));
         self.pending.send_again();
-        self.failover.forgive();
+        self.failover.reset_back_off();
     }
 
     pub(crate) fn restore_durable(&mut self, start: SnapshotMetadata) {

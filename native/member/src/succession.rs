@@ -87,8 +87,8 @@ impl Succession {
         survivors.clone().position(|other| *other == member).unwrap_or_else(|| survivors.count())
     }
 
-    /// Whether this member knows of this loss.
-    pub fn deals_with(&self, leader: NodeId, term: u64) -> bool {
+    /// Whether this member has already lost this leader of this term.
+    pub fn has_lost(&self, leader: NodeId, term: u64) -> bool {
         self.loss.as_ref().is_some_and(|loss| loss.lost == (leader, term))
     }
 
@@ -106,7 +106,7 @@ impl Succession {
 
     /// `peer` reports the loss of a leader. Returns whether that leader has no quorum left, although this member still
     /// has a link to it.
-    pub fn heard(&mut self, peer: NodeId, report: &LogEnd, now: Duration, timing: &Timing) -> bool {
+    pub fn on_report(&mut self, peer: NodeId, report: &LogEnd, now: Duration, timing: &Timing) -> bool {
         let (lost, end) = ((report.lost_leader, report.lost_term), (report.last_term, report.last_index));
         if !self.order.contains(&peer) || peer == report.lost_leader {
             return false;
@@ -138,7 +138,7 @@ impl Succession {
         let rank = |member: &NodeId| std::cmp::Reverse(self.rank(*member, leader));
         match loss.ends.iter().max_by_key(|(member, (end, _))| (*end, rank(member))) {
             Some((member, _)) if *member == self.me => {
-                self.put_off(now);
+                self.postpone(now);
                 Verdict::CampaignNow
             }
             _ => Verdict::Wait,
@@ -157,7 +157,7 @@ impl Succession {
     }
 
     /// A survivor requests votes. The next attempt waits for the end of that election.
-    pub fn put_off(&mut self, now: Duration) {
+    pub fn postpone(&mut self, now: Duration) {
         if let Some(Loss { next_at: Some(at), delay, .. }) = &mut self.loss {
             *at = (*at).max(now + *delay);
         }
@@ -195,9 +195,9 @@ mod tests {
     fn the_longest_log_campaigns_once_all_have_reported() {
         let mut three = survivor(3, (7, 11));
         assert_eq!(three.decide([2, 4].into_iter(), NOW), Verdict::Wait);
-        three.heard(2, &report((7, 10)), NOW, &Timing::default());
+        three.on_report(2, &report((7, 10)), NOW, &Timing::default());
         assert_eq!(three.decide([2, 4].into_iter(), NOW), Verdict::Wait, "4 is linked and has not reported");
-        three.heard(4, &report((7, 11)), NOW, &Timing::default());
+        three.on_report(4, &report((7, 11)), NOW, &Timing::default());
         assert_eq!(three.decide([2, 4].into_iter(), NOW), Verdict::CampaignNow);
         assert_eq!(three.decide([2, 4].into_iter(), NOW), Verdict::Wait, "only once");
     }
@@ -205,27 +205,27 @@ mod tests {
     #[test]
     fn ties_go_to_the_first_of_the_list() {
         let mut four = survivor(4, (7, 11));
-        four.heard(2, &report((7, 11)), NOW, &Timing::default());
-        four.heard(3, &report((7, 10)), NOW, &Timing::default());
+        four.on_report(2, &report((7, 11)), NOW, &Timing::default());
+        four.on_report(3, &report((7, 10)), NOW, &Timing::default());
         assert_eq!(four.decide([2, 3].into_iter(), NOW), Verdict::Wait);
         let mut two = survivor(2, (7, 11));
-        two.heard(4, &report((7, 11)), NOW, &Timing::default());
-        two.heard(3, &report((7, 10)), NOW, &Timing::default());
+        two.on_report(4, &report((7, 11)), NOW, &Timing::default());
+        two.on_report(3, &report((7, 10)), NOW, &Timing::default());
         assert_eq!(two.decide([3, 4].into_iter(), NOW), Verdict::CampaignNow);
     }
 
     #[test]
     fn less_than_a_quorum_does_not_decide() {
         let mut two = survivor(2, (7, 11));
-        two.heard(3, &report((7, 10)), NOW, &Timing::default());
+        two.on_report(3, &report((7, 10)), NOW, &Timing::default());
         assert_eq!(two.decide([3].into_iter(), NOW), Verdict::Wait, "two of four");
     }
 
     #[test]
     fn reports_of_others_count_when_the_leader_has_no_quorum_left() {
         let mut two = Succession::new(2, vec![1, 2, 3, 4]);
-        assert!(!two.heard(3, &report((7, 10)), NOW, &Timing::default()), "three of four may still reach it");
-        assert!(two.heard(4, &report((7, 10)), NOW, &Timing::default()));
+        assert!(!two.on_report(3, &report((7, 10)), NOW, &Timing::default()), "three of four may still reach it");
+        assert!(two.on_report(4, &report((7, 10)), NOW, &Timing::default()));
     }
 
     #[test]
@@ -233,21 +233,21 @@ mod tests {
         let timing = Timing::default();
         let later = NOW + timing.election;
         let mut two = Succession::new(2, vec![1, 2, 3, 4]);
-        two.heard(3, &report((7, 10)), NOW, &timing);
-        assert!(!two.heard(4, &report((7, 10)), later, &timing), "3 may have it back");
+        two.on_report(3, &report((7, 10)), NOW, &timing);
+        assert!(!two.on_report(4, &report((7, 10)), later, &timing), "3 may have it back");
         two.begin(LOST, (7, 11), later, Duration::ZERO, &timing);
         assert_eq!(two.decide([3, 4].into_iter(), later), Verdict::Wait, "and then it refuses pre-votes");
-        two.heard(3, &report((7, 10)), later, &timing);
+        two.on_report(3, &report((7, 10)), later, &timing);
         assert_eq!(two.decide([3, 4].into_iter(), later), Verdict::CampaignNow);
     }
 
     #[test]
     fn reports_of_strangers_and_of_the_lost_leader_do_not_count() {
         let mut two = survivor(2, (7, 11));
-        two.heard(9, &report((9, 99)), NOW, &Timing::default());
-        two.heard(1, &report((9, 99)), NOW, &Timing::default());
-        two.heard(3, &report((7, 10)), NOW, &Timing::default());
-        two.heard(4, &report((7, 10)), NOW, &Timing::default());
+        two.on_report(9, &report((9, 99)), NOW, &Timing::default());
+        two.on_report(1, &report((9, 99)), NOW, &Timing::default());
+        two.on_report(3, &report((7, 10)), NOW, &Timing::default());
+        two.on_report(4, &report((7, 10)), NOW, &Timing::default());
         assert_eq!(two.decide([3, 4].into_iter(), NOW), Verdict::CampaignNow);
     }
 
@@ -256,7 +256,7 @@ mod tests {
         let mut two = Succession::new(2, vec![1, 2, 3, 4]);
         for lost_term in (0..1000).rev() {
             for lost_leader in [1, 5 + lost_term] {
-                two.heard(3, &LogEnd { lost_leader, lost_term, ..report((7, 10)) }, NOW, &Timing::default());
+                two.on_report(3, &LogEnd { lost_leader, lost_term, ..report((7, 10)) }, NOW, &Timing::default());
             }
         }
         assert_eq!(two.reports.len(), 1);
@@ -266,9 +266,9 @@ mod tests {
     fn an_election_under_way_postpones_the_next_attempt() {
         let mut third = survivor(3, (7, 11));
         let first = third.deadline().expect("it will try");
-        third.put_off(first - NOW);
+        third.postpone(first - NOW);
         assert_eq!(third.deadline(), Some(2 * first - NOW));
-        third.put_off(Duration::ZERO);
+        third.postpone(Duration::ZERO);
         assert_eq!(third.deadline(), Some(2 * first - NOW), "never earlier");
     }
 

@@ -75,10 +75,12 @@ impl Member {
         if old.leader != 0 {
             self.leader_seen_at = self.now.monotonic;
         }
-        self.failover.role_is(view.role);
+        if view.role == Role::Candidate {
+            self.failover.on_became_candidate();
+        }
         if view.leader != 0 && (view.leader, view.term) != (old.leader, old.term) {
             self.reads.request_soon();
-            self.leader_known();
+            self.on_leader_known();
         }
         self.out.push(Action::View(view));
     }
@@ -208,7 +210,7 @@ impl Member {
         }
         if let Some(hard) = &write.hard {
             if hard.term > store.hard().term && hard.vote != self.me {
-                self.failover.another_campaigns(self.now.monotonic);
+                self.failover.on_other_candidate(self.now.monotonic);
             }
             store.set_hard(hard.clone());
         }
@@ -294,7 +296,7 @@ impl Member {
 
     pub(crate) fn send(&mut self, mut message: Message) {
         match message.get_msg_type() {
-            MessageType::MsgRequestVote => self.failover.asked_for_votes(&message),
+            MessageType::MsgRequestVote => self.failover.on_votes_requested(&message),
             MessageType::MsgAppend => self.add_fingerprint(&mut message),
             MessageType::MsgHeartbeat if self.spares_heartbeat(&message) => return,
             // raft does not use this field: followers learn from it which entries are durable here (rollback.rs)
