@@ -2,12 +2,17 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Final, Literal
 
 VOTER_COUNTS = (1, 3, 4, 5, 7)
 MAX_VOTERS = max(VOTER_COUNTS)
 MAX_HOSTS = 12
 MIN_VOTERS_FOR_A_FAILURE = 3  # with fewer, a restart or a failure of one voter costs the quorum
+
+# The options of `sns members`, by the names that every release accepts. A host may still run the previous release.
+PROMOTE: Final = "admit"  # make a node a voter, and add it if it is no member
+MAKE_READER: Final = "reader"  # make a node a reader, and add it if it is no member
+REMOVE: Final = "dismiss"
 
 
 class Refused(Exception):
@@ -128,9 +133,9 @@ class Plan:
 
     def _describe(self, step: Step) -> str:
         who = f"{step.host} (node {step.node})"
-        if step.option == "dismiss":
+        if step.option == REMOVE:
             return f"remove {who} from the cluster"
-        role = "voter" if step.option == "admit" else "reader"
+        role = "voter" if step.option == PROMOTE else "reader"
         return f"make {who} a {role}" if step in self.before else f"add {who} as a {role}"
 
 
