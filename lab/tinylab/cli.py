@@ -28,7 +28,7 @@ def main(arguments: list[str]) -> int:
     except LabError as error:
         print(f"lab: {error}", file=sys.stderr)
         return 1
-    except BrokenPipeError:  # a reader such as head has ended; the next line prevents another error at exit
+    except BrokenPipeError:  # a program such as head has ended; the next line prevents another error at exit
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except OSError as error:  # for example a full or read-only disk; the text names the file

@@ -12,4 +12,4 @@
         tasks_from: steps.yml
       vars:
         members_steps: "{{ members_plan.after | selectattr('host', 'in', ansible_play_hosts) }}"  # a reader may fail
-        members_host: "{{ members_plan.witness }}"
+        members_host: "{{ members_plan.steps_host }}"

@@ -12,7 +12,7 @@
         tasks_from: steps.yml
       vars:
         members_steps: "{{ members_plan.before }}"
-        members_host: "{{ members_plan.witness }}"
+        members_host: "{{ members_plan.steps_host }}"
 
     - name: Empty the replaced hosts
       ansible.builtin.include_role:

@@ -60,17 +60,17 @@ class ActionModule(ActionBase):
 
     def _start_holder(self, playbook: int, path: str, who: str) -> int:
         """Starts the holder in a new process. Returns a pipe that receives its exit status as one byte."""
-        reader, writer = os.pipe()
+        read_end, write_end = os.pipe()
         if os.fork():
-            os.close(writer)
-            return reader
+            os.close(write_end)
+            return read_end
         try:
             os.setsid()
             threading.Thread(target=_end_with, args=(playbook,), daemon=True).start()
             # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
             holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
             command = f"flock --wait 2 --conflict-exit-code {_BUSY} {path} sh -c {shlex.quote(holder)}"
-            os.write(writer, bytes([self._low_level_execute_command(command)["rc"]]))
+            os.write(write_end, bytes([self._low_level_execute_command(command)["rc"]]))
         finally:
             os._exit(0)
 

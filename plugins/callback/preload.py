@@ -17,7 +17,8 @@ description:
 
 _LOOKUPS = ("env", "ansible.builtin.file", "ansible.builtin.template", "tinysns.cluster.differing")
 _FILTERS = ("bool", "default", "first", "from_json", "join", "length", "map", "selectattr", "unique")  # the most used
-_OWN_FILTERS = ("health", "layout", "problems", "witness")  # one of each module; Ansible keeps no byte code for them
+# One of each module. Ansible keeps no byte code for them.
+_OWN_FILTERS = ("health", "layout", "problems", "host_to_ask")
 
 
 class CallbackModule(CallbackBase):

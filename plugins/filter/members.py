@@ -2,9 +2,10 @@
 
 from collections.abc import Callable
 
-from ..plugin_utils.members.variables import deletion_problem, plan_members, removed_hosts, witness
+from ..plugin_utils.members.variables import deletion_problem, host_to_ask, plan_members, removed_hosts
 
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {one.__name__: one for one in (removed_hosts, witness, plan_members, deletion_problem)}
+        filters = (removed_hosts, host_to_ask, plan_members, deletion_problem)
+        return {one.__name__: one for one in filters} | {"witness": host_to_ask}  # release 0.3.0 offers this name

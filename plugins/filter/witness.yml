@@ -1,7 +1,7 @@
 DOCUMENTATION:
   name: witness
-  short_description: Choose the host that reports the members of the cluster
-  description: Chooses a host whose master runs, for the filter C(plan_members).
+  short_description: Choose a host as C(host_to_ask) does
+  description: This is an alias. Use the filter C(host_to_ask).
   positional: groups, may_change
   options:
     _input: {description: The variable C(hostvars). Inspected hosts have C(cluster_seen)., type: dict}

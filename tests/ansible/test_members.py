@@ -24,7 +24,7 @@ from plugins.plugin_utils.members.model import (
     Wish,
 )
 from plugins.plugin_utils.members.unchanged import keep
-from plugins.plugin_utils.members.variables import plan_members, witness
+from plugins.plugin_utils.members.variables import plan_members, host_to_ask
 
 NAMES = "abcdefghijkl"
 OBSTACLE = "There is no leader."
@@ -365,5 +365,5 @@ def test_only_a_deploy_to_all_masters_asks_the_leader(
     taking_part: str, may_change: bool, expected: str, remedy: str
 ) -> None:
     groups = {"masters": [*"abcde"], "taking_part": [*taking_part]}
-    assert witness(hostvars(), groups, may_change) == expected
+    assert host_to_ask(hostvars(), groups, may_change) == expected
     assert remedy in plan_members(hostvars(), groups, may_change, {"rc": 3, "stderr": "no leader"})["refused"]

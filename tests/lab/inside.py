@@ -44,7 +44,7 @@ class Traffic:
     acknowledged: list[str]  # in the order in which they were posted
     acknowledged_ns: list[int]  # when, by the monotonic clock, in the order of time
     received: list[str]  # by the follower, in the order of its timeline
-    failures: list[str]  # sentences; each a write or a reader that failed
+    failures: list[str]  # sentences; each a write or a timeline that failed
     masters: list[str]  # those that the writes went to, each time another one
 
 
@@ -65,16 +65,16 @@ class _Load:
         return f"{self.run}-author"
 
     @property
-    def reader(self) -> str:
-        return f"{self.run}-reader"
+    def follower(self) -> str:
+        return f"{self.run}-follower"
 
     async def begin(self, *, reads_from: str, posts_per_second: int) -> None:
         """`reads_from`: the only master that the follower may read from; empty: any. Without a rate it is a flood."""
         self._stopping = asyncio.Event()
         self._session = session = self.client.session(_WINDOW if posts_per_second else _FLOOD_WINDOW)
-        for user in (self.author, self.reader):
+        for user in (self.author, self.follower):
             await session.login(user)
-        await session.follow(self.reader, self.author)
+        await session.follow(self.follower, self.author)
         self._more = asyncio.Event()
         self._reading = asyncio.create_task(self._read([MASTERS[reads_from]] if reads_from else []))
         self._writing = asyncio.create_task(self._write(1 / posts_per_second if posts_per_second else 0.0))
@@ -132,7 +132,7 @@ class _Load:
 
     async def _read(self, only: list[str]) -> None:
         try:
-            async for batch in self.client.timeline_batches(self.reader, only=only, heartbeat_ms=_HEARTBEAT_MS):
+            async for batch in self.client.timeline_batches(self.follower, only=only, heartbeat_ms=_HEARTBEAT_MS):
                 self.received += [post.text for post in batch]
                 self._more.set()
         except SnsError as e:
@@ -168,7 +168,7 @@ class _Inside:
     async def history(self, master: str, run: str) -> object:
         """All texts that a new client reads from this one master as the follower of a load."""
         async with Client([self._router], limits=_HOWEVER_SLOW) as client:
-            return [post.text for post in await client.history(f"{run}-reader", only=[MASTERS[master]])]
+            return [post.text for post in await client.history(f"{run}-follower", only=[MASTERS[master]])]
 
     async def course(self, master: str, user: str) -> object:
         """A client of the course's interface on this master: (answer to Login, users that List shows)."""
@@ -214,9 +214,9 @@ async def _available(router: str) -> str:
 
 
 async def _main() -> None:
-    inside, reader = _Inside(sys.argv[1:]), asyncio.StreamReader(limit=2**24)
-    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
-    while line := await reader.readline():
+    inside, requests = _Inside(sys.argv[1:]), asyncio.StreamReader(limit=2**24)
+    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
+    while line := await requests.readline():
         name, arguments = json.loads(line)
         work: Callable[..., Awaitable[object]] = getattr(inside, name)
         try:

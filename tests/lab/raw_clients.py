@@ -146,9 +146,9 @@ async def main(stubs: str, addresses: Sequence[str], users: Sequence[str]) -> No
     ]
     await asyncio.gather(*(client.log_in() for client in clients))
     print("ready", flush=True)
-    reader = asyncio.StreamReader()
-    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
-    while line := (await reader.readline()).decode():
+    requests = asyncio.StreamReader()
+    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
+    while line := (await requests.readline()).decode():
         word, _, rest = line.strip().partition(" ")
         if word == "follow":
             for followed in rest.split(","):

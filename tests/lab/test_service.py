@@ -195,7 +195,7 @@ def test_the_service_goes_on_while_one_host_is_without_power(service: Service) -
 # -- members that were away ------------------------------------------------------------------------------------------
 
 
-def test_a_master_far_behind_gets_a_snapshot_and_its_readers_see_no_gap(service: Service) -> None:
+def test_a_master_far_behind_gets_a_snapshot_and_its_timelines_have_no_gap(service: Service) -> None:
     away = "h4"
     with service.load(reads_from=away):
         service.on(away, f"sudo systemctl stop {SLAVE}")

@@ -73,12 +73,12 @@ def test_a_read_sees_earlier_writes(tmp_path: Path, peers: dict[int, str]) -> No
         for number, writer in enumerate(members, 1):
             writer.node.propose([b"%d" % number])
             until(lambda: len(writer.commands) == number, members)  # noqa: B023
-            for reader in members:
-                ticket = reader.node.read_index()
-                until(lambda: ticket in reader.reads, members)  # noqa: B023
-                assert reader.reads[ticket] >= writer.applied
-                until(lambda: reader.applied >= reader.reads[ticket], members)  # noqa: B023
-                assert len(reader.commands) == number
+            for member in members:
+                ticket = member.node.read_index()
+                until(lambda: ticket in member.reads, members)  # noqa: B023
+                assert member.reads[ticket] >= writer.applied
+                until(lambda: member.applied >= member.reads[ticket], members)  # noqa: B023
+                assert len(member.commands) == number
 
 
 def test_leadership_is_handed_over(tmp_path: Path, peers: dict[int, str]) -> None:

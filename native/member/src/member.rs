@@ -17,7 +17,7 @@ use crate::memberships::Memberships;
 use crate::proposals::{Pending, Queue};
 use crate::readers::Feeds;
 use crate::reads::Reads;
-use crate::rollback::{DiskPosition, Proofs, Witness};
+use crate::rollback::{DiskPosition, PeerProofs, Proofs};
 use crate::snapshots::{state_index, Fetching};
 use crate::store::{Archive, Records, Store, Unusable};
 use crate::timing::Timing;
@@ -95,7 +95,7 @@ pub struct Member {
     /// All configured members, in the order of succession.
     pub(crate) order: Vec<NodeId>,
     pub(crate) links: BTreeMap<NodeId, Link>,
-    pub(crate) witness: Witness,
+    pub(crate) peer_proofs: PeerProofs,
     start: DiskPosition,
     pub(crate) view: View,
     pub(crate) log_writes: LogWrites,
@@ -168,7 +168,7 @@ impl Member {
             leader_seen_at: now.monotonic,
             order,
             links: BTreeMap::new(),
-            witness: Witness::new(proofs),
+            peer_proofs: PeerProofs::new(proofs),
             start,
             view: View::default(),
             log_writes,
@@ -310,7 +310,7 @@ impl Member {
         if self.links.contains_key(&peer) {
             self.link_lost(peer);
         }
-        if start.is_some_and(|start| self.witness.refutes(peer, incarnation, start)) {
+        if start.is_some_and(|start| self.peer_proofs.has_lost_data(peer, incarnation, start)) {
             return self.out.push(Action::Refuse { peer });
         }
         self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
@@ -368,7 +368,7 @@ impl Member {
             return Err("it sends messages of another member");
         }
         let link = self.links.get_mut(&from).expect("frames arrive over links");
-        self.witness.note(link.incarnation, &message);
+        self.peer_proofs.note(link.incarnation, &message);
         link.received_at = Some(self.now.monotonic);
         match message.get_msg_type() {
             MessageType::MsgRequestVote => link.candidate_in = message.term,

@@ -47,15 +47,16 @@ pub struct Proof {
 /// The furthest proof of each peer.
 pub type Proofs = BTreeMap<NodeId, Proof>;
 
-pub(crate) struct Witness {
-    proofs: Proofs,
+/// The proofs that this member has collected.
+pub(crate) struct PeerProofs {
+    furthest: Proofs,
     /// The driver lacks the newest proofs.
     changed: bool,
 }
 
-impl Witness {
-    pub fn new(proofs: Proofs) -> Witness {
-        Witness { proofs, changed: false }
+impl PeerProofs {
+    pub fn new(proofs: Proofs) -> PeerProofs {
+        PeerProofs { furthest: proofs, changed: false }
     }
 
     /// This incarnation of a peer has sent a message.
@@ -67,22 +68,22 @@ impl Witness {
             _ => return,
         };
         let position = DiskPosition { term: message.term, index };
-        let furthest = self.proofs.entry(message.from).or_default();
+        let furthest = self.furthest.entry(message.from).or_default();
         if position > furthest.position {
             (*furthest, self.changed) = (Proof { position, incarnation }, true);
         }
     }
 
     /// Whether a peer that starts at this position has lost data that an earlier incarnation had.
-    pub fn refutes(&self, peer: NodeId, incarnation: u64, start: DiskPosition) -> bool {
-        self.proofs.get(&peer).is_some_and(|proof| proof.incarnation < incarnation && start < proof.position)
+    pub fn has_lost_data(&self, peer: NodeId, incarnation: u64, start: DiskPosition) -> bool {
+        self.furthest.get(&peer).is_some_and(|proof| proof.incarnation < incarnation && start < proof.position)
     }
 }
 
 impl Member {
     /// The proofs, if they have changed since the last `Action::Remember`. The driver stores them before it stops.
     pub fn take_new_proofs(&mut self) -> Option<Proofs> {
-        std::mem::take(&mut self.witness.changed).then(|| self.witness.proofs.clone())
+        std::mem::take(&mut self.peer_proofs.changed).then(|| self.peer_proofs.furthest.clone())
     }
 
     /// Hands out new proofs ahead of the writes of this turn, or alone at a tick.

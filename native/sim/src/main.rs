@@ -102,7 +102,7 @@ fn replay(seed: u64, options: &Options, lines: usize) -> ExitCode {
     let mut out = std::io::stdout().lock();
     for line in &report.trace[report.trace.len().saturating_sub(lines)..] {
         if writeln!(out, "{line}").is_err() {
-            return ExitCode::FAILURE; // the reader has closed the pipe
+            return ExitCode::FAILURE; // a program such as head has closed the pipe
         }
     }
     let Some(violation) = &report.violation else { return ExitCode::SUCCESS };

@@ -1,6 +1,6 @@
 """Identifies hosts by their data, and decides which data may be deleted.
 
-The cluster id and the node id in a data folder say who a host is. A name or an address in the inventory is only a
+The cluster id and the node id in a data folder identify a host. A name or an address in the inventory is only a
 claim: names get exchanged, addresses are used again, and disks are copied.
 """
 
@@ -11,11 +11,11 @@ from .model import Consensus, Deletion, Host, Refused
 
 def misplaced(hosts: Mapping[str, Host], names: Collection[str], cluster: str) -> list[str]:
     """Return a sentence for each host that has the data of another one of `names`. This needs no leader."""
-    ours = {name: host for name, host in hosts.items() if host.cluster == cluster}
-    lists = [host.members for host in ours.values()]
+    of_cluster = {name: host for name, host in hosts.items() if host.cluster == cluster}
+    lists = [host.members for host in of_cluster.values()]
     newest = {name: max((members[name].node for members in lists if name in members), default=0) for name in names}
     found = []
-    for name, host in ours.items():
+    for name, host in of_cluster.items():
         owners = [owner for owner in names if newest[owner] == host.node]
         if host.node and owners and name not in owners:
             found.append(has_data_of(name, owners[0], host.node))
@@ -50,15 +50,15 @@ def removal(name: str, host: Host, cluster: str, staying: Mapping[int, str], *, 
             " that folder for this host, which does not get the variables of its former group."
         )
     # The inventory can also list hosts of other clusters. A member that has lost its disk is known by its name.
-    is_ours = host.cluster == cluster if host.state else is_member
-    return Deletion(name, host.cluster, host.node) if is_ours else None
+    is_of_cluster = host.cluster == cluster if host.state else is_member
+    return Deletion(name, host.cluster, host.node) if is_of_cluster else None
 
 
-def confirm(planned: Deletion, host: Host, group: Consensus, cluster: str, dismissed: Collection[int]) -> None:
-    """Check a deletion just before it happens. Raise Refused. `dismissed`: the ids that the host's name had."""
+def confirm(planned: Deletion, host: Host, group: Consensus, cluster: str, old_nodes: Collection[int]) -> None:
+    """Check a deletion just before it happens. Raise Refused. `old_nodes`: the ids that the host's name had."""
     if (host.cluster, host.node) != (planned.cluster, planned.node):
         raise Refused("it has other data than the plan has found")
     if group.cluster != cluster:
         raise Refused(f"the leader that answered belongs to the cluster {group.cluster}")
-    if members := group.nodes & {*dismissed, host.node if host.cluster == cluster else 0}:
+    if members := group.nodes & {*old_nodes, host.node if host.cluster == cluster else 0}:
         raise Refused(f"the leader reports that node {min(members)} is a member")

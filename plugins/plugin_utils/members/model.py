@@ -98,7 +98,7 @@ class Plan:
     voters: tuple[str, ...]  # the hosts that vote while the masters restart
     founding: bool = False  # the deploy creates the cluster
     cluster: str = ""  # its id, if the plan has asked the leader
-    witness: str = ""  # a voter that serves throughout, and runs the steps
+    steps_host: str = ""  # a voter that serves throughout, and runs the steps
     before: tuple[Step, ...] = ()
     between: tuple[Step, ...] = ()
     after: tuple[Step, ...] = ()

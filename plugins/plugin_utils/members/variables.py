@@ -26,7 +26,7 @@ def removed_hosts(hostvars: HostVars, groups: Groups) -> list[str]:
     return [name for name in groups["all"] if name in named]
 
 
-def witness(hostvars: HostVars, groups: Groups, may_change: bool) -> str:
+def host_to_ask(hostvars: HostVars, groups: Groups, may_change: bool) -> str:
     """Return the host on which to run `sns members`. It is empty if this run cannot change members anyway."""
     wish, facts = _wish(hostvars, groups), _facts(hostvars, groups)
     if _obstacle(wish, facts, may_change):
@@ -52,13 +52,13 @@ def plan_members(hostvars: HostVars, groups: Groups, may_change: bool, answer: M
 def deletion_problem(facts: Mapping[str, Any], name: str, plan: Mapping[str, Any], answer: Mapping[str, Any]) -> str:
     """Return why this host must keep its data, or "". `facts` and `answer` are from just before the deletion."""
     (planned,) = (Deletion(**one) for one in (*plan["emptied"], *plan["leaving"]) if one["host"] == name)
-    dismissed = [step["node"] for step in plan["before"] if step["host"] == name]
+    old_nodes = [step["node"] for step in plan["before"] if step["host"] == name]
     try:
         if answer.get("rc") != 0:
             raise Refused(f"the leader has not confirmed that it is no member ({_reason(answer)})")
         if "error" in facts:
             raise Refused(f"it cannot be inspected ({facts['error']})")
-        confirm(planned, host_from(facts), _consensus(json.loads(answer["stdout"])), plan["cluster"], dismissed)
+        confirm(planned, host_from(facts), _consensus(json.loads(answer["stdout"])), plan["cluster"], old_nodes)
     except Refused as e:
         return f"{name} keeps its data, because {e}. Check the cluster with `sns status`, and repeat this command."
     return ""

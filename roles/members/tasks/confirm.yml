@@ -7,9 +7,9 @@
   register: members_answer
   changed_when: false
   failed_when: false  # the last task reports it
-  delegate_to: "{{ members_plan.witness }}"
+  delegate_to: "{{ members_plan.steps_host }}"
   vars:
-    members_client: "{{ hostvars[members_plan.witness].cluster_seen.client }}"
+    members_client: "{{ hostvars[members_plan.steps_host].cluster_seen.client }}"
 
 - name: Inspect the data
   ansible.builtin.import_role:

@@ -6,10 +6,10 @@
   failed_when: false  # a deploy must also work on a cluster that is down
   check_mode: false
   run_once: true
-  delegate_to: "{{ members_witness or inventory_hostname }}"
-  when: members_witness != ''
+  delegate_to: "{{ members_host_to_ask or inventory_hostname }}"
+  when: members_host_to_ask != ''
   vars:
-    members_witness: "{{ hostvars | tinysns.cluster.witness(groups, members_may_change | default(false)) }}"
+    members_host_to_ask: "{{ hostvars | tinysns.cluster.host_to_ask(groups, members_may_change | default(false)) }}"
 
 - name: Plan the changes of members
   ansible.builtin.set_fact:

@@ -1,4 +1,5 @@
 # Runs `members_steps` on `members_host`. The leader checks each step, and accepts one that is done already.
+# The steps have --admit and --dismiss for --promote and --remove, because the host may run the previous release.
 - name: Change the members, one at a time
   # A new voter copies all data before it gets its vote.
   ansible.builtin.command: >-
@@ -7,7 +8,7 @@
   changed_when: true
   loop: "{{ members_steps }}"
   loop_control:
-    label: "{{ item.option }} {{ item.host }}"
+    label: "{{ item.option | replace('admit', 'promote') | replace('dismiss', 'remove') }} {{ item.host }}"
     break_when: members_step is failed
   register: members_step
   run_once: true

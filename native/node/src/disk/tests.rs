@@ -335,7 +335,7 @@ fn entries_can_be_read_while_they_are_moved_to_another_file() {
     let much = |from: u64| (from..from + 20_000).map(noise).collect();
     let (written, read) = (AtomicU64::new(0), AtomicU64::new(0));
     std::thread::scope(|scope| {
-        let reader = scope.spawn(|| loop {
+        let reading = scope.spawn(|| loop {
             let round = written.load(Relaxed);
             read.store(round, Relaxed);
             if round > ROUNDS {
@@ -350,7 +350,7 @@ fn entries_can_be_read_while_they_are_moved_to_another_file() {
                 log.write(&[Write { entries, ..Write::default() }]).expect("there is room");
             }
             written.store(round, Relaxed);
-            while read.load(Relaxed) < round && !reader.is_finished() {}
+            while read.load(Relaxed) < round && !reading.is_finished() {}
             let before = position(10 * round - 1);
             let compact = Some(Compaction { point: before.clone(), base: before });
             log.write(&[Write { compact, ..Write::default() }]).expect("there is room");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use mio::net::TcpStream;
 use tinysns_member::NodeId;
 
-use super::frame::{FrameReader, FRAME_BYTES, HELLO_BYTES};
+use super::frame::{FrameBuffer, FRAME_BYTES, HELLO_BYTES};
 use super::greeting::Peer;
 use super::tls::Session;
 
@@ -40,7 +40,7 @@ pub enum Reading {
 pub struct Connection {
     pub stream: TcpStream,
     pub stage: Stage,
-    pub input: FrameReader,
+    pub input: FrameBuffer,
     /// None: the connection is not encrypted.
     pub tls: Option<Session>,
     output: Vec<u8>,
@@ -62,7 +62,7 @@ impl Connection {
         Connection {
             stream,
             stage,
-            input: FrameReader::default(),
+            input: FrameBuffer::default(),
             tls,
             output: Vec::new(),
             sealed: Vec::new(),

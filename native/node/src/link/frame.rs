@@ -104,12 +104,12 @@ pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
 
 /// Splits received bytes into frames.
 #[derive(Default)]
-pub struct FrameReader {
+pub struct FrameBuffer {
     buffer: Vec<u8>,
     start: usize,
 }
 
-impl FrameReader {
+impl FrameBuffer {
     pub fn push(&mut self, bytes: &[u8]) {
         if self.start == self.buffer.len() {
             self.buffer.clear();
@@ -163,9 +163,9 @@ mod tests {
         ]
     }
 
-    fn read_all(reader: &mut FrameReader) -> Vec<Received> {
+    fn read_all(input: &mut FrameBuffer) -> Vec<Received> {
         let mut received = vec![];
-        while let Some(body) = reader.next(FRAME_BYTES).expect("no frame is too long") {
+        while let Some(body) = input.next(FRAME_BYTES).expect("no frame is too long") {
             received.push(decode(body).expect("it can be read"));
         }
         received
@@ -179,28 +179,28 @@ mod tests {
         let mut expected: Vec<_> = frames().into_iter().map(Received::Frame).collect();
         expected.push(Received::Pulse);
         for cut in 0..=bytes.len() {
-            let mut reader = FrameReader::default();
-            reader.push(&bytes[..cut]);
-            let mut received = read_all(&mut reader);
-            reader.push(&bytes[cut..]);
-            received.extend(read_all(&mut reader));
+            let mut input = FrameBuffer::default();
+            input.push(&bytes[..cut]);
+            let mut received = read_all(&mut input);
+            input.push(&bytes[cut..]);
+            received.extend(read_all(&mut input));
             assert_eq!(received, expected, "cut at {cut}");
         }
-        let mut reader = FrameReader::default();
+        let mut input = FrameBuffer::default();
         let mut received = vec![];
         for byte in bytes.chunks(1) {
-            reader.push(byte);
-            received.extend(read_all(&mut reader));
+            input.push(byte);
+            received.extend(read_all(&mut input));
         }
         assert_eq!(received, expected);
     }
 
     #[test]
     fn what_is_too_long_is_refused_before_it_is_there() {
-        let mut reader = FrameReader::default();
-        reader.push(&(HELLO_BYTES as u32 + 1).to_le_bytes());
-        assert_eq!(reader.next(HELLO_BYTES), Err(Garbled("a frame that is too long")));
-        assert_eq!(reader.next(FRAME_BYTES), Ok(None));
+        let mut input = FrameBuffer::default();
+        input.push(&(HELLO_BYTES as u32 + 1).to_le_bytes());
+        assert_eq!(input.next(HELLO_BYTES), Err(Garbled("a frame that is too long")));
+        assert_eq!(input.next(FRAME_BYTES), Ok(None));
     }
 
     #[test]

@@ -16,7 +16,7 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, ClientConnection, Error, RootCertStore, ServerConfig, ServerConnection};
 use tinysns_member::NodeId;
 
-use super::frame::FrameReader;
+use super::frame::FrameBuffer;
 
 /// The files of the certificates, and the names in them.
 #[derive(Clone, Debug)]
@@ -124,20 +124,20 @@ impl Session {
 
     /// Decrypts received bytes, and adds them to `input`. Err (InvalidData): the session has failed. `seal` then
     /// returns an alert for the other side.
-    pub fn open(&mut self, mut sealed: &[u8], input: &mut FrameReader) -> io::Result<()> {
+    pub fn open(&mut self, mut sealed: &[u8], input: &mut FrameBuffer) -> io::Result<()> {
         while !sealed.is_empty() {
             if self.0.read_tls(&mut sealed)? == 0 {
                 return Err(io::Error::new(ErrorKind::InvalidData, "it sent data after closing TLS"));
             }
             self.0.process_new_packets().map_err(|error| io::Error::new(ErrorKind::InvalidData, describe(&error)))?;
-            let mut reader = self.0.reader();
-            while let Ok(said) = reader.fill_buf() {
-                let count = said.len();
+            let mut plaintext = self.0.reader();
+            while let Ok(plain) = plaintext.fill_buf() {
+                let count = plain.len();
                 if count == 0 {
                     break; // the other side has ended the session, and closes the socket next
                 }
-                input.push(said);
-                reader.consume(count);
+                input.push(plain);
+                plaintext.consume(count);
             }
         }
         Ok(())
@@ -148,11 +148,11 @@ impl Session {
         self.0.send_close_notify();
     }
 
-    /// Encrypts all of `said`, and adds it to `sealed` with the messages of TLS itself.
-    pub fn seal(&mut self, said: &mut Vec<u8>, sealed: &mut Vec<u8>) -> io::Result<()> {
-        if !said.is_empty() {
-            self.0.writer().write_all(said)?;
-            said.clear();
+    /// Encrypts all of `plain`, and adds it to `sealed` with the messages of TLS itself.
+    pub fn seal(&mut self, plain: &mut Vec<u8>, sealed: &mut Vec<u8>) -> io::Result<()> {
+        if !plain.is_empty() {
+            self.0.writer().write_all(plain)?;
+            plain.clear();
         }
         while self.0.wants_write() {
             self.0.write_tls(sealed)?;

@@ -90,9 +90,9 @@ class Connection(ConnectionBase):
         return bool(changes) and '"state": "stopped"' in changes[-1]
 
     def _members(self) -> dict[str, object]:
-        dismissed = [int(node) for node in re.findall(r"--dismiss (\d+)", (self._folder / "commands").read_text())]
+        removed = [int(node) for node in re.findall(r"--dismiss (\d+)", (self._folder / "commands").read_text())]
         group = self._world["group"]
-        if dismissed and self._world["loses_leader"]:
+        if removed and self._world["loses_leader"]:
             return {"rc": 3, "stderr": "no master leads"}
-        group["voters"] = [node for node in group["voters"] if node not in dismissed]
+        group["voters"] = [node for node in group["voters"] if node not in removed]
         return {"stdout": json.dumps(group)}
