@@ -16,6 +16,7 @@ short_description: Pack the content of files for a host into one tar
 description:
   - The tar has one folder, which only root can read. The name of each file is the number of its entry, from 1.
   - The tar is in Ansible's private temporary folder on the control machine. Ansible removes that unless it is killed.
+  - One C(unarchive) then installs all files. The module C(archive) is in another collection, and renders no templates.
 options:
   _terms:
     description: Entries that the lookup C(tinysns.cluster.differing) has returned. Folders are left out.

@@ -16,6 +16,7 @@ short_description: List the playbooks of the command line that are not those of 
 description:
   - It is empty if you run a playbook of this collection yourself.
   - Imported plays cannot see C(group_vars) and C(host_vars) beside such a playbook, unless the inventory is there.
+  - No variable of Ansible says whether another playbook has imported this one.
 """
 RETURN = """
 _list:

@@ -4,6 +4,7 @@ short_description: Give each inventory its own folder for its certificate author
 description:
   - It runs on the control machine, and returns the chosen folder in C(path).
   - The file C(inventories) in a folder lists its users. A CA without that file has unknown users, and is never deleted.
+  - No standard module chooses a folder for an inventory, and records its users.
 options:
   state:
     description:

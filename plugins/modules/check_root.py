@@ -1,6 +1,8 @@
 DOCUMENTATION = """
 module: check_root
 short_description: Check that modules can run as root, and name the remedy if they cannot
-description: Use it with C(become), before the first task that needs root. It changes nothing, and needs no Python.
+description:
+  - Use it with C(become), before the first task that needs root. It changes nothing, and needs no Python.
+  - A standard module would fail with only the message of sudo.
 options: {}
 """

@@ -3,6 +3,7 @@ module: hold_lock
 short_description: Lock a host until this ansible-playbook ends
 description:
   - A process on the host holds the lock, in its own SSH session. That ends with the playbook, even if it is killed.
+  - No standard module keeps a process for as long as a playbook runs.
   - You may have to remove the lock only if the control machine loses its power or its network.
   - Without the lock, the task succeeds. It returns the other playbook in C(holder), or another reason in C(problem).
 options:

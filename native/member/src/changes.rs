@@ -1,5 +1,8 @@
 //! Decides whether the leader proposes a change of membership (ARCHITECTURE.md, rule 15).
 //!
+//! Members change one at a time, without joint consensus. Every plan of a deploy is a series of single changes, and
+//! release 0.2.0 can apply those.
+//!
 //! # Why no change needs all voters
 //!
 //! raft-rs counts a quorum by the members that it has *applied*, so members can differ in what they count.

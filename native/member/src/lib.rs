@@ -21,8 +21,20 @@
 //!   log thread, links, Python
 //! ```
 //!
-//! The consensus algorithm is TiKV's raft-rs. This crate decides who campaigns and when, how proposals survive changes
-//! of leader, when a read is requested again, and what a bad disk means.
+//! The *driver* is the code that does the IO: ../node in the product, and ../sim in tests. A *turn* is one call of
+//! `Member::step`. The *state* is the database to which Python applies committed entries.
+//!
+//! The consensus algorithm is TiKV's raft-rs. This crate decides which member campaigns and when, how proposals survive
+//! changes of leader, when a read is requested again, and what a bad disk means.
+//!
+//! # Why raft-rs
+//!
+//! A subtle mistake in consensus loses acknowledged data. raft-rs and its log, raft-engine, have been in production for
+//! years. Rejected:
+//!
+//! - etcd beside the masters: one more process on each host, and a slower failover after a kill
+//! - Python libraries: those tested do not fsync, or lose agreement when a process is killed
+//! - an implementation of our own
 
 mod backlog;
 mod changes;

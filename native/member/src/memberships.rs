@@ -11,7 +11,8 @@ use crate::event::Change;
 use crate::store::Store;
 
 /// The number of a Protobuf field that extends `ConfState` with the highest id. It is set only while that id belongs to
-/// a removed member. raft-rs and release 0.2.0 ignore it.
+/// a removed member. So a cluster that never changed has the files of release 0.2.0. That release and raft-rs ignore
+/// the field.
 const HIGHEST_ID_FIELD: u32 = 1000;
 
 pub(crate) struct Memberships {

@@ -10,6 +10,8 @@
 //! - A reader holds its acknowledgement back until it sends another message, or until half of its window is used.
 //!
 //! Only the time of messages changes, so none of this affects safety.
+//!
+//! Rejected: standbys that replicate to the readers, which would be a second protocol.
 
 use std::time::Duration;
 

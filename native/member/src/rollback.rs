@@ -1,9 +1,9 @@
 //! Finds members that have lost data without noticing: an older copy of their disk was restored, or their log lost its
 //! end.
 //!
-//! Some messages of a peer prove a position of its disk. Each member remembers the furthest one of every peer, also
-//! across restarts. A peer that starts at an earlier position has lost data that others count on, and must not vote
-//! (ARCHITECTURE.md, rule 14). history.rs covers the case that the peer has voted before it meets this member.
+//! A *proof* is a message of a peer that shows how far its disk was. Each member stores the furthest proof of every
+//! peer, also across restarts. A peer that starts at an earlier position has lost data that others count on, and must
+//! not vote (ARCHITECTURE.md, rule 14). history.rs covers the case that the peer has voted before it meets this member.
 //!
 //! # A proof never refuses a member that lost no data
 //!
@@ -21,6 +21,33 @@
 //!
 //! By 4, proofs need no fsync. They join the next write of the log. If none comes until the next tick, the driver writes
 //! them without an fsync, which is enough for a killed process.
+//!
+//! # When an old copy loses committed entries
+//!
+//! An entry is at risk if only the smallest quorum has it, because the other voters were down or behind. The old copy
+//! replaces one member of that quorum, and can form a new quorum with those others. That takes an odd number of voters:
+//! with four, two quorums share two members, so one old copy loses nothing.
+//!
+//! A *holder* is a remaining member with the entry. Three voters have one holder, five have two, and seven have three.
+//! A holder refuses the copy, unless it is away or lacks the proof. So the entry is lost if one of these cases applies
+//! to every holder:
+//!
+//! - The holder is down or cut off until the copy and the others have elected a leader.
+//! - The copy lacks only entries from the last 0.2 s before its member or the holder ended. A proof can take a
+//!   heartbeat to arrive, and a tick to be written.
+//! - The copy lacks only the last write before a power cut of the holder, which undoes proofs without an fsync.
+//! - The holder ran release 0.2.0 or older when the entry was written, and has restarted since. Those store no proofs.
+//!
+//! # When that loss goes unnoticed
+//!
+//! A holder that returns finds that the leader lacks an entry which it has applied, and stops (history.rs). Until that
+//! leader has a quorum, the holder only closes its link. The two histories cannot be merged, so the operator chooses
+//! one. The holder misses the loss in three cases:
+//!
+//! - Its database had not stored the entry. That takes 0.15 s, and a power cut can undo the last write.
+//! - The others have compacted their logs beyond its last entry. It then copies their snapshot.
+//! - The copy lacks an election, so that a term is used twice, and no fingerprint shows that. A leader of release 0.2.0
+//!   or older sends none. With a newer leader, the fingerprints are equal only by rare chance.
 
 use std::collections::BTreeMap;
 

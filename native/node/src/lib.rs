@@ -9,6 +9,14 @@
 //!
 //! No thread waits for Python. Timeouts count only the time in which the waiting thread could run, so a busy machine
 //! does not look like a silent peer or a stalled disk.
+//!
+//! # Why Rust, and why threads
+//!
+//! Python can pause, for example for garbage collection or a long list. Such a pause must not depose a leader.
+//! Rejected:
+//!
+//! - consensus in Python's event loop: a post takes 10 ms of processor time
+//! - an async runtime in Rust: one epoll loop is enough, and tokio triples the build time
 
 mod clock;
 mod disk;

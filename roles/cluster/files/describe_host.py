@@ -4,6 +4,9 @@
 
 SETTINGS is JSON. The addresses are those that this host must reach. The environment has the answers of folders.sh.
 The installed service can have other settings, and can be of any release. Only root gets all facts.
+
+This is a script, because preflight must describe hosts that have nothing installed, without changing them. A deploy
+installs the same script in /etc/ansible/facts.d.
 """
 
 import ast

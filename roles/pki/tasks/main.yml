@@ -1,5 +1,6 @@
 # Creates certificates on the control machine. Playbooks install `pki_files` with unpack.yml of the role `cluster`.
 # playbooks/preflight.yml runs preflight.yml, and playbooks/destroy.yml runs remove.yml.
+# It uses the library cryptography, which Ansible needs anyway. community.crypto would add 54 MB and a minute of setup.
 - name: Claim the CA folder
   ansible.builtin.import_tasks: folder.yml
   vars:

@@ -5,7 +5,14 @@
 //! suspicion. One false suspicion deposes no leader: a quorum must agree (member/src/succession.rs).
 //!
 //! The timeout is at least three times the longest recent silence after which a leader continued. So it grows on a busy
-//! machine or a lossy network, usually before a suspicion is false. All times are those of `AwakeTime`.
+//! machine or a lossy network, usually before a suspicion is false. That matters, because a needless
+//! election moves clients. All times are those of `AwakeTime`.
+//!
+//! Rejected:
+//!
+//! - a short Raft timeout: it also decides when a leader steps down, and every heartbeat needs a response
+//! - a detector that estimates a distribution, such as phi accrual: rare long stalls fit none
+//! - real-time priority: it does not help against a paused virtual machine
 
 use std::time::Duration;
 
