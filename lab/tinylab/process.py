@@ -1,4 +1,4 @@
-"""Runs commands of this machine, and waits for conditions and processes with a deadline."""
+"""Runs commands on this machine, and waits for conditions and processes with a deadline."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 POLL_SECONDS = 0.02
-EXEC_SECONDS = 5.0  # takes microseconds, unless the machine is busy
+EXEC_SECONDS = 5.0  # the longest wait for an exec, which takes microseconds unless the machine is busy
 
 
 class LabError(Exception):

@@ -1,10 +1,19 @@
-"""Runs the real playbooks against hosts that only record their commands. It needs no root, SSH or release.
+"""Runs the real playbooks against stand-ins, which only record their commands. It needs no root, SSH or release.
 
-The machines m1, m2 and so on hold one cluster. Machine mN has node N, and its settings call it hN.
+A *machine* is a stand-in: m1, m2 and so on. Together they act as a running cluster, in which mN has node N.
+A *host* is a name in the inventory. Host hN is on machine mN, unless a test puts it on another one.
 
-The plugins in stand_in_plugins/ share a folder with this module. It has the answers in world.json, a line for each
-command in `commands`, and the holders of locks in MACHINE.who. A run that loses a machine gets a copy of the folder,
-with its `output` and `status`.
+    run = StandIns(tmp_path, voters=4, masters="123", machines={"h4": 4}).run("deploy.yml", "-e", "remove_hosts=h4")
+    assert run.machines(DELETION) == {"m4"}
+
+The connection plugin in stand_in_plugins/ answers for the machines. It shares these files with this module:
+
+    world.json     the answers to commands, and the faults
+    commands       a line for each command that a machine has received
+    MACHINE.who    the playbook that holds the lock of this machine
+    MACHINE.stale  makes this machine reset the next connection for the lock
+
+A run that loses a machine gets a copy of their folder, with its `output` and its exit `status`.
 """
 
 import json
@@ -40,22 +49,25 @@ class Run:
 
 @dataclass
 class StandIns:
+    """A running cluster, the inventory that a playbook gets, and the faults that it meets."""
+
     folder: Path
     voters: int  # the size of the running cluster
     masters: str  # of the inventory; each digit is a host, and the first one has the router
-    machines: dict[str, int] = field(default_factory=dict)  # hosts that are outside the groups, or on another machine
+    machines: dict[str, int] = field(default_factory=dict)  # the machine of a host, if unusual or in no group
     readers: str = ""  # of the inventory; each digit is a host
     broken: dict[str, str] = field(default_factory=dict)  # a machine fails the commands with these words; "": all
     lost_at: dict[str, str] = field(default_factory=dict)  # a machine is unreachable for commands with these words
     facts: dict[str, object] = field(default_factory=dict)  # of all machines, instead of the usual ones
     levels: dict[str, int] = field(default_factory=dict)  # in the status of all masters
-    locked: tuple[str, ...] = ()  # the machines that ann's playbook has locked
+    locked: tuple[str, ...] = ()  # the machines that a playbook of another operator, "ann", has locked
     rebooted: tuple[str, ...] = ()  # the machines that reset the first connection for the lock
     loses_leader: bool = False  # after the first removal of a member
     is_outdated: bool = False  # all processes need a restart
-    settings: dict[str, object] = field(default_factory=dict)
+    settings: dict[str, object] = field(default_factory=dict)  # variables of the inventory
 
     def run(self, playbook: str, *arguments: str, loss: dict[str, str] | None = None) -> Run:
+        """Run the playbook once. Only `lose_before_each_play` passes `loss`."""
         folder = self.folder / "run"
         folder.mkdir()
         (folder / "world.json").write_text(json.dumps(self._world() | {"loss": loss}))
@@ -67,12 +79,15 @@ class StandIns:
         (self.folder / "hosts.yml").write_text(yaml.safe_dump(self._inventory(), sort_keys=False))
         builder = json.dumps({"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)]})
         words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)
-        own = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
-        own |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
-        return Run.read(play(str(REPOSITORY / playbook), *words, environment=os.environ | own), folder)
+        variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
+        variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
+        return Run.read(play(str(REPOSITORY / playbook), *words, environment=os.environ | variables), folder)
 
     def lose_before_each_play(self, machine: str, playbook: str, *arguments: str, until: str) -> dict[str, Run]:
-        """Return a run for each play, up to the one that sends the words `until` if no machine is lost."""
+        """Return a run for each play, in which the machine is unreachable from that play on.
+
+        The last such play is the one that sends a command with the words `until` if no machine is lost.
+        """
         control = self.run(playbook, *arguments, loss={"machine": machine, "until": until})
         control.outcome.succeeded()
         assert control.machines(until), control.outcome.output
@@ -95,13 +110,14 @@ class StandIns:
         return {"all": {"hosts": hosts, "children": children, "vars": settings}}
 
     def _world(self) -> dict[str, Any]:
+        """Return the content of world.json. A command gets one of the `answers` if it contains its key."""
         nodes = {f"h{n}": n for n in range(1, self.voters + 1)}
         group = {"cluster_id": "c1", "leader": 1, "voters": [*nodes.values()], "learners": [], "down": []}
         status = {"leader": "h1", "masters": [{"name": name, "serving": True} | self.levels for name in nodes]}
-        held = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 9, "plan": None}
+        restore_look = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 9, "plan": None}
         answers = {
             "sns status --json": status | {"backup_routers": [*nodes]},
-            "sns restore look": held | {"data": "/data"},
+            "sns restore look": restore_look | {"data": "/data"},
             "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},
             '"compare"': "outdated: it runs another release" if self.is_outdated else "",
         }
@@ -115,6 +131,7 @@ class StandIns:
         }
 
     def _facts(self, node: int, nodes: dict[str, int]) -> dict[str, Any]:
+        """Return what describe_host.py would print on the machine of this node."""
         members = {
             name: {"node": n} | {key: f"{_address(n)}:{port}" for key, port in PORTS.items()}
             for name, n in nodes.items()

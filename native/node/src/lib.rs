@@ -1,11 +1,19 @@
 //! Runs one consensus member (../member) in threads of its own, which do all IO for it.
 //!
+//! A *node* is a member with these threads. Python calls it through ../raftnode. Start reading at node.rs.
+//!
 //! ```text
 //!   Python  -- inbox -->  event loop  -- jobs -->  log thread        writes the log, and waits for the disk
 //!   Python  <- outbox --  (member)    <- inbox --  log thread
 //!                           |
 //!                         links to the peers
 //! ```
+//!
+//! - The *event loop* (event_loop.rs) passes events to the member, and executes its actions.
+//! - The *log thread* (disk/) is the only one that waits for an fsync.
+//! - The *inbox* (inbox.rs) queues proposals, reads and finished writes for the event loop.
+//! - The *outbox* (outbox/) queues committed entries and events for Python.
+//! - A *link* (link/) is the TCP connection to another member, which is a *peer*.
 //!
 //! No thread waits for Python. Timeouts count only the time in which the waiting thread could run, so a busy machine
 //! does not look like a silent peer or a stalled disk.

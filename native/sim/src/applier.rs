@@ -46,7 +46,7 @@ impl World {
                 }
                 Todo::Answer(reads) => {
                     let position = process.state.position;
-                    reads.iter().for_each(|read| self.checker.answered(node, read.floor, position));
+                    reads.iter().for_each(|read| self.checker.answered(node, read.min_position, position));
                 }
             }
         }
@@ -68,7 +68,11 @@ impl World {
             "A read is confirmed after all entries that it must see.\n  n{node} confirms {index}, after {handed_out}"
         );
         for read in &reads {
-            assert!(index >= read.floor, "{READS}\n  n{node} confirms {index}; {} was known before", read.floor);
+            assert!(
+                index >= read.min_position,
+                "{READS}\n  n{node} confirms {index}; {} was known before",
+                read.min_position
+            );
         }
         process.todo.push_back(Todo::Answer(reads));
         self.apply_soon(node);

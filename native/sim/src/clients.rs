@@ -135,14 +135,14 @@ impl World {
 
     /// Begins a read through this member, if it runs.
     pub fn read_at(&mut self, home: NodeId) {
-        let (floor, began, bug) = (self.checker.revealed(), self.now, self.bug);
+        let (min_position, began, bug) = (self.checker.revealed(), self.now, self.bug);
         let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return };
         if Bug::answers_at_once(bug, process) {
             let position = process.state.position;
-            return self.checker.answered(home, floor, position);
+            return self.checker.answered(home, min_position, position);
         }
         let ticket = process.ticket();
-        process.reads.insert(ticket, Read { floor, began });
+        process.reads.insert(ticket, Read { min_position, began });
         self.trace.line(began, || format!("a client reads at n{home}: {ticket:x}"));
         self.notify(home, Event::Read { ticket });
     }

@@ -72,7 +72,7 @@ pub struct LogThread {
 #[derive(Clone, Copy, Debug)]
 pub struct Read {
     /// The last position that any client had seen when this read began.
-    pub floor: u64,
+    pub min_position: u64,
     pub began: Duration,
 }
 

@@ -1,7 +1,13 @@
 """Finds mistakes in the settings, before any host is asked.
 
-All settings, with their types, choices and limits, are defined in roles/*/meta/argument_specs.yml. The limits of a
-number are in its description there, as "(5 to 3600)".
+The *spec* of a setting is its entry in roles/*/meta/argument_specs.yml, with its type, choices and default. The limits
+of a number are in its description there, as "(5 to 3600)". A *problem* is a sentence that says what to change.
+
+The checks have three steps:
+
+1. Each value by itself, against its spec.
+2. The values of one host together. This step needs valid values, so it runs only if step 1 finds nothing on that host.
+3. The values that must be the same on all hosts.
 """
 
 import difflib
@@ -39,30 +45,30 @@ NEAR_MISS = 0.82  # difflib's ratio: slave_restart_delay is near a setting, and 
 KILL_SPARE_SECONDS = 5  # in each kill window, all masters should be up for at least this long
 
 _OPTIONAL_ADDRESSES = ("tinysns_metrics_ip", "service_public_ip")
-_ON_THIS_MACHINE = ("release_file",)  # any path: no unit and no shell of a host reads it
+_CONTROL_MACHINE_PATHS = ("release_file",)  # can be any path, because no unit and no shell of a host reads it
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
 _PATH = re.compile(r"(/[\w.@+-]+)+")  # needs no quotes in shells, units and TOML
 _NAME = re.compile(r"[A-Za-z_][\w.-]{0,31}")
-_NO = ("false", "no", "off", "0")
-_HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")
-_SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/media", "/boot")
+_FALSE_WORDS = ("false", "no", "off", "0")
+_HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")  # temporary, or hidden from units
+_SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/media", "/boot")  # never to be deleted
 
 
 def problems(hosts: Mapping[str, Values]) -> list[str]:
-    """Return a sentence for each mistake. `hosts`: the settings that were set for each host."""
+    """Return each problem once, with its hosts unless all have it. `hosts`: the settings that were set for each."""
     found = []
     specs = specifications()
-    by_sentence: dict[str, list[str]] = {}
+    hosts_by_sentence: dict[str, list[str]] = {}
     for host, values in hosts.items():
-        for sentence in _host(values, specs):
-            by_sentence.setdefault(sentence, []).append(host)
-    for sentence, where in by_sentence.items():
+        for sentence in _host_problems(values, specs):
+            hosts_by_sentence.setdefault(sentence, []).append(host)
+    for sentence, where in hosts_by_sentence.items():
         found.append(sentence if len(where) == len(hosts) else f"{', '.join(where)}: {sentence}")
-    return found + list(_alike(hosts, specs))
+    return found + list(_differences_between_hosts(hosts, specs))
 
 
 def warnings(variables: Collection[str]) -> list[str]:
-    """Return a sentence for each variable that looks like a setting, and is none. Others may belong to other roles."""
+    """Return a sentence for each variable that looks like a misspelled setting. Others may be of other roles."""
     specs, found = specifications(), []
     if any(name in variables for name in OBSOLETE):
         found.append(f"{' and '.join(OBSOLETE)} are ignored: remove them from your inventory.")
@@ -76,8 +82,8 @@ def destroy_problems(hosts: Mapping[str, Values]) -> list[str]:
     """Check only the settings that name folders to delete. An earlier release may have accepted other mistakes."""
     specs, found = specifications(), []
     for values in hosts.values():
-        found += [_value(name, values[name], specs[name]) for name in (*FOLDERS, "tinysns_runtime")]
-        found += [_not_its_own(name, values[name]) for name in _OWN_FOLDERS if values[name] in _SYSTEM]
+        found += [_value_problem(name, values[name], specs[name]) for name in (*FOLDERS, "tinysns_runtime")]
+        found += [_shared_folder_problem(name, values[name]) for name in _OWN_FOLDERS if values[name] in _SYSTEM]
     return [sentence for sentence in dict.fromkeys(found) if sentence]
 
 
@@ -104,7 +110,7 @@ def limits(spec: Spec) -> tuple[float, float] | None:
 
 
 def is_false(value: object) -> bool:
-    return str(value).lower() in _NO
+    return str(value).lower() in _FALSE_WORDS
 
 
 def is_ipv4(text: str) -> bool:
@@ -119,16 +125,16 @@ def listed(words: list[str]) -> str:
     return ", ".join(words) or "none"
 
 
-# -- the settings of one host ------------------------------------------------------------------------------------------
+# -- steps 1 and 2: one host -------------------------------------------------------------------------------------------
 
 
-def _host(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
+def _host_problems(values: Values, specs: Mapping[str, Spec]) -> Iterator[str]:
     effective = {name: spec["default"] for name, spec in specs.items() if "default" in spec} | dict(values)
-    wrong = [sentence for name, value in values.items() if (sentence := _value(name, value, specs[name]))]
-    yield from wrong or _together(effective)
+    wrong = [sentence for name, value in values.items() if (sentence := _value_problem(name, value, specs[name]))]
+    yield from wrong or _combination_problems(effective)
 
 
-def _value(name: str, value: object, spec: Spec) -> str:
+def _value_problem(name: str, value: object, spec: Spec) -> str:
     """Return "", or what is wrong with the value. Values from -e NAME=VALUE are always text."""
     kind = spec.get("type", "str")
     if value in (None, "") and (spec.get("default") in ("", []) or name in _OPTIONAL_ADDRESSES):
@@ -141,7 +147,7 @@ def _value(name: str, value: object, spec: Spec) -> str:
         if not _is_number(value, kind) or not lowest <= float(str(value)) <= highest:
             return f"{name} is {value}; it must be {noun} between {lowest:.12g} and {highest:.12g}."
     elif kind == "bool":
-        if str(value).lower() not in ("true", "yes", "on", "1", *_NO):
+        if str(value).lower() not in ("true", "yes", "on", "1", *_FALSE_WORDS):
             return f"{name} is '{value}'; it must be true or false."
     elif kind == "list":
         if not isinstance(value, list) or not all(isinstance(x, str) for x in value):
@@ -149,7 +155,7 @@ def _value(name: str, value: object, spec: Spec) -> str:
     elif "choices" in spec:
         if value not in spec["choices"]:
             return f"{name} is '{value}'; it must be {' or '.join(spec['choices'])}."
-    elif name in _ON_THIS_MACHINE:
+    elif name in _CONTROL_MACHINE_PATHS:
         return ""
     elif kind == "path":
         if not _PATH.fullmatch(str(value)) or ".." in str(value):
@@ -170,7 +176,7 @@ def _is_number(value: object, kind: str) -> bool:
     return not isinstance(value, bool) and re.fullmatch(pattern, str(value)) is not None
 
 
-def _together(values: Values) -> Iterator[str]:
+def _combination_problems(values: Values) -> Iterator[str]:
     """Find values that are right by themselves, but do not work together."""
 
     def number(name: str) -> float:
@@ -196,6 +202,12 @@ def _together(values: Values) -> Iterator[str]:
             f" less than {KILL_SPARE_SECONDS} s of the kill window of {window:g} s (slave_kill_window_seconds) are left"
             " in which all masters are up."
         )
+    yield from _consensus_timing_problems(values)
+    yield from _folder_problems({name: str(values[name]) for name in (*FOLDERS, "tinysns_python")})
+
+
+def _consensus_timing_problems(values: Values) -> Iterator[str]:
+    """Check the relations that native/member/src/timing.rs requires. Unset values have the defaults from there."""
     heartbeat_ms = float(str(values.get("master_heartbeat_ms", 100)))
     suspect_ms = float(str(values.get("master_suspect_ms", 0)))
     election_ms = float(str(values.get("master_election_ms", max(400, suspect_ms))))
@@ -206,17 +218,17 @@ def _together(values: Values) -> Iterator[str]:
         )
     if suspect_ms > election_ms:
         yield f"master_suspect_ms is {suspect_ms:g}; it must be at most master_election_ms, which is {election_ms:g}."
-    yield from _folders({name: str(values[name]) for name in (*FOLDERS, "tinysns_python")})
 
 
-def _not_its_own(name: str, path: object) -> str:
+def _shared_folder_problem(name: str, path: object) -> str:
     return f"{name} is {path}; it must be a folder of its own, such as /srv/data/tinysns."
 
 
-def _folders(paths: Mapping[str, str]) -> Iterator[str]:
+def _folder_problems(paths: Mapping[str, str]) -> Iterator[str]:
+    """Find folders that units cannot use, or whose deletion would take other files with it."""
     for name in _OWN_FOLDERS:
         if paths[name] in _SYSTEM or paths[name].count("/") < 2:
-            yield _not_its_own(name, paths[name])
+            yield _shared_folder_problem(name, paths[name])
     for name, path in paths.items():
         hidden = next((folder for folder in _HIDDEN if f"{path}/".startswith(f"{folder}/")), "")
         if name == "tinysns_data" and hidden == "/home":
@@ -230,11 +242,11 @@ def _folders(paths: Mapping[str, str]) -> Iterator[str]:
                 yield f"{one} is {paths[one]}; it must not be in {other}, {paths[other]}."
 
 
-# -- between hosts -----------------------------------------------------------------------------------------------------
+# -- step 3: all hosts -------------------------------------------------------------------------------------------------
 
 
-def _alike(hosts: Mapping[str, Values], specs: Mapping[str, Spec]) -> Iterator[str]:
-    """Find settings that differ between hosts, but must not: each host uses its own ones to reach the others."""
+def _differences_between_hosts(hosts: Mapping[str, Values], specs: Mapping[str, Spec]) -> Iterator[str]:
+    """Find settings that differ between hosts, but must not: each host uses its own values to reach the others."""
     for name in (*PORTS, "tinysns_mutual_tls"):
         found = {host: str(values.get(name, specs[name]["default"])).lower() for host, values in hosts.items()}
         if specs[name]["type"] == "bool":

@@ -117,9 +117,12 @@ impl Checker {
         self.revealed = self.revealed.max(*index);
     }
 
-    /// A member answers a read from its state at `position`. `floor`: what was revealed when the read began.
-    pub fn answered(&mut self, node: NodeId, floor: u64, position: u64) {
-        assert!(position >= floor, "{READS}\n  n{node} answers from {position}; {floor} was known before");
+    /// A member answers a read from its state at `position`. `min_position`: see `Read`.
+    pub fn answered(&mut self, node: NodeId, min_position: u64, position: u64) {
+        assert!(
+            position >= min_position,
+            "{READS}\n  n{node} answers from {position}; {min_position} was known before"
+        );
         self.revealed = self.revealed.max(position);
     }
 

@@ -1,6 +1,13 @@
 //! The rules of a member, as short scripts: do this, expect that. The simulator checks its invariants (../src/check) at
 //! the same time. `../seeds.rs` runs random faults. Its planted bugs show that the checks find broken rules.
 //!
+//! A script begins with a group from ../src/script.rs, in which all time is virtual:
+//!
+//! - `World::idle(4)` has the voters 1 to 4 and no clients. Member 1 leads. `World::serving` has busy clients.
+//! - `group.write(3, 10)` lets a new client write ten times through member 3, and returns its session.
+//! - `group.checker.executed(session)` counts the writes of that session that were executed.
+//! - `group.pass(time)` runs the group. `group.until(time, condition)` fails unless the condition holds in that time.
+//!
 //! | rule of ARCHITECTURE.md | is tested by |
 //! |---|---|
 //! | 2, durable before sent | `check/sent.rs`; bugs `AckBeforeFsync`, `VoteForgotten`; `elections` (own votes) |

@@ -1,4 +1,8 @@
 //! How writes and reads reach the leader, and how many of them share a round to the disks.
+//!
+//! - A *round* is the commands that the leader proposes at once. Small commands of one round share one log entry.
+//! - A follower *forwards* the commands of its clients to the leader.
+//! - A *lazy* follower has no clients that wait for the commits of others, so the leader sends it no extra message.
 
 use raft::eraftpb::MessageType;
 use tinysns_member::{Event, Frame, Item, Role};
@@ -9,9 +13,17 @@ use tinysns_sim::world::World;
 
 use crate::{ms, received};
 
+fn forwarded_bytes(frame: &Frame) -> usize {
+    match frame {
+        Frame::Forward { items, .. } => items.iter().map(Item::bytes).sum(),
+        _ => 0,
+    }
+}
+
 #[test]
 fn a_lone_write_does_not_wait_for_others() {
-    for node in [1, 3] {
+    let (leader, follower) = (1, 3);
+    for node in [leader, follower] {
         let mut group = World::idle_with(4, |plan| plan.timing.gather = plan.timing.gather_most);
         let session = group.write(node, 1);
         group.until(ms(10), |group| group.checker.executed(session) == 1);
@@ -28,11 +40,12 @@ fn writes_that_arrive_during_a_round_share_the_next_one() {
         group.pass(ms(1) / 10);
     }
     group.pass(ms(50));
-    assert_eq!(group.checker.last_committed(), before + 2);
+    assert_eq!(group.checker.last_committed(), before + 2, "one round for the first write, and one for the other nine");
 }
 
 #[test]
 fn rounds_are_fewer_on_a_busy_machine() {
+    // 100 writes in 200 ms. Python reacts `owner_late` after a wake-up, which is how a member notices a busy machine.
     let rounds = |owner_late| {
         let mut group = World::idle_with(3, |plan| plan.owner_late = owner_late);
         let before = group.checker.last_committed();
@@ -42,7 +55,7 @@ fn rounds_are_fewer_on_a_busy_machine() {
         }
         group.checker.last_committed() - before
     };
-    assert!(rounds(ms(0)) > 40);
+    assert!(rounds(ms(0)) > 40, "more than one in each 5 ms");
     assert!(rounds(ms(1)) <= 11, "one in each 20 ms");
 }
 
@@ -75,7 +88,7 @@ fn a_read_at_a_lazy_follower_does_not_wait_for_a_heartbeat() {
     for ticket in 1..=10 {
         let session = group.write(1, 1);
         group.until(ms(10), |group| group.checker.executed(session) == 1);
-        let read = Read { floor: group.status(1).commit, began: group.now };
+        let read = Read { min_position: group.status(1).commit, began: group.now };
         group.process(2).reads.insert(ticket, read);
         group.notify(2, Event::Read { ticket });
         group.until(ms(10), |group| group.processes().all(|(_, process)| process.reads.is_empty()));
@@ -96,6 +109,7 @@ fn the_first_write_of_a_new_leader_has_the_commands_that_waited_at_its_voters() 
 fn a_forward_of_another_term_is_dropped() {
     let mut group = World::idle(4);
     let term = group.term();
+    // Each command has a session of its own. Only the last one names the leader's term.
     for (session, term) in [(7, term - 1), (8, term + 1), (9, term)] {
         let command = Command { session, number: 1 }.encode(0);
         let frame = Frame::Forward { term, items: vec![Item { origin: 2, ticket: session, command }] };
@@ -112,11 +126,7 @@ fn commands_on_their_way_to_a_leader_are_bounded() {
     group.network.cut(3, 1);
     group.write(3, 100);
     group.pass(ms(20));
-    let bytes = |frame: &Frame| match frame {
-        Frame::Forward { items, .. } => items.iter().map(Item::bytes).sum(),
-        _ => 0,
-    };
-    let in_flight: usize = group.network.in_flight(3, 1).map(bytes).sum();
+    let in_flight: usize = group.network.in_flight(3, 1).map(forwarded_bytes).sum();
     assert!((8000..=10_000).contains(&in_flight), "{in_flight} bytes");
     group.settle();
 }
@@ -131,7 +141,7 @@ fn a_deposed_leader_that_has_not_noticed_answers_no_read() {
             group.network.cut(peer, deposed);
             group.close_link(peer, deposed);
         }
-        group.pass(ms(300)); // its clients read, and those of the others write
+        group.pass(ms(300)); // its clients read, the others write, and the checker finds a stale read
         assert!(group.view(deposed).leads() && group.led_by() != deposed);
         group.settle();
     }
@@ -139,14 +149,15 @@ fn a_deposed_leader_that_has_not_noticed_answers_no_read() {
 
 #[test]
 fn reads_return_however_long_messages_take() {
-    for least in [ms(20), ms(70), ms(150)] {
+    for latency in [ms(20), ms(70), ms(150)] {
         let mut group = World::serving(4, 1);
-        group.network.latency = Latency { least, jitter: ms(2) };
+        group.network.latency = Latency { least: latency, jitter: ms(2) };
         group.keeps_its_leader(ms(5000));
-        let began = group.processes().flat_map(|(_, process)| process.reads.values()).map(|read| read.began).min();
-        let waits = began.map_or(ms(0), |began| group.now - began);
-        // to the leader, from there to a quorum, and back; and once more after a round that was on its way
-        assert!(waits < least * 10, "{waits:?} with a latency of {least:?}");
+        let oldest_read =
+            group.processes().flat_map(|(_, process)| process.reads.values()).map(|read| read.began).min();
+        let waits = oldest_read.map_or(ms(0), |began| group.now - began);
+        // A read takes four messages: to the leader, to a quorum, and back. It may first wait for an earlier read.
+        assert!(waits < latency * 10, "{waits:?} with a latency of {latency:?}");
     }
 }
 
@@ -161,15 +172,14 @@ fn a_message_in_the_name_of_another_member_ends_the_link() {
 #[test]
 fn a_burst_at_all_standbys_reaches_the_leader_and_its_log_in_small_parts() {
     let mut group = World::idle_with(3, |plan| plan.command_bytes = 100_000);
-    let sessions = [2, 3].map(|standby| group.write(standby, 120));
-    let bytes = |frame: &Frame| match frame {
-        Frame::Forward { items, .. } => items.iter().map(|item| item.bytes()).sum(),
-        _ => 0,
-    };
+    let sessions = [2, 3].map(|standby| group.write(standby, 120)); // 12 MB each
     while sessions.iter().any(|session| group.checker.executed(*session) < 120) {
         let last = group.status(1).last;
         group.happen();
-        assert!(group.network.in_flight(2, 1).map(bytes).sum::<usize>() <= 2 << 20);
+        assert!(
+            group.network.in_flight(2, 1).map(forwarded_bytes).sum::<usize>() <= 2 << 20,
+            "`Limits::forward_bytes`"
+        );
         let log = &group.process(1).handed_out;
         let proposed: usize = (last + 1..=log.last()).filter_map(|index| Some(log.entry(index)?.data.len())).sum();
         assert!(proposed <= 2 << 20, "{proposed} bytes in one turn");
