@@ -146,7 +146,7 @@ impl Member {
         Err(Objection::Missing(missing))
     }
 
-    /// A link alone is not enough: it stays open to a member that hangs, or that copies the state.
+    /// A link alone is not enough: it stays open to a member that hangs, or that copies a snapshot.
     fn is_connected(&self, node: NodeId) -> bool {
         let recent = |at: Duration| self.now.monotonic < at + self.timing.election;
         node == self.me || self.links.get(&node).and_then(|link| link.received_at).is_some_and(recent)

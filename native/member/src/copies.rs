@@ -1,15 +1,17 @@
-//! Keeps the entries that a follower needs after it has copied the state, so that one copy is enough.
+//! Keeps the entries that a follower needs after it has copied a snapshot, so that one snapshot is enough.
 //!
-//! A copy is as old as its beginning. It is useless if the log begins later before the follower has caught up. So
-//! compactions keep the entries after the *kept index*, within their bound (snapshots.rs):
+//! A snapshot has the state from the moment when its copy began. It is useless if the log drops the next entries before
+//! the follower has caught up. So compactions keep the entries after the *kept index*, within their bound
+//! (snapshots.rs):
 //!
-//! - The leader keeps those after the snapshot that it has sent, and later those that the follower has not acknowledged.
+//! - The leader keeps those after the snapshot that it has sent, and later those that the follower has not
+//!   acknowledged.
 //! - That ends when the follower has caught up, or has had no link for `Timing::KEPT_WITHOUT_LINK`.
 //! - Heartbeats carry the kept index, and the other voters keep the same entries. A new leader does not know which
 //!   follower needs them, and keeps them until each has caught up.
 //! - A member with a nearly full disk keeps nothing. The copy may never end, because its source needs room for it.
 //!
-//! The kept index is not durable. If it is lost, a follower copies the state again.
+//! The kept index is not durable. If it is lost, a follower copies a snapshot again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,7 +53,7 @@ impl Member {
     }
 
     /// Messages to this peer may be lost. A snapshot counts as received: the next probe shows whether it was. A newer
-    /// one would make the peer copy the state again.
+    /// one would make the peer copy a snapshot again.
     pub(crate) fn probe_again(&mut self, peer: NodeId) {
         self.raft.report_unreachable(peer);
         let progress = self.raft.raft.prs().get(peer);
@@ -81,7 +83,7 @@ impl Member {
         self.copies.needs.retain(|peer, _| !has_reached(*peer));
     }
 
-    /// This member has begun or ceased to lead.
+    /// This member has become leader, or has stepped down.
     pub(crate) fn hand_over_copies(&mut self) {
         let Some(index) = self.copies.kept_index() else { return };
         self.copies = Copies::default();

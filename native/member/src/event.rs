@@ -112,12 +112,13 @@ pub enum Event {
     Propose { ticket: Ticket, command: Bytes },
     /// A client reads. The ticket returns in `Action::Read`, after all entries that the read must see.
     Read { ticket: Ticket },
-    /// All writes up to this order are durable. `took`: how long the last batch of them was in its system calls.
+    /// All writes up to this `Write::order` are durable. `took`: how long the last batch of them was in its system
+    /// calls.
     Written { order: u64, took: Duration },
     /// The state that `Action::FetchState` requested is durable, at this index or later.
     Installed { index: u64 },
     /// The state machine is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
-    /// `is_tight`: the disk has no room for the entries that a copy of the state needs (copies.rs).
+    /// `is_tight`: the disk has no room for the entries that must follow a snapshot (copies.rs).
     Compact { index: u64, keep: u64, is_tight: bool },
     /// True: only clients that write or read here wait for commits, so this member may learn of others late.
     Lazy(bool),
@@ -199,7 +200,7 @@ pub struct Elected {
 pub struct Loss {
     pub leader: NodeId,
     pub term: u64,
-    /// For people.
+    /// The reason, for the log line.
     pub why: &'static str,
     pub at: Duration,
     /// When this member last requested votes after that.
@@ -221,8 +222,8 @@ pub enum Action {
     Decided(Option<Objection>),
     /// The role, the leader or the term has changed.
     View(View),
-    /// The logs of the others begin after the end of this one. Copy the state of another member, at `index` or later,
-    /// make it durable, and report `Event::Installed`. Until then, the member neither votes nor follows.
+    /// The logs of the others begin after the end of this one. Copy a snapshot from another member, at `index` or
+    /// later, make it durable, and report `Event::Installed`. Until then, the member neither votes nor follows.
     FetchState { index: u64 },
     /// A compaction is durable: remove or reuse old log files.
     Compacted,
@@ -257,7 +258,7 @@ pub struct Status {
     /// Proposals since the start: received while this member led, and while it did not.
     pub local: u64,
     pub forwarded: u64,
-    /// A state is being copied from another member.
+    /// A snapshot is being copied from another member.
     pub fetching: bool,
     /// The lowest id above those of all present and former members.
     pub next_node: NodeId,

@@ -3,7 +3,7 @@
 //! # Terms
 //!
 //! - A leader is *lost* when its link ends or is silent, or when so many voters report this that it has no quorum.
-//! - A *survivor* is a voter that has lost its leader. Its *report* (`Frame::LogEnd`) says where its log ends.
+//! - A *survivor* is a voter that has lost its leader. Its *report* (`Frame::LogEnd`) names the end of its log.
 //! - To *campaign* is to request votes. A *pre-vote* first asks whether the others would vote, and begins no new term.
 //! - The *lease* of a leader is the time after its last message, in which raft-rs refuses votes to other members.
 //! - The *timeout factor* lengthens raft's election timeout while there is no leader.

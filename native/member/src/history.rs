@@ -5,18 +5,20 @@
 //! and after a start, that index may be less than the applied one. It would replace the entry in the log, the state
 //! would keep it, and the members would differ for good.
 //!
-//! Index and term alone do not show every difference. A copy that has lost a vote lets the others use that term a second
-//! time. So a leader that probes for the end of a follower's log also sends a fingerprint of the entry that it names.
-//! That fails only if both histories have the empty first entry of one term at this index.
+//! Index and term alone do not show every difference. A copy that has lost a vote lets the others use that term a
+//! second time. So a leader that probes for the end of a follower's log also sends a fingerprint of the entry that it
+//! names. That fails only if both histories have the empty first entry of one term at this index.
 //!
 //! # A member never stops unless a disk has lost data
 //!
 //! 1. This log has only committed entries up to raft's commit index. The same holds up to the last entry that the state
-//!    has applied from this log: an entry is durable before it is applied, and this module keeps it from being replaced.
-//! 2. A state that was copied from another member says nothing about this log. After a crash, the log may still have
-//!    entries that were never committed (ARCHITECTURE.md, rule 5). So such a state counts only once it has applied more.
-//! 3. The member stops if the leader has committed another entry at such an index. Raft never commits two. It also stops
-//!    if two entries of one index and term differ. A term has one leader, which creates one entry for each index.
+//!    has applied from this log: an entry is durable before it is applied, and this module keeps it from being
+//!    replaced.
+//! 2. A state that was copied from another member proves nothing about this log. After a crash, the log may still have
+//!    entries that were never committed (ARCHITECTURE.md, rule 5). So such a state counts only once it has applied
+//!    more.
+//! 3. The member stops if the leader has committed another entry at such an index. Raft never commits two. It also
+//!    stops if two entries of one index and term differ. A term has one leader, which creates one entry for each index.
 //! 4. An entry that the leader has not committed proves nothing. The leader may be deposed, and a crash may have undone
 //!    the newer term here (Raft paper, figure 8). The member then only closes the link, which is always safe.
 

@@ -11,7 +11,7 @@
 //!     handover.rs                             a leader that hands over, and bad disks
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     backlog.rs                              followers that are behind
-//!     snapshots.rs, copies.rs                 compaction, copies of the state
+//!     snapshots.rs, copies.rs                 compaction, snapshots
 //!     changes.rs, memberships.rs, readers.rs  changes of members, and members without a vote
 //!     rollback.rs, history.rs                 disks that have lost data
 //!   turn.rs                                   exchanges all of it with raft-rs, in the order that safety needs
@@ -24,8 +24,8 @@
 //! The *driver* is the code that does the IO: ../node in the product, and ../sim in tests. A *turn* is one call of
 //! `Member::step`. The *state* is the database to which Python applies committed entries.
 //!
-//! The consensus algorithm is TiKV's raft-rs. This crate decides which member campaigns and when, how proposals survive
-//! changes of leader, when a read is requested again, and what a bad disk means.
+//! The consensus algorithm is TiKV's raft-rs. This crate decides which member campaigns, and when. It also repeats lost
+//! proposals and reads, and reacts to bad disks.
 //!
 //! # Why raft-rs
 //!

@@ -44,8 +44,8 @@ pub(crate) struct LogWrites {
     /// A commit index that joins the next write.
     commit: Option<HardState>,
     durable_term: u64,
-    /// The order of the write with this member's own vote as candidate. Other votes are requested meanwhile, and
-    /// counted once it is durable: a crash cannot undo a vote that elected a leader.
+    /// The order of the write with this member's own vote as candidate. The candidate requests other votes during that
+    /// write, but counts them only once it is durable: a crash cannot undo a vote that elected a leader.
     own_vote: u64,
     early_votes: Vec<Message>,
 }
@@ -140,8 +140,8 @@ impl LogWrites {
         self.durable = order;
     }
 
-    /// The number of the last `Ready` that is durable with all before it. raft-rs is notified only of this one: an older
-    /// one may end with an entry that a later one removed (`wait_for_next`).
+    /// The number of the last `Ready` that is durable with all before it. raft-rs is notified only of this one: an
+    /// older one may end with an entry that a later one removed (`wait_for_next`).
     pub fn last_durable_ready(&self) -> Option<u64> {
         let durable = self.queue.iter().take_while(|(order, _)| *order <= self.durable);
         let numbers = durable.filter_map(|(_, then)| match then {

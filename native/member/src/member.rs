@@ -42,7 +42,7 @@ pub struct Opening {
     pub applied: u64,
     /// The index at which the state began that was copied from another member; 0 if it began empty.
     pub installed: u64,
-    /// Those of any earlier `Action::Remember`, the newer the better.
+    /// The proofs of any earlier `Action::Remember`, the newer the better.
     pub proofs: Proofs,
     pub timing: Timing,
     pub limits: Limits,
@@ -118,8 +118,8 @@ pub struct Member {
     pub(crate) diverged: Option<Action>,
     pub(crate) fetching: Option<Fetching>,
     pub(crate) copies: Copies,
-    /// Snapshots that are not durable. This member starts no election meanwhile: raft-rs would look for the entries
-    /// before the snapshot, which are gone, and end the process.
+    /// Snapshots that are not durable. This member starts no election while there are any: raft-rs would look for the
+    /// entries before the snapshot, which are gone, and end the process.
     pub(crate) restoring: usize,
     /// A compaction is being written, and the index of the last one.
     pub(crate) compacting: bool,
@@ -218,8 +218,9 @@ impl Member {
         self.deadline_with_tick_at(self.next_tick)
     }
 
-    /// Like `deadline`, but while there is a leader, a tick can wait for the turn of its next pulse. That saves a fifth
-    /// of the wake-ups of an idle member. A tick that is late by less than half of its interval delays no later one.
+    /// The latest moment for the next `step` of an idle member. While there is a leader, a tick can wait for the turn
+    /// of the next pulse, a frame that keeps a link alive. That saves a fifth of the wake-ups of an idle member. A tick
+    /// that is late by less than half of its interval delays no later one.
     pub fn idle_deadline(&self) -> Duration {
         let delay = if self.view.leader == 0 { Duration::ZERO } else { self.timing.tick * 9 / 20 };
         self.deadline_with_tick_at(self.next_tick + delay)
@@ -425,7 +426,7 @@ impl Member {
         }
         self.campaign_if_due();
         if self.now.monotonic >= self.next_tick {
-            // Missed ticks are not made up for: a process that did not run cannot know which peers were silent.
+            // Missed ticks are skipped: a process that did not run cannot know which peers were silent.
             let interval = self.tick_interval();
             self.next_tick = (self.next_tick + interval).max(self.now.monotonic + interval / 2);
             self.tick();

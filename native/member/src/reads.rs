@@ -1,7 +1,7 @@
 //! Linearizable reads (raft thesis, 6.4, read index): one round to a quorum serves all reads that wait for it.
 //!
-//! A read may be answered from a state that has reached the commit index of the leader, which a quorum confirmed
-//! *after* the read arrived. No clock and no lease is involved.
+//! A read may be answered from a state that has reached the commit index of the leader. A quorum must have confirmed
+//! that index *after* the read arrived. No clock and no lease is involved.
 //!
 //! raft-rs drops a request silently until a new leader has committed an entry of its own term, and a lost link loses
 //! it. So a member repeats it soon after a change of leader, and then at intervals that double.

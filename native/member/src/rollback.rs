@@ -13,14 +13,14 @@
 //!    term may shorten the log, so positions are ordered by term first.
 //! 3. A proof is compared only with a later start. `start` is where the disk was when an incarnation began, and that
 //!    incarnation itself proves more.
-//! 4. A proof is a fact about the disk of the peer, whatever happens to this one. If a crash loses the newest proofs,
-//!    or an older release runs without updating them, earlier ones remain. They refuse fewer peers, never more.
+//! 4. A proof is a fact about the disk of the peer, and independent of this member's disk. If a crash loses the newest
+//!    proofs, or an older release runs without updating them, earlier ones remain. They refuse fewer peers, never more.
 //!
 //! The links refuse one such member (node/src/link/greeting.rs): a current disk that returns after an older copy has
 //! run in its place. Both start with the same incarnation, and the copy may have voted.
 //!
-//! By 4, proofs need no fsync. They join the next write of the log. If none comes until the next tick, the driver writes
-//! them without an fsync, which is enough for a killed process.
+//! By 4, proofs need no fsync. They join the next write of the log. If none comes until the next tick, the driver
+//! writes them without an fsync, which is enough for a killed process.
 //!
 //! # When an old copy loses committed entries
 //!

@@ -1,7 +1,7 @@
-//! Compaction of the log, and copies of the state for members whose logs end before those of the others begin.
+//! Compacts the log, and fetches a snapshot if this member's log ends before those of the others begin.
 //!
-//! Raft's snapshots have no data: they name a position. The driver copies the state from any member that has applied
-//! that position.
+//! A *snapshot* is the state at one position of the log. Raft's snapshot message has no data: it only names a position.
+//! The driver copies the snapshot from any member that has applied that position.
 
 use raft::eraftpb::{Message, MessageType, SnapshotMetadata};
 
@@ -10,7 +10,7 @@ use crate::log_writes::OnceDurable;
 use crate::member::Member;
 use crate::store::{Records, Unusable};
 
-/// A compaction keeps this many times more entries for a member that copies the state (`Event::Compact`, `keep`).
+/// A compaction keeps this many times more entries for a member that copies a snapshot (`Event::Compact`, `keep`).
 const KEPT_FOR_COPIES: u64 = 20;
 
 /// The state at `index` or later is being copied. The log records it afterwards, with `write` (ARCHITECTURE.md, rule
@@ -99,8 +99,8 @@ impl Member {
         self.restoring -= 1;
         self.memberships.durable_up_to(start.index);
         self.raft.mut_store().set_point(start);
-        // Only now: raft-rs ends the process if a snapshot counts as applied that is not durable (ARCHITECTURE.md, rule
-        // 4). If another one follows, `raft_applied` is that of the last.
+        // This must wait for the disk: raft-rs ends the process if a snapshot counts as applied that is not durable
+        // (ARCHITECTURE.md, rule 4). If another one follows, `raft_applied` is that of the last.
         if self.restoring == 0 {
             self.raft.advance_apply_to(self.raft_applied);
         }

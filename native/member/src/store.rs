@@ -45,7 +45,7 @@ impl fmt::Display for Unusable {
 
 impl std::error::Error for Unusable {}
 
-/// About the memory that an entry takes besides its data.
+/// The approximate memory that an entry takes besides its data.
 const ENTRY_BYTES: usize = 64;
 /// Far more than a group has members.
 const MAX_KNOWN_TERMS: usize = 64;
@@ -299,8 +299,8 @@ impl Storage for Store {
     }
 
     /// The position at which the log of the follower `to` has to begin, and the members there. The driver copies the
-    /// state itself, from any member that has applied that position. A follower that joined after the compaction point
-    /// begins where it joined.
+    /// snapshot itself, from any member that has applied that position. A follower that joined after the compaction
+    /// point begins where it joined.
     ///
     /// Temporarily unavailable, so that raft asks again, while a truncation is not durable, or if `to` is not a member
     /// there. A follower refuses a snapshot that does not name it.

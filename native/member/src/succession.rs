@@ -7,10 +7,9 @@
 //!   survivors send each other the ends of their logs, and only the one with the longest log campaigns, at once.
 //! - Among equal logs the first member of the configuration campaigns. All have the same list.
 //!
-//! A leader counts as lost when its link ends or is silent (`Timing::suspect`), or when so many others report its loss
-//! that it has no quorum. The leader may still run (ARCHITECTURE.md, rule 11). A survivor leaves out the pre-vote only
-//! if a quorum, itself included, has lost the same leader of the same term, because a pre-vote would only confirm that.
-//! Any other survivor requests pre-votes first. Members refuse them while they receive heartbeats.
+//! failover.rs defines the terms. A survivor leaves out the pre-vote only if a quorum, itself included, has lost the
+//! same leader of the same term. A pre-vote would only confirm that. Any other survivor requests pre-votes first.
+//! Members refuse them while they receive heartbeats.
 //!
 //! A report counts for one election timeout. Its sender may have its leader back over a new link. Two members that lost
 //! the leader at different times must not depose it.
@@ -22,7 +21,7 @@
 //!
 //! Raft's timeout runs out for the first member of the list first (`Timing::election_per_rank`). A member that could
 //! not lead does not campaign (`may_campaign` in failover.rs). If raft's timeout elects a member whose disk is nearly
-//! full, it hands leadership over.
+//! full, it hands leadership over (handover.rs).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -121,8 +120,8 @@ impl Succession {
         same.count() > self.order.len() - self.quorum()
     }
 
-    /// Whether to campaign now: all voters among the `linked` peers have reported the loss, they are a quorum with this
-    /// member, and its log is the longest.
+    /// Whether to campaign at once: all voters among the `linked` peers have reported the loss, they are a quorum with
+    /// this member, and its log is the longest.
     pub fn decide(&mut self, linked: impl Iterator<Item = NodeId>, now: Duration) -> Verdict {
         let quorum = self.quorum();
         let Some(loss) = self.loss.as_mut().filter(|loss| !loss.decided) else { return Verdict::Wait };

@@ -1,8 +1,8 @@
 //! Every duration of the consensus member and its links, and the relations that must hold.
 //!
 //! None of them delays a failover after a kill, which follows events (succession.rs). They are for hangs, lost hosts
-//! and network partitions. A busy machine does not make them expire. Whether a thread or process hangs is decided by
-//! its own record of time. A member that did not run ignores the ticks that it missed.
+//! and network partitions. A busy machine does not make them expire. A thread's or process's own record of time decides
+//! whether it hangs. A member that did not run ignores the ticks that it missed.
 
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ impl Timing {
     pub const SPACE_IDLE: Duration = ms(1000);
     /// The pause before a peer that sent something invalid is dialed again.
     pub const REDIAL_AFTER_INVALID: Duration = ms(1000);
-    /// How long the log is kept for a follower that copies the state, and has no link (copies.rs). A broken transfer
+    /// How long the log is kept for a follower that copies a snapshot, and has no link (copies.rs). A broken transfer
     /// can be resumed for half as long (tinysns/master/snapshot_sender.py).
     pub const KEPT_WITHOUT_LINK: Duration = ms(60_000);
     /// The shortest time between two equal log lines that a peer can cause.

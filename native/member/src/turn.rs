@@ -126,7 +126,7 @@ impl Member {
 
     /// Whether proposals are queued, and only their round has to begin.
     pub(crate) fn has_to_propose(&self) -> bool {
-        let transferring = self.raft.raft.lead_transferee.is_some(); // raft accepts no proposals meanwhile
+        let transferring = self.raft.raft.lead_transferee.is_some(); // raft accepts no proposals during a transfer
         !self.queue.is_empty() && !transferring && !self.disk_is_behind()
     }
 
@@ -376,7 +376,7 @@ impl Member {
     }
 
     /// A leader that was removed, or became a learner, steps down once that is committed (raft thesis 4.2.2). It sends
-    /// the commit index first. raft-rs leaves this to us.
+    /// the commit index first. raft-rs leaves this to its caller.
     fn step_down_if_removed(&mut self) {
         let raft = &mut self.raft.raft;
         if raft.state == StateRole::Leader && !raft.promotable() {

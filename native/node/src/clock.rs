@@ -19,8 +19,8 @@ pub fn now(owner_late: Duration) -> Now {
     Now { monotonic: monotonic(), unix_ns: u64::try_from(unix.as_nanos()).unwrap_or(u64::MAX), owner_late }
 }
 
-/// The monotonic clock without the time in which this thread wanted to run and could not, because the process was
-/// stopped or the machine was busy. The silence of a peer counts only while this thread could receive something.
+/// The monotonic clock without the time in which this thread could not run: the process was stopped, or the machine was
+/// busy. The silence of a peer counts only while this thread could receive something.
 pub struct AwakeTime {
     turn_at: Duration,
     planned: Duration,

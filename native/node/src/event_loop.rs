@@ -208,7 +208,7 @@ impl Running {
 
     fn write(&mut self, write: Write) {
         if write.restore.is_some() {
-            self.this.outbox.forget_committed(); // before the write, because Python may read these entries from the log
+            self.this.outbox.discard_committed(); // before the write, because Python may read them from the log
         }
         self.this.disk.handed_over(write.order, self.turn.awake);
         self.job(Job::Write(Box::new(write)));

@@ -15,7 +15,7 @@
 //! - The *outbox* (outbox/) queues committed entries and events for Python.
 //! - A *link* (link/) is the TCP connection to another member, which is a *peer*.
 //!
-//! No thread waits for Python. Timeouts count only the time in which the waiting thread could run, so a busy machine
+//! No thread waits for Python. Timeouts count only the time in which the waiting thread could run. So a busy machine
 //! does not look like a silent peer or a stalled disk.
 //!
 //! # Why Rust, and why threads

@@ -160,7 +160,7 @@ impl Node {
     }
 
     /// The state is durable up to `index`. The log may drop the entries up to there, except the last `keep`.
-    /// `is_tight`: it keeps no more for a member that copies the state.
+    /// `is_tight`: it keeps no more for a member that copies a snapshot.
     pub fn compact(&self, index: u64, keep: u64, is_tight: bool) {
         self.inbox.event(Event::Compact { index, keep, is_tight });
     }

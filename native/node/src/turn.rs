@@ -15,7 +15,7 @@ pub struct Turn {
     pub awake: Duration,
     /// For the member, in the order in which they happened.
     pub events: Vec<Event>,
-    /// For Python, in the same order.
+    /// For Python, in the order in which they happened.
     pub made: Vec<Made>,
     /// The newest `life` of each peer (link/greeting.rs), if one has changed. It is written before the log
     /// entries of this turn.

@@ -23,7 +23,7 @@ pub enum Happening {
     Established { conn: ConnId, end: End },
     /// This end of a connection is notified that the other end closed it.
     Ended { conn: ConnId, end: End },
-    /// Silent links end, missing ones are dialled.
+    /// Silent links end, missing ones are dialed.
     LinkWatch,
     /// The log thread has returned from its system calls.
     LogDone { node: NodeId, pid: Pid, batch: u64 },
@@ -33,7 +33,7 @@ pub enum Happening {
     Apply { node: NodeId, pid: Pid },
     /// The state machine requests a compaction.
     Compact { node: NodeId, pid: Pid },
-    /// A member begins to copy the state of another one.
+    /// A member begins to copy a snapshot from another one.
     Fetch { node: NodeId, pid: Pid },
     /// The copy is complete, unless this process of its source is lost.
     Fetched { node: NodeId, pid: Pid, source: (NodeId, Pid), state: State },

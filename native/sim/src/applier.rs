@@ -24,7 +24,7 @@ impl World {
         }
     }
 
-    /// The applier takes all of its work, or now and then a part of it.
+    /// The applier takes all of its work, or sometimes a part of it.
     pub(crate) fn apply(&mut self, node: NodeId, pid: Pid) {
         let checkpoint = self.plan.checkpoint;
         let Some(host) = self.hosts.get_mut(&node) else { return };
@@ -90,7 +90,7 @@ impl World {
         self.agenda.at(self.now + delay + Duration::from_millis(1), Happening::Compact { node, pid });
     }
 
-    /// Begins to copy the state of another member that is new enough. The copy is as old as its beginning.
+    /// Begins to copy a snapshot from another member that is new enough. The snapshot has the state of this moment.
     pub(crate) fn fetch(&mut self, node: NodeId, pid: Pid) {
         let now = self.now;
         let Some(index) = self.alive(node, pid).and_then(|process| process.fetching) else { return };
@@ -112,7 +112,7 @@ impl World {
         self.agenda.at(now + takes, Happening::Fetched { node, pid, source, state });
     }
 
-    /// A copy of the state is complete, unless its source is lost. Now and then it fails for another reason.
+    /// The copy of a snapshot is complete, unless its source is lost. Sometimes it fails for another reason.
     pub(crate) fn fetched(&mut self, node: NodeId, pid: Pid, (source, source_pid): (NodeId, Pid), state: State) {
         if self.alive(node, pid).is_none() {
             return;

@@ -75,14 +75,14 @@ impl World {
         self.agenda.at(self.now + think + Duration::from_micros(50), Happening::Client(number));
     }
 
-    /// Chooses another home if the current one is dead, is no member, or has not answered for `Plan::patience`.
+    /// Chooses another home if the current one is dead, is no member, or has not answered for `Plan::client_timeout`.
     fn find_home(&mut self, number: usize) {
         let running = self.running_members();
-        let (now, patience) = (self.now, self.plan.patience);
+        let (now, client_timeout) = (self.now, self.plan.client_timeout);
         let (home, pid) = self.clients[number].home;
         let lives = self.alive(home, pid).is_some() && running.contains(&home);
         let client = &mut self.clients[number];
-        let answers = !client.waits() || now - client.waits_since < patience;
+        let answers = !client.waits() || now - client.waits_since < client_timeout;
         if lives && answers || running.is_empty() {
             return;
         }

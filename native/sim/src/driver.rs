@@ -16,7 +16,7 @@ use crate::world::World;
 const MAX_IDLE_TURNS: u32 = 50;
 
 impl World {
-    /// The event loop of a process runs once. It takes the events of its inbox, or now and then only the first ones.
+    /// The event loop of a process runs once. It takes the events of its inbox, or sometimes only the first ones.
     pub(crate) fn turn(&mut self, node: NodeId, pid: Pid) {
         let now = self.now;
         let Some(host) = self.hosts.get_mut(&node) else { return };

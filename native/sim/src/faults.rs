@@ -1,4 +1,4 @@
-//! Injects faults at random times, and undoes them. The plan of a run says which kinds occur.
+//! Injects faults at random times, and undoes them. The plan of a run selects the kinds.
 
 use std::time::Duration;
 

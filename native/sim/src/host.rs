@@ -16,7 +16,7 @@ use crate::plan::Plan;
 use crate::rng::Rng;
 use crate::state::State;
 
-/// What remains when a process dies.
+/// The parts of a host that outlive its process.
 pub struct Host {
     pub node: NodeId,
     pub disk: Disk,
@@ -25,7 +25,7 @@ pub struct Host {
     pub checkpoint: State,
     /// Where the state began that was copied from another member; 0 if none was.
     pub installed: u64,
-    /// Processes so far.
+    /// The number of processes that it has started.
     pub pids: Pid,
     /// Starts, as counted on the disk: restoring an older copy of the disk resets it.
     pub incarnation: u64,
@@ -92,7 +92,7 @@ pub struct Process {
     /// When the event loop runs next, and when it ran last.
     pub turn_at: Option<Duration>,
     pub last_turn: Duration,
-    /// When the last turn ends. Its frames leave then.
+    /// When the last turn ends, and its frames leave.
     pub busy_until: Duration,
     /// Consecutive turns without a pause, an event or an action.
     pub idle_turns: u32,
@@ -115,7 +115,7 @@ pub struct Process {
     pub todo: VecDeque<Todo>,
     /// The applier is about to run.
     pub applying: bool,
-    /// It needs a copy of the state at this index or later.
+    /// It needs a snapshot at this index or later.
     pub fetching: Option<u64>,
     pub last_ticket: Ticket,
     /// Bytes proposed since the last turn.

@@ -1,12 +1,12 @@
 //! A deterministic simulator for the consensus member (../member), in the manner of FoundationDB and TigerBeetle. It
 //! runs several members in one thread and in virtual time, with model disks, a model network, drifting clocks and
 //! seeded combinations of faults. Invariants are checked at every step (check/). Once the faults end, the group must
-//! recover (settle.rs). A seed replays a run exactly: all chance derives from it.
+//! recover (settle.rs). A seed replays a run exactly: all random numbers derive from it.
 //!
 //! Tests of single rules move the same simulator step by step (script.rs, ../tests/rules).
 //!
 //! ```text
-//!   agenda.rs     what happens when (virtual time)            rng.rs     all chance
+//!   agenda.rs     the event queue (virtual time)              rng.rs     random numbers
 //!   world.rs      hosts, starts and deaths of processes       plan.rs    the kind of run that a seed selects (swarm)
 //!     driver.rs   a member's turn, its log thread             faults.rs, operator.rs   faults, replaced members
 //!     links.rs    its links, over network.rs                  check/, settle.rs        invariants, recovery

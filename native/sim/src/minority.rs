@@ -15,7 +15,7 @@ impl World {
         self.plan.members >= 3 && !self.plan.faults.iter().any(changes)
     }
 
-    /// Whether a voter copies a state that only one host has. That is the worst moment to lose the host.
+    /// Whether a voter copies a snapshot that only one host has. That is the worst moment to lose the host.
     pub fn copy_has_one_source(&self) -> bool {
         let sources = |index: u64| self.hosts.values().filter(|host| position(host) >= index).count();
         let voters = self.processes().filter(|(node, _)| self.checker.members().voters.contains(node));

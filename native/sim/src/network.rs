@@ -15,7 +15,7 @@ use crate::rng::Rng;
 
 /// Names a connection; never used again.
 pub type ConnId = u64;
-/// 0: the end that dialled. 1: the end that accepted.
+/// 0: the end that dialed. 1: the end that accepted.
 pub type End = usize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,13 +141,13 @@ impl Network {
     }
 
     /// Begins a connection. It is established at the accepting end first, whose hello arrives last.
-    pub fn dial(&mut self, dialler: (NodeId, Pid), dialled: (NodeId, Pid), now: Duration, agenda: &mut Agenda) {
+    pub fn dial(&mut self, dialler: (NodeId, Pid), dialed: (NodeId, Pid), now: Duration, agenda: &mut Agenda) {
         self.last_conn += 1;
         let id = self.last_conn;
         let (there, back) = (self.delay(), self.delay());
         let conn = Conn {
-            nodes: [dialler.0, dialled.0],
-            pids: [dialler.1, dialled.1],
+            nodes: [dialler.0, dialed.0],
+            pids: [dialler.1, dialed.1],
             sides: [Side::Connecting; 2],
             pipes: [Pipe::default(), Pipe { last_arrival: now + there + back, ..Pipe::default() }],
             last_received: [now; 2],
@@ -244,9 +244,9 @@ impl Network {
     }
 
     /// Whether this pair has neither a link nor a handshake under way.
-    pub fn must_dial(&self, dialler: NodeId, dialled: NodeId) -> bool {
-        let under_way = |conn: &Conn| conn.nodes == [dialler, dialled] && conn.sides[0] == Side::Connecting;
-        !self.links.contains_key(&(dialler, dialled)) && !self.conns.values().any(under_way)
+    pub fn must_dial(&self, dialler: NodeId, dialed: NodeId) -> bool {
+        let under_way = |conn: &Conn| conn.nodes == [dialler, dialed] && conn.sides[0] == Side::Connecting;
+        !self.links.contains_key(&(dialler, dialed)) && !self.conns.values().any(under_way)
     }
 }
 

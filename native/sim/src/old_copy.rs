@@ -1,7 +1,8 @@
-//! The last act of some runs: a disk is put back from a copy, while all members that know better restart.
+//! Ends some runs: a disk is put back from a copy, while all members with proofs against it restart.
 //!
-//! It is not among the random faults, because the members promise less here. An old copy that meets only members that
-//! were away does harm (docs/backups.md). So the group is healthy before, and such a member returns last.
+//! It is not among the random faults, because the guarantee is weaker here. An old copy that meets only members that
+//! were away can lose entries (member/src/rollback.rs). So the group is healthy before, and the member that was away
+//! returns last.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ pub const REFUSED_AFTER_RESTARTS: &str = "An old copy of a disk is refused, also
 const WITHIN: Duration = Duration::from_secs(5);
 
 impl World {
-    /// The group must have settled, with three voters or more. It settles again, with a new member instead of the one with the old copy.
+    /// The group must have settled, with three voters or more. It settles again, with a new member instead of the one
+    /// with the old copy.
     pub fn put_back_an_old_copy(&mut self) {
         for node in self.running() {
             if !self.checker.members().has(node) {
@@ -25,17 +27,17 @@ impl World {
         let proved_after = self.plan.timing.heartbeat + self.plan.timing.tick * 3;
         let mut nodes = self.checker.members().voters.clone();
         self.rng.shuffle(&mut nodes);
-        let (victim, away, writer) = (nodes[0], nodes[1], nodes[2]);
-        self.trace.line(self.now, || format!("fault: the disk of n{victim} is copied, n{away} is away"));
-        let copy = self.host(victim).copy_disk();
+        let (target, away, writer) = (nodes[0], nodes[1], nodes[2]);
+        self.trace.line(self.now, || format!("fault: the disk of n{target} is copied, n{away} is away"));
+        let copy = self.host(target).copy_disk();
         self.kill(away, None);
         // a power cut can lose the proofs of the last write
         let power = self.rng.chance(0.5);
         for _ in 0..1 + u8::from(power) {
             let session = self.write(writer, 1);
             self.until(within, |world| world.checker.executed(session) == 1);
-            let committed = self.checker.last_committed(); // the victim must have it, or its copy is not old
-            self.until(within, |world| world.status(victim).commit >= committed);
+            let committed = self.checker.last_committed(); // the target must have it, or its copy is not old
+            self.until(within, |world| world.status(target).commit >= committed);
             self.pass(proved_after);
         }
         let restarted = self.running();
@@ -46,12 +48,12 @@ impl World {
                 self.kill(*node, None);
             }
         }
-        self.host(victim).restore_disk(copy);
+        self.host(target).restore_disk(copy);
         restarted.into_iter().for_each(|node| self.agenda.at(self.now, Happening::Start { node }));
-        let runs = |world: &World| world.running().contains(&victim).then(|| format!("n{victim} takes part"));
+        let runs = |world: &World| world.running().contains(&target).then(|| format!("n{target} takes part"));
         self.within(within, REFUSED_AFTER_RESTARTS, runs);
         self.agenda.at(self.now, Happening::Start { node: away });
-        self.begin_replacement(victim);
+        self.begin_replacement(target);
         self.complete_replacement();
         self.settle();
     }

@@ -1,5 +1,5 @@
 //! The parameters of a run. Swarm testing (Groce and others, 2012): each seed leaves out most kinds of faults and
-//! varies the rates of the others, so that rare combinations and long periods without faults both occur.
+//! varies the rates of the others. So rare combinations and long periods without faults both occur.
 
 use std::time::Duration;
 
@@ -99,7 +99,7 @@ pub struct Plan {
     pub fault_every: Duration,
     pub fault_lasts: Duration,
     pub latency: Latency,
-    /// Of each direction of a link.
+    /// The bandwidth of each direction of a link.
     pub bytes_per_second: u64,
     /// The time that a turn takes for each MiB of frames that it receives or sends.
     pub turn_per_mib: Duration,
@@ -118,7 +118,7 @@ pub struct Plan {
     /// The largest padding of a command.
     pub command_bytes: u64,
     /// How long a client waits for its oldest write before it tries another member.
-    pub patience: Duration,
+    pub client_timeout: Duration,
     /// The delay of the applier.
     pub apply: Duration,
     /// The members that get `Event::Lazy`.
@@ -127,7 +127,7 @@ pub struct Plan {
     pub owner_late: Duration,
     /// The probability that the applier makes its state durable when it runs.
     pub checkpoint: f64,
-    /// A copy of the state takes from half to twice as long.
+    /// Copying a snapshot takes from half of this time to twice as long.
     pub copy_state: Duration,
     pub compact_every: Duration,
     /// Entries that a compaction keeps, at most.
@@ -168,7 +168,7 @@ impl Plan {
             reads: *rng.pick(&[0.0, 0.2, 0.6]),
             // a command larger than `pending_bytes` would never be accepted
             command_bytes: (*rng.pick(&[0, 0, 100, 1000])).min(limits.pending_bytes as u64 / 2),
-            patience: *rng.pick(&[ms(300), ms(2000), ms(10_000)]),
+            client_timeout: *rng.pick(&[ms(300), ms(2000), ms(10_000)]),
             apply: *rng.pick(&[us(100), us(800), ms(20)]),
             owner_late: *rng.pick(&[us(0), us(200), ms(20)]),
             checkpoint: *rng.pick(&[0.05, 0.3, 1.0]),
@@ -187,7 +187,7 @@ impl Plan {
         }
     }
 
-    /// Outages overlap and the logs are short, so that the quorum often needs a voter that copies the state.
+    /// Outages overlap and the logs are short, so that the quorum often needs a voter that copies a snapshot.
     fn with_many_copies(mut self) -> Plan {
         self.faults.retain(|fault| !matches!(fault, Fault::Change | Fault::Replace));
         self.faults.extend(vec![Fault::Outage; 1 + self.faults.len() * 2]);
@@ -200,7 +200,7 @@ impl Plan {
         self.copy_state <= QUICK_COPY && self.limits.append_bytes == Limits::default().append_bytes
     }
 
-    /// Adapts a time limit that holds for the default timeouts and for quick copies of the state.
+    /// Adapts a time limit that holds for the default timeouts and for snapshots that are copied quickly.
     pub fn stretch(&self, bound: Duration) -> Duration {
         let factor = self.timing.election.div_duration_f64(Timing::default().election).max(1.0);
         bound.mul_f64(factor) + self.copy_state * 4 // a copy that fails, and the next one
@@ -225,7 +225,7 @@ impl Plan {
             think: ms(10),
             reads: 0.3,
             command_bytes: 0,
-            patience: ms(400),
+            client_timeout: ms(400),
             apply: us(500),
             lazy_members: Vec::new(),
             owner_late: us(0),

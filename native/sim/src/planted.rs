@@ -21,7 +21,7 @@ pub enum Bug {
     ReadWithoutQuorum,
     /// A leader answers reads from its own state, without asking a quorum whether it still leads.
     StaleLeaderReads,
-    /// Of forwarded proposals, a later one sometimes overtakes an earlier one.
+    /// A forwarded proposal sometimes overtakes an earlier one.
     Overtaking,
     /// A leader counts entries as acknowledged when it sends them.
     CommitBeforeQuorum,
@@ -34,9 +34,9 @@ pub enum Bug {
     ProofsForgotten,
     /// A disk loses its commit index. After a start, the member counts quorums by the members of an earlier time.
     ChangesForgotten,
-    /// A compaction keeps no entries for a member that copies the state.
+    /// A compaction keeps no entries for a member that copies a snapshot.
     LogDroppedEarly,
-    /// A member sends nothing while it copies the state.
+    /// A member sends nothing while it copies a snapshot.
     SilentWhileCopying,
 }
 

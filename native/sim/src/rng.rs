@@ -1,4 +1,4 @@
-//! The one source of chance in a run: SplitMix64 (Steele, Lea, Flood 2014), seeded.
+//! The only source of randomness in a run: SplitMix64 (Steele, Lea, Flood 2014), seeded.
 //!
 //! Nothing here calls a transcendental function. The last bit of its result can differ between machines, and a seed
 //! must replay on all of them.

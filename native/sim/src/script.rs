@@ -1,4 +1,4 @@
-//! Moves a group step by step, for tests of single rules: do this, expect that. All invariants are checked meanwhile.
+//! Moves a group step by step, for tests of single rules: do this, expect that. Every step checks all invariants.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ impl World {
         let mut plan = Plan { clients: 0, compact_every, checkpoint: 1.0, ..Plan::without_faults(members) };
         change(&mut plan);
         let mut world = World::settled(plan, 1);
-        world.clients_active = false; // those of `write` do nothing else
+        world.clients_active = false; // the clients that `write` creates do nothing else
         assert_eq!(world.leader(), Some(1), "the first of the list has the shortest timeout");
         world
     }

@@ -12,7 +12,8 @@ use crate::world::World;
 /// How soon all members know a leader. Most of it is `Timing::silence`, after which cut links are replaced, and the
 /// election timeout.
 const LEADER_WITHIN: Duration = Duration::from_millis(3500);
-/// The same after slow or stalled disks, because election timeouts grow with the duration of the last writes.
+/// How soon all members know a leader after slow or stalled disks. It is longer, because election timeouts grow with
+/// the duration of the last writes.
 const LEADER_WITHIN_AFTER_SLOW_DISKS: Duration = Duration::from_millis(9000);
 /// How soon every operation has completed, and how much longer each pending write may take: limits may allow one at a
 /// time.
@@ -74,7 +75,7 @@ impl World {
         );
     }
 
-    /// Runs until there is no complaint.
+    /// Runs until the check returns None.
     #[track_caller]
     pub fn within(&mut self, bound: Duration, invariant: &str, complaint: impl Fn(&World) -> Option<String>) {
         let (began, end) = (self.now, self.now + bound);

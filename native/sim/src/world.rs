@@ -1,4 +1,4 @@
-//! All of a run: hosts, network and clients in virtual time. `happen` executes the next event; the other modules
+//! Holds a whole run: hosts, network and clients in virtual time. `happen` executes the next event; the other modules
 //! implement their part of `World`. A broken invariant panics, wherever it is noticed.
 
 use std::collections::BTreeMap;
@@ -40,11 +40,11 @@ pub struct World {
     pub replacement: Option<Replacement>,
     pub trace: Trace,
     pub bug: Option<Bug>,
-    /// For all that has no generator of its own.
+    /// The generator for all parts that have none of their own.
     pub rng: Rng,
     /// Counts the raft messages from and to the nodes that a test has put here.
     pub messages: BTreeMap<NodeId, u64>,
-    /// Events so far.
+    /// The number of events that were executed.
     pub happened: u64,
     /// How long it took after the end of all faults until all members knew a leader.
     pub led_after: Duration,

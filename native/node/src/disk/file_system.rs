@@ -113,7 +113,7 @@ fn write_again(file: &File) -> Result<()> {
     }
 }
 
-/// raft-engine syncs the folder again itself. We do it first, so that the time it takes is noted.
+/// raft-engine syncs the folder again itself. This call comes first, so that its duration is recorded.
 fn sync_folder_of(file: &Path) -> Result<()> {
     File::open(file.parent().expect("the log has a folder"))?.sync_all()
 }

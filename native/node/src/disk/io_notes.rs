@@ -13,7 +13,7 @@ use crate::clock;
 pub struct IoNotes {
     /// When the current call began, in nanoseconds of the monotonic clock; 0 if there is none.
     began: AtomicU64,
-    /// Time spent in all calls until now.
+    /// Time spent in all calls since the start.
     spent: AtomicU64,
     fsyncs: AtomicU64,
     /// See `usual`.

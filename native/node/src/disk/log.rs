@@ -44,7 +44,7 @@ const UNREADABLE: &str = "unreadable";
 /// starts from this log again.
 const DIVERGED: &str = "diverged";
 
-/// Tells raft-engine which field of an entry is its index.
+/// Gives raft-engine the index of an entry.
 struct Indexed;
 
 impl MessageExt for Indexed {
@@ -90,8 +90,8 @@ impl Log {
     }
 
     /// Creates the log of a new group. With voters, it begins as if a state had been applied up to `index` in term 1.
-    /// All members have the same state: an empty one at index 1, or a restored backup. Without voters, the log is empty,
-    /// and the member waits until a leader adds it.
+    /// All members have the same state: an empty one at index 1, or a restored backup. Without voters, the log is
+    /// empty, and the member waits until a leader adds it.
     ///
     /// Can be repeated after an interruption: does nothing if the log was created in the same way and never used.
     pub fn found_behind(&self, voters: &[NodeId], learners: &[NodeId], index: u64) -> Result<(), StartError> {

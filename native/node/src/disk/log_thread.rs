@@ -23,7 +23,7 @@ pub enum Job {
     Purge,
 }
 
-/// The most bytes of entries in one append, about. Further writes wait for the next one.
+/// The approximate limit for the bytes of entries in one append. Further writes wait for the next one.
 const APPEND_BYTES: usize = 16 << 20;
 
 pub struct LogThread {
@@ -39,7 +39,7 @@ impl LogThread {
     /// Runs until the other end of `jobs` is dropped and all jobs are done.
     pub fn run(self) {
         let mut measured = clock::monotonic();
-        let mut state = self.space.get().judge(self.reserve_bytes);
+        let mut state = self.space.get().disk_state(self.reserve_bytes);
         loop {
             match self.jobs.recv_timeout(Timing::SPACE_IDLE) {
                 Ok(Job::Purge) => self.purge(),
@@ -60,7 +60,7 @@ impl LogThread {
         }
     }
 
-    /// Writes all that waits with one append and one fsync. Returns whether a purge must follow.
+    /// Executes all waiting writes with one append and one fsync. Returns whether a purge must follow.
     fn write(&self, first: Write) -> bool {
         let mut bytes = data_bytes(&first);
         let mut writes = vec![first];
@@ -104,8 +104,8 @@ impl LogThread {
     fn measure(&self, state: &mut DiskState) {
         let Ok(space) = Space::of(&self.path) else { return }; // keeps the last result
         self.space.set(space);
-        let judged = space.judge(self.reserve_bytes);
-        if judged != std::mem::replace(state, judged) {
+        let measured = space.disk_state(self.reserve_bytes);
+        if measured != std::mem::replace(state, measured) {
             self.inbox.wake();
         }
     }

@@ -31,7 +31,7 @@ impl Space {
     }
 
     /// Returns `Good`, `Scarce` or `Full`.
-    pub fn judge(self, reserve_bytes: u64) -> DiskState {
+    pub fn disk_state(self, reserve_bytes: u64) -> DiskState {
         let inodes = self.free_inodes.unwrap_or(u64::MAX);
         if self.free_bytes < FLOOR_BYTES || inodes < FLOOR_INODES {
             DiskState::Full
@@ -74,13 +74,13 @@ mod tests {
 
     #[test]
     fn the_worse_of_bytes_and_inodes_counts() {
-        let judge = |free_bytes, free_inodes| Space { free_bytes, free_inodes }.judge(100 << 20);
-        assert_eq!(judge(100 << 20, Some(256)), DiskState::Good);
-        assert_eq!(judge(100 << 20, None), DiskState::Good);
-        assert_eq!(judge((100 << 20) - 1, None), DiskState::Scarce);
-        assert_eq!(judge(1 << 40, Some(255)), DiskState::Scarce);
-        assert_eq!(judge(FLOOR_BYTES - 1, Some(255)), DiskState::Full);
-        assert_eq!(judge(1 << 40, Some(31)), DiskState::Full);
+        let disk_state = |free_bytes, free_inodes| Space { free_bytes, free_inodes }.disk_state(100 << 20);
+        assert_eq!(disk_state(100 << 20, Some(256)), DiskState::Good);
+        assert_eq!(disk_state(100 << 20, None), DiskState::Good);
+        assert_eq!(disk_state((100 << 20) - 1, None), DiskState::Scarce);
+        assert_eq!(disk_state(1 << 40, Some(255)), DiskState::Scarce);
+        assert_eq!(disk_state(FLOOR_BYTES - 1, Some(255)), DiskState::Full);
+        assert_eq!(disk_state(1 << 40, Some(31)), DiskState::Full);
     }
 
     #[test]

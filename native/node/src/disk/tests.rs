@@ -1,4 +1,4 @@
-//! Creates, opens and damages logs. A log refuses all that would lose data by mistake.
+//! Creates, opens and damages logs. A log refuses every call that would lose data by mistake.
 
 use std::io::Read;
 use std::path::PathBuf;

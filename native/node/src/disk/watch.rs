@@ -8,7 +8,7 @@ use super::space::SpaceNote;
 use super::stall::StallWatch;
 use crate::outbox::{DiskState, Health};
 
-/// Used by the event loop. Times are as in stall.rs.
+/// The event loop owns it. `awake` times are those of `AwakeTime`, and all others those of the monotonic clock.
 pub struct DiskWatch {
     notes: Arc<IoNotes>,
     space: Arc<SpaceNote>,
@@ -40,10 +40,10 @@ impl DiskWatch {
     /// Returns the health of the disk if it has changed.
     pub fn look(&mut self, now: Duration, awake: Duration) -> Option<Health> {
         let (in_flight_since, usual) = (self.notes.in_flight_since(), self.notes.usual());
-        let state = if self.stall.judge(now, awake, in_flight_since, usual) {
+        let state = if self.stall.is_stalled(now, awake, in_flight_since, usual) {
             DiskState::Stalled
         } else {
-            self.space.get().judge(self.reserve_bytes)
+            self.space.get().disk_state(self.reserve_bytes)
         };
         if state == std::mem::replace(&mut self.state, state) {
             return None;
@@ -59,7 +59,7 @@ impl DiskWatch {
 }
 
 impl DiskState {
-    /// The health as the member sees it. A full disk is a matter for Python, which ends the process.
+    /// The health as the member sees it. Python handles a full disk: it ends the process.
     pub fn for_member(self) -> tinysns_member::Disk {
         match self {
             DiskState::Good => tinysns_member::Disk::Good,

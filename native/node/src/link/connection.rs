@@ -49,8 +49,8 @@ pub struct Connection {
     /// How many bytes of the output were sent.
     sent: usize,
     /// When bytes were last received, and last sent.
-    pub heard: Duration,
-    pub spoke: Duration,
+    pub received_at: Duration,
+    pub sent_at: Duration,
     /// Bytes are left to read, and epoll will not report them again.
     pub unread: bool,
     /// The peer was silent as leader, and has sent nothing since (suspicion.rs).
@@ -67,8 +67,8 @@ impl Connection {
             output: Vec::new(),
             sealed: Vec::new(),
             sent: 0,
-            heard: awake,
-            spoke: awake,
+            received_at: awake,
+            sent_at: awake,
             unread: false,
             suspected: false,
         }
@@ -125,7 +125,7 @@ impl Connection {
             match self.stream.read(scratch) {
                 Ok(0) => return Ok(Reading::Ended),
                 Ok(count) => {
-                    self.heard = awake;
+                    self.received_at = awake;
                     match &mut self.tls {
                         Some(session) => session.open(&scratch[..count], &mut self.input)?,
                         None => self.input.push(&scratch[..count]),
@@ -163,7 +163,7 @@ impl Connection {
         if out.is_empty() {
             return Ok(());
         }
-        self.spoke = awake;
+        self.sent_at = awake;
         while self.sent < out.len() {
             match self.stream.write(&out[self.sent..]) {
                 Ok(count) => self.sent += count,

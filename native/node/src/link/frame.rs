@@ -11,7 +11,7 @@ use tinysns_wire::{self as wire, link_frame};
 /// frames are smaller.
 pub const FRAME_BYTES: usize = 4 << 20;
 /// The size limit of a command. An entry with a larger one might not fit into a frame, and the leader could not
-/// send it to anyone.
+/// send it to any member.
 pub const COMMAND_BYTES: usize = 1 << 20;
 /// The size limit of a hello, which is all that an unknown peer may send.
 pub const HELLO_BYTES: usize = 1 << 10;

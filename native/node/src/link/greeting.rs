@@ -1,9 +1,9 @@
 //! Checks the hello, the first message of each connection, and accepts only members.
 //!
 //! It also refuses a member whose data was replaced by an older copy, because that member has lost votes and
-//! acknowledgements. Each start of a member has its own `life`. Each member stores the newest `life` of every peer on
-//! disk, and refuses a peer that comes with an older one. Each hello names the newest `life` that its sender knows of
-//! the receiver. From this, a refused member learns why.
+//! acknowledgements. Each start of a member has its own id, which the hello calls `life`. Each member stores the newest
+//! `life` of every peer on disk, and refuses a peer that comes with an older one. Each hello names the newest `life`
+//! that its sender knows of the receiver. From this, a refused member learns why.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,7 +23,7 @@ pub struct Identity {
     pub cluster_id: String,
     pub node: NodeId,
     pub incarnation: u64,
-    /// See the function `life`.
+    /// The id of this start. The function `life` makes it.
     pub life: u64,
     /// The position of the disk when this process started.
     pub start: DiskPosition,
@@ -31,7 +31,7 @@ pub struct Identity {
     pub listen: String,
     /// All configured members, this one included.
     pub members: Vec<NodeId>,
-    /// All members by the log. One that has replaced another is here before the settings name it.
+    /// All members according to the log. One that has replaced another is here before the settings name it.
     pub admitted: Vec<NodeId>,
     /// The newest `life` of each peer that ever had a link.
     pub heard: BTreeMap<NodeId, u64>,
@@ -55,7 +55,7 @@ pub enum Refusal {
         format: u32,
     },
     Stranger(NodeId),
-    /// Another member answers than the one that was dialed.
+    /// The member that answers is not the one that was dialed.
     Impostor {
         dialed: NodeId,
         answers: NodeId,
@@ -116,7 +116,7 @@ impl fmt::Display for Refusal {
 }
 
 /// Identifies one start of a member: the incarnation, and 32 random bits. A restored copy of old data starts with an
-/// incarnation that was used before. The random bits tell the two starts apart.
+/// incarnation that was used before. The random bits distinguish the two starts.
 pub fn life(incarnation: u64) -> u64 {
     incarnation << 32 | RandomState::new().build_hasher().finish() >> 32
 }

@@ -31,8 +31,8 @@ pub struct Links {
     /// The addresses of the peers in the settings.
     pub(super) addresses: BTreeMap<NodeId, SocketAddr>,
     /// The addresses in the hellos of the peers, which may have joined or moved since the settings were written.
-    told: BTreeMap<NodeId, SocketAddr>,
-    /// Peers for which `told` comes before `addresses`. Each failure to connect changes the order.
+    announced: BTreeMap<NodeId, SocketAddr>,
+    /// Peers for which `announced` comes before `addresses`. Each failure to connect changes the order.
     moved: BTreeSet<NodeId>,
     /// Peers to which this member needs no link (`Member::spared_peers`).
     pub(super) spared: Vec<NodeId>,
@@ -71,7 +71,7 @@ impl Links {
             identity,
             timing,
             addresses,
-            told: BTreeMap::new(),
+            announced: BTreeMap::new(),
             moved: BTreeSet::new(),
             spared: Vec::new(),
             voters: Vec::new(),
@@ -99,7 +99,8 @@ impl Links {
         self.choose_whom_to_dial();
     }
 
-    /// Sets the leader that this member knows, or 0. Another voter watches it, and it sends to them more often.
+    /// Sets the leader that this member knows, or 0. A voter watches the leader for silence, so the leader sends to
+    /// voters more often.
     pub fn set_leader(&mut self, leader: NodeId, awake: Duration) {
         self.leader = leader;
         let me = self.identity.node;
@@ -122,15 +123,15 @@ impl Links {
         let needed = |peer: &NodeId| admitted.contains(peer) && !self.spared.contains(peer);
         let dials = |peer: &NodeId| peer < node && (needed(peer) || !admitted.contains(node));
         self.dial_at.retain(|peer, _| dials(peer));
-        for peer in self.addresses.keys().chain(self.told.keys()).filter(|peer| dials(peer)) {
+        for peer in self.addresses.keys().chain(self.announced.keys()).filter(|peer| dials(peer)) {
             self.dial_at.entry(*peer).or_insert(Duration::ZERO);
         }
     }
 
-    /// The address in the settings, or the one in the peer's hello if nobody answers there.
+    /// The address in the settings, or the one in the peer's hello if that address does not answer.
     pub(super) fn address(&self, peer: NodeId) -> Option<SocketAddr> {
-        let (set, told) = (self.addresses.get(&peer), self.told.get(&peer));
-        let (first, second) = if self.moved.contains(&peer) { (told, set) } else { (set, told) };
+        let (set, announced) = (self.addresses.get(&peer), self.announced.get(&peer));
+        let (first, second) = if self.moved.contains(&peer) { (announced, set) } else { (set, announced) };
         first.or(second).copied()
     }
 
@@ -210,9 +211,9 @@ impl Links {
 
     fn read(&mut self, token: usize, closed: bool, turn: &mut Turn) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
-        let silent_since = connection.heard;
+        let silent_since = connection.received_at;
         let reading = connection.read(&mut self.scratch, closed, turn.awake);
-        if let Some(peer) = connection.peer().filter(|_| connection.heard > silent_since) {
+        if let Some(peer) = connection.peer().filter(|_| connection.received_at > silent_since) {
             if connection.suspected || self.suspicion.watched() == Some(peer.node) {
                 self.suspicion.note_silence(turn.awake - silent_since, turn.awake);
             }
@@ -308,7 +309,7 @@ impl Links {
 
     fn learn_address(&mut self, peer: NodeId, listen: &str, turn: &mut Turn) {
         let Ok(address) = listen.parse() else { return };
-        let news = self.told.insert(peer, address) != Some(address);
+        let news = self.announced.insert(peer, address) != Some(address);
         if news && self.addresses.get(&peer).is_some_and(|set| *set != address) {
             turn.journal.note(format!("member #{peer} reports that it listens on {address}"));
         }
@@ -383,7 +384,7 @@ impl Links {
         }
     }
 
-    /// This peer has lost data. The next hello tells it so, and it stops.
+    /// This peer has lost data. The next hello reports that to the peer, which then stops.
     pub fn refuse_peer(&mut self, peer: NodeId, turn: &mut Turn) {
         let Some(token) = self.linked.get(&peer).copied() else { return };
         if let Some(known) = self.connections[&token].peer() {
@@ -394,8 +395,8 @@ impl Links {
         self.close(token, turn);
     }
 
-    /// The other side has closed this connection. If its process has ended, a call would only delay the election. So
-    /// the next call waits, unless a new process knocks.
+    /// The other side has closed this connection. If its process has ended, dialing it would only delay the election.
+    /// So the next attempt waits, unless a new process of the peer connects (`knock`).
     fn ended(&mut self, token: usize, turn: &mut Turn) {
         if let Some(peer) = self.connections.get(&token).and_then(Connection::peer) {
             self.dial_at.entry(peer.node).and_modify(|at| *at = turn.awake + self.timing.succession);

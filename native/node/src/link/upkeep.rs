@@ -24,7 +24,7 @@ impl Links {
     pub fn clock(&mut self, turn: &mut Turn) {
         let awake = turn.awake;
         let over = |connection: &Connection| match connection.stage {
-            Stage::Greeted(_) => !connection.unread && awake >= connection.heard + self.timing.silence,
+            Stage::Greeted(_) => !connection.unread && awake >= connection.received_at + self.timing.silence,
             Stage::Dialing { deadline, .. } | Stage::Unknown { deadline, .. } => awake >= deadline,
         };
         let ended: Vec<_> = self.connections.iter().filter(|(_, c)| over(c)).map(|(token, _)| *token).collect();
@@ -75,7 +75,7 @@ impl Links {
 
     fn suspect_leader(&mut self, turn: &mut Turn) {
         let Some(link) = self.watched_link().and_then(|token| self.connections.get_mut(&token)) else { return };
-        let is_due = !link.unread && self.suspicion.due_at(link.heard).is_some_and(|at| turn.awake >= at);
+        let is_due = !link.unread && self.suspicion.due_at(link.received_at).is_some_and(|at| turn.awake >= at);
         if let Some(leader) = link.peer().filter(|_| is_due) {
             link.suspected = true;
             turn.events.push(Event::Silent { peer: leader.node });
@@ -94,7 +94,7 @@ impl Links {
         }
     }
 
-    /// At the start: asks the peers that dial this member to do it now.
+    /// At the start: asks the peers that dial this member to do it at once.
     pub fn knock(&mut self, turn: &mut Turn) {
         let greater = self.addresses.range(self.identity.node + 1..).map(|(peer, _)| *peer);
         let needed: Vec<_> = greater.filter(|peer| !self.spared.contains(peer)).collect();
@@ -109,12 +109,12 @@ impl Links {
         }
     }
 
-    /// When a link needs a pulse, the links that need one soon get it as well. So a quiet member wakes once
-    /// for all of them.
+    /// A *pulse* is an empty frame that keeps a quiet link alive. When a link needs one, the links that need one soon
+    /// get it as well. So a quiet member wakes once for all of them.
     fn pulse(&mut self, awake: Duration) {
         let intervals = || {
             let link =
-                |(peer, token): (&NodeId, &usize)| (*token, self.connections[token].spoke, self.pulse_for(*peer));
+                |(peer, token): (&NodeId, &usize)| (*token, self.connections[token].sent_at, self.pulse_for(*peer));
             self.linked.iter().map(link)
         };
         if intervals().any(|(_, sent_at, pulse)| awake >= sent_at + pulse) {
@@ -139,7 +139,7 @@ impl Links {
     pub fn deadline(&self, awake: Duration) -> Option<Duration> {
         let of_connection = |connection: &Connection| match connection.stage {
             Stage::Greeted(peer) => {
-                (connection.heard + self.timing.silence).min(connection.spoke + self.pulse_for(peer.node))
+                (connection.received_at + self.timing.silence).min(connection.sent_at + self.pulse_for(peer.node))
             }
             Stage::Dialing { deadline, .. } | Stage::Unknown { deadline, .. } => deadline,
         };
@@ -148,7 +148,7 @@ impl Links {
             (!self.isolated && !busy).then_some(*at)
         };
         let leader =
-            self.watched_link().and_then(|token| self.suspicion.deadline(self.connections[&token].heard, awake));
+            self.watched_link().and_then(|token| self.suspicion.deadline(self.connections[&token].received_at, awake));
         self.connections.values().map(of_connection).chain(self.dial_at.iter().filter_map(missing)).chain(leader).min()
     }
 }

@@ -13,7 +13,7 @@ pub struct Entries {
     most_bytes: usize,
     /// The entries after those, which are only on disk: the first and the last index.
     on_disk: Option<(u64, u64)>,
-    /// Counts how often `forget` was called.
+    /// Counts how often `discard` was called.
     pub void: u64,
 }
 
@@ -53,7 +53,7 @@ impl Entries {
     }
 
     /// A snapshot replaces the log.
-    pub fn forget(&mut self) {
+    pub fn discard(&mut self) {
         (self.in_memory, self.bytes, self.on_disk) = (None, 0, None);
         self.void += 1;
     }
@@ -84,7 +84,7 @@ impl Entries {
     }
 
     /// Drops the entries that are only on disk.
-    pub fn forget_unread(&mut self) {
+    pub fn discard_unread(&mut self) {
         self.on_disk = None;
     }
 }
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn what_came_before_another_state_is_void() {
         let mut entries = entries(150, [entry(1, 68), entry(2, 68)]);
-        entries.forget();
+        entries.discard();
         assert_eq!((entries.void, entries.bytes, entries.take(1000)), (1, 0, None));
         entries.push(entry(50, 10));
         assert_eq!(entries.take(1000), batch(&[(50, 10)], 50));

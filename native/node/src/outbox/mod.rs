@@ -90,8 +90,8 @@ impl Outbox {
 
     /// Called by the event loop before a snapshot replaces the log: drops the committed entries that Python
     /// has not taken.
-    pub fn forget_committed(&self) {
-        self.untaken().entries.forget();
+    pub fn discard_committed(&self) {
+        self.untaken().entries.discard();
     }
 
     /// Called by the event loop: adds the results of a turn, and wakes Python if `wake`. Returns whether Python was
@@ -148,7 +148,8 @@ impl Outbox {
         Some(batch)
     }
 
-    /// Reads entries from the log. Does not hold the lock meanwhile, because the event loop must not wait for the disk.
+    /// Reads entries from the log. Does not hold the lock during the read, because the event loop must not wait for the
+    /// disk.
     fn read(&self, low: u64, high: u64, most_bytes: usize, void: u64) -> Option<Batch> {
         let found = self.log.entries(low, high + 1, most_bytes);
         let mut untaken = self.untaken();
@@ -167,7 +168,7 @@ impl Outbox {
     /// be read from it.
     pub fn close(&self) {
         let _not_while_reading = self.taking.lock().expect("no thread panics with it: nothing in here does");
-        self.untaken().entries.forget_unread();
+        self.untaken().entries.discard_unread();
     }
 }
 

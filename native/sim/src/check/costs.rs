@@ -1,4 +1,4 @@
-//! Catching up has a bounded cost: the turns of the leader stay short, and one copy of the state is enough.
+//! Catching up has a bounded cost: the turns of the leader stay short, and one snapshot is enough.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(super) struct Snapshot {
     term: u64,
     index: u64,
     sent_at: Duration,
-    /// The process that has begun to copy the state for it.
+    /// The process that has begun to copy a snapshot for it.
     copied_by: Option<Pid>,
 }
 
@@ -70,7 +70,7 @@ impl Checker {
         );
     }
 
-    /// A process begins to copy the state at this index.
+    /// A process begins to copy a snapshot at this index.
     pub fn begins_copy(&mut self, node: NodeId, pid: Pid, index: u64) {
         if let Some(snapshot) = self.copies.get_mut(&node).filter(|snapshot| snapshot.index == index) {
             snapshot.copied_by = Some(pid);

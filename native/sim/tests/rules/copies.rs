@@ -1,4 +1,4 @@
-//! A member that copies the state, while the others write, compact, lose links and elect leaders.
+//! A member that copies a snapshot, while the others write, compact, lose links and elect leaders.
 
 use tinysns_member::{Frame, NodeId};
 use tinysns_sim::agenda::Happening;

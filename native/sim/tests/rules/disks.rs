@@ -66,7 +66,7 @@ fn when_all_disks_are_nearly_full_writes_hardly_stop() {
 #[test]
 fn slow_disks_everywhere_cost_time_and_no_leader() {
     for seed in 0..20 {
-        let plan = Plan { fsync: ms(400), patience: ms(5000), ..Plan::without_faults(3 + seed as usize % 2) };
+        let plan = Plan { fsync: ms(400), client_timeout: ms(5000), ..Plan::without_faults(3 + seed as usize % 2) };
         let mut group = World::new(plan, Rng::new(seed), Trace::new(false));
         group.within(ms(8000), "A leader is elected.", World::no_leader_why);
         group.keeps_its_leader(ms(10_000));

@@ -82,7 +82,7 @@ fn one_election_is_enough_on_slower_disks() {
     for fsync in [ms(5), ms(12), ms(20)] {
         for seed in 0..20 {
             let mut group = World::serving(4, seed);
-            group.plan.fsync = fsync; // from now on, so that no member has measured it
+            group.plan.fsync = fsync; // only from here, so that no member has measured it
             let (killed, term) = (group.led_by(), group.term());
             group.kill(killed, None);
             group.until_another_leads(killed, ms(300));

@@ -187,7 +187,7 @@ fn a_member_only_closes_the_link_if_the_leader_has_not_committed_the_other_entry
     assert!(!stops_at(another_entry_at(index, index - 1, &group), &mut group));
 }
 
-/// A crash came after the copy of the state was installed, and before the log recorded it.
+/// A crash came after the snapshot was installed, and before the log recorded it.
 #[test]
 fn entries_below_a_copied_state_may_be_replaced() {
     let mut group = World::idle(3);

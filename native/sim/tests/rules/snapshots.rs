@@ -1,4 +1,4 @@
-//! Compaction, and members that need a copy of the state because the logs of the others begin after their own.
+//! Compaction, and members that need a snapshot because the logs of the others begin after their own.
 
 use std::collections::VecDeque;
 
@@ -103,7 +103,7 @@ fn a_copy_that_takes_longer_than_compactions_is_of_use() {
     group.until(ms(3000), |group| group.status(4).fetching);
     for _ in 0..60 {
         write_entries(&mut group, 10);
-        group.compact_now(&[1, 2, 3], 10); // keeps more while a member copies the state
+        group.compact_now(&[1, 2, 3], 10); // keeps more while a member copies a snapshot
     }
     assert!(group.status(4).handed_out + 10 > group.checker.last_committed());
 }
