@@ -7,5 +7,10 @@ from ..plugin_utils.members.variables import deletion_problem, host_to_ask, plan
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., object]]:
-        filters = (removed_hosts, host_to_ask, plan_members, deletion_problem)
-        return {one.__name__: one for one in filters} | {"witness": host_to_ask}  # release 0.3.0 offers this name
+        return {
+            "deletion_problem": deletion_problem,
+            "host_to_ask": host_to_ask,
+            "plan_members": plan_members,
+            "removed_hosts": removed_hosts,
+            "witness": host_to_ask,  # release 0.3.0 offers this name
+        }

@@ -24,7 +24,7 @@ from plugins.plugin_utils.members.model import (
     Wish,
 )
 from plugins.plugin_utils.members.unchanged import keep
-from plugins.plugin_utils.members.variables import plan_members, host_to_ask
+from plugins.plugin_utils.members.variables import host_to_ask, plan_members
 
 NAMES = "abcdefghijkl"
 OBSTACLE = "There is no leader."
