@@ -71,6 +71,7 @@ async def is_silent(reader: asyncio.StreamReader) -> bool:
     [
         ("h1", {"12", "13", "21", "31"}),
         ("h2,h3", {"12", "13", "21", "31"}),
+        ("h2, h3", {"12", "13", "21", "31"}),
         ("to-h1", {"21", "31"}),
         ("notes.txt", set()),
     ],
@@ -78,6 +79,12 @@ async def is_silent(reader: asyncio.StreamReader) -> bool:
 def test_the_name_of_a_file_says_what_it_cuts(cuts: Cuts, name: str, stopped: set[str]) -> None:
     (cuts.folder / name).touch()
     assert {a + b for a in "123" for b in "123" if cuts.find(f"h{a}", f"h{b}")} == stopped
+
+
+def test_a_folder_is_no_cut(cuts: Cuts) -> None:
+    (cuts.folder / "h1").mkdir()
+    assert cuts.read() == {}
+    cuts.remove_all()
 
 
 async def test_neither_data_nor_the_end_of_a_connection_crosses_a_cut(pair: Pair) -> None:

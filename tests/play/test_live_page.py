@@ -163,7 +163,7 @@ def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page:
     assert page.texts(f"{card(successor)} .network span") == [f"reaches {' '.join(others)}"]
     assert term_of(page, successor) > term_of(page, leader) == term
     see_replay(page, leader, term)
-    page.see(ROWS, f"{leader} misses its quorum, and steps down")
+    page.see(ROWS, f"{leader} notices that it has no quorum, and steps down")
     steps = page.value("replay.failover.steps")
     kinds = [step["what"] for step in steps]
     if kinds.index("durable") < kinds.index("stepped_down"):  # on a busy machine, the election can take longer
@@ -190,6 +190,14 @@ def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_join
     page.wait_until_healthy()
     page.click(f"{ROWS}:last-child")
     look("joined")
+
+
+def test_readers_do_not_count_for_the_side_of_a_cut(playground: Playground, page: Visitor) -> None:
+    (playground.folder / "cuts/h1,h2,h5").touch()  # the larger side, but with only half of the voters
+    page.see("#headline", "^2 of 4: no quorum")
+    assert page.texts(".host .cut") == ["join"] * 5
+    page.click(f"{card('h5')} .cut")
+    page.wait_until_healthy()
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 """`sns play` chooses its ports and hosts, and leaves nothing behind. tests/test_package.py runs what it prints."""
 
+import os
+import signal
 import socket
 from pathlib import Path
 
@@ -8,6 +10,7 @@ from click.testing import CliRunner
 
 from tests.play.running import Playground
 from tinysns.cli.play import play
+from tinysns.local import keeper
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 from tinysns.play import playground, registration
@@ -21,6 +24,17 @@ def test_a_killed_playground_leaves_nothing_running() -> None:
         assert running.left()
         running.process.kill()
         running.wait_until_nothing_is_left()
+
+
+def test_the_end_of_the_relay_ends_the_playground_with_one_line(capfd: pytest.CaptureFixture[str]) -> None:
+    with Playground("--hosts", "1") as running:
+        processes = keeper._processes(str(running.folder))
+        (relay,) = (pid for pid in processes if b"local.network" in Path(f"/proc/{pid}/cmdline").read_bytes())
+        os.kill(relay, signal.SIGKILL)
+        assert running.process.wait() == 2
+        running.wait_until_nothing_is_left()
+    (line,) = capfd.readouterr().err.splitlines()
+    assert "relay" in line
 
 
 def test_the_usual_ports_are_taken_only_if_they_are_free() -> None:

@@ -114,6 +114,16 @@ def test_a_master_that_is_killed_during_a_cut_does_not_return_with_the_network()
     assert replay(logs, [Moment(at, kind, "h1") for at, kind in kinds.items()], WRITES)[-1] == "16 xL. answered"
 
 
+def test_a_cut_and_the_faults_of_its_host_end_separately() -> None:
+    def role_of_h3(*kinds: StepKind) -> str:
+        earlier = [Moment(80.0 + n, kind, "h3") for n, kind in enumerate(kinds)]
+        return replay(LOGS, [*earlier, *KILL], WRITES)[0][4]
+
+    assert role_of_h3(StepKind.CUT_OFF, StepKind.KILLED, StepKind.STARTED) == "/"
+    assert role_of_h3(StepKind.CUT_OFF, StepKind.SWITCHED_OFF, StepKind.RECONNECTED) == "x"
+    assert role_of_h3(StepKind.CUT_OFF, StepKind.RECONNECTED) == "."
+
+
 def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:
     found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
     assert (found[:2], found[-1]) == (["0 L..- led h1", "0 -..- failed h1"], "14 -L.- followed h3")

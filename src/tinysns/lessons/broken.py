@@ -57,7 +57,7 @@ def _ignore_number(self: Replica, command: Command) -> "asyncio.Future[Answer]":
 def _ignore_cursor(
     self: Timeline, sources: Sources, request: TimelineRequest, proof: bytes, on_news: Callable[[], None]
 ) -> None:
-    """Start a timeline with the newest post, wherever its reader has stopped."""
+    """Start a timeline with the newest post, wherever its client has stopped."""
     if request.after_position:
         request.after_position, request.newest = 0, 1
     _start_timeline(self, sources, request, proof, on_news)

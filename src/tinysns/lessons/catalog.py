@@ -37,7 +37,7 @@ async def _kill_leader_that_alone_has_the_post(scene: Scene) -> None:
 async def _kill_leader_before_its_answer(scene: Scene) -> None:
     before = await scene.status(LEADER)
     scene.cut_off_leader(is_one_way=True)
-    scene.say(f"The network loses all that the standbys send to {LEADER}.")
+    scene.say(f"The network drops all messages from the standbys to {LEADER}.")
     posting = scene.start_post()
     for standby in STANDBYS:
         await scene.status(standby, lambda status: status.last_index > before.last_index)
@@ -98,8 +98,8 @@ LESSONS = {
         "answer only after a quorum has the post",
         _kill_leader_that_alone_has_the_post,
         "A post that only the leader has is lost with the leader. Any two quorums share a host, and that host votes"
-        " only for a candidate that has the post. So an acknowledgement must wait for a quorum: until then, the client"
-        " keeps the post and can send it again.",
+        " only for a candidate that has the post. So the acknowledgement waits for a quorum, and until then the client"
+        " keeps the post.",
         ("replication/replica.py", "Replica.submit"),
     ),
     "numbers": Lesson(
@@ -124,9 +124,9 @@ LESSONS = {
         "Why can't a leader just answer a read?",
         "confirm leadership before a read",
         _read_from_replaced_leader,
-        "A leader that is cut off does not notice that the others have replaced it. So a quorum must confirm the leader"
-        " before each read, and the master must have applied all that was committed until then. A master that cannot"
-        " reach a quorum returns nothing rather than old data.",
+        "A leader that is cut off does not notice at once that it was replaced; this lesson lengthens that moment. The"
+        " post is stored, but the old leader's answer lacks it. So a quorum must confirm the leader before each read:"
+        " no answer is better than an old one.",
         ("replication/replica.py", "Replica.read_barrier"),
     ),
 }

@@ -52,7 +52,7 @@ async def _run(name: str, show: Callable[[Line], object]) -> None:
     try:
         is_wrong_without = await _run_part("Without the rule", lesson, ("tinysns.lessons.broken", name), show)
         is_wrong_with = await _run_part("With the rule", lesson, ("tinysns.master",), show)
-    except BrokenPipeError:  # the reader of the lines has left
+    except BrokenPipeError:  # the receiver of the lines has left
         raise
     except (CannotStart, SnsError, OSError) as e:  # including TimeoutError
         show(Line(Kind.FAILED, f"the lesson cannot go on: {str(e) or 'a step takes too long; run it again'}"))

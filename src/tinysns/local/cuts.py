@@ -39,7 +39,7 @@ class Cuts:
     def read(self) -> dict[str, Cut]:
         """Return the cuts by the names of their files."""
         try:
-            return {name: _parse(name) for name in os.listdir(self.folder)}
+            return {entry.name: _parse(entry.name) for entry in os.scandir(self.folder) if entry.is_file()}
         except FileNotFoundError:
             return {}
 
@@ -65,4 +65,4 @@ class Cuts:
 
 
 def _parse(name: str) -> Cut:
-    return Cut(frozenset(name.removeprefix(_ONE_WAY).split(",")), name.startswith(_ONE_WAY))
+    return Cut(frozenset(name.removeprefix(_ONE_WAY).replace(",", " ").split()), name.startswith(_ONE_WAY))

@@ -36,6 +36,8 @@ from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
 from tinysns.runtime import pidlock
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Tls
+from tinysns.runtime.pidfd import open_process
+from tinysns.runtime.tasks import readable
 from tinysns.wire.v1 import master_pb2, router_pb2
 
 HOWEVER_SLOW = Limits(deadline_seconds=120.0, connect_seconds=120.0)
@@ -174,8 +176,11 @@ class LocalCluster:
         if not created:
             files = [self.folder / name / "master.toml" for name in self.names]
             commands.append((*self._python, "-c", _CREATE_MEMBERS, *files))
-        output, environment = subprocess.PIPE, self._environment
-        beside_each_other = [subprocess.Popen(c, stdout=output, stderr=output, env=environment) for c in commands]
+        output = subprocess.PIPE
+        beside_each_other = [  # in sessions of their own, or Ctrl-C would look like their failure
+            subprocess.Popen(command, stdout=output, stderr=output, env=self._environment, start_new_session=True)
+            for command in commands
+        ]
         for process in beside_each_other:
             _, errors = process.communicate()
             if process.returncode:
@@ -217,7 +222,7 @@ class LocalCluster:
         with process.stdout:
             if not process.stdout.readline():
                 process.wait()
-        self.check_network()
+        self._check(_NETWORK)
 
     def _take_folder(self) -> None:
         """Start the keeper, which holds the lock of the folder. Raises CannotStart if another cluster uses it."""
@@ -354,9 +359,15 @@ class LocalCluster:
         for name in self._processes:
             self._check(name)
 
-    def check_network(self) -> None:
-        """Raise CannotStart if the process of the network has ended."""
-        self._check(_NETWORK)
+    async def watch_network(self) -> None:
+        """Wait as long as the process of the network runs. Then raise CannotStart."""
+        process = self._processes[_NETWORK]
+        pidfd = open_process(process.pid)
+        try:
+            await readable(pidfd)
+        finally:
+            os.close(pidfd)
+        raise CannotStart(f"the relay between the hosts has ended with status {process.wait()}; start again")
 
     def _check(self, name: str) -> None:
         if self._processes[name].poll() is not None:

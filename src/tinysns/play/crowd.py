@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from tinysns.client import Client, SnsError
-from tinysns.play.users import READER
+from tinysns.play.users import FOLLOWER
 
 _CLIENTS, _TIMELINES_OF_A_CLIENT = 10, 50
 
@@ -35,7 +35,7 @@ class Crowd:
 
     async def _read_timeline(self, client: Client, after_position: int) -> None:
         with suppress(SnsError):  # as above
-            async for post in client.timeline(READER, after_position):
+            async for post in client.timeline(FOLLOWER, after_position):
                 if post.position > self.position:
                     self.position, self.reached = post.position, 0
                 if post.position == self.position:

@@ -34,7 +34,7 @@ const EXPERIMENTS = {
     return {label: "Cut off the leader", action: leader && (() => send("cut", {hosts: [leader], post: "sent during the cut"}))};
   },
 
-  // The leader's side is the largest one that has no quorum.
+  // Only for an even number of voters: otherwise, one side would have a quorum.
   "try-split": ({cluster: {hosts, leader, quorum}}) => {
     if (hosts.some(host => host.is_cut_off)) return {label: "Join", action: () => send("reconnect", {}), undoes: true};
     const others = hosts.filter(host => host.votes && host.name !== leader).map(host => host.name);

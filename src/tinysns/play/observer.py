@@ -120,10 +120,10 @@ class Observer:
         self._read_cuts()
 
     def reconnect(self, name: str) -> None:
-        """End the cuts that make this host a part of the smaller side. Without a name, end all. Raise Impossible."""
+        """End the cuts that separate this host from a quorum. Without a name, end all. Raise Impossible."""
         cuts = self._cluster.cuts
         for file, cut in cuts.read().items():
-            if not name or self._host(name).name in self._smaller_sides(cut):
+            if not name or self._host(name).name in self._without_quorum(cut):
                 (cuts.folder / file).unlink(missing_ok=True)
         self._read_cuts()
 
@@ -208,9 +208,8 @@ class Observer:
                 self._on_change()
 
     async def _watch_network(self) -> None:
-        """Notice the cuts of other programs as well. Raise CannotStart if the process of the network ends."""
+        """Notice the cuts of other programs as well."""
         while True:
-            self._cluster.check_network()
             self._read_cuts()
             if any(host.report and host.report.leads for host in self._outnumbered()):
                 self.refresh()  # to see when it steps down
@@ -223,7 +222,7 @@ class Observer:
         was_outnumbered = {host.name for host in self._outnumbered()}
         for name, host in self.hosts.items():
             host.cut_from = frozenset(o for o in self.hosts if any(c.stops(name, o) or c.stops(o, name) for c in cuts))
-            host.is_cut_off = any(name in self._smaller_sides(cut) for cut in cuts)
+            host.is_cut_off = any(name in self._without_quorum(cut) for cut in cuts)
         now, outnumbered = time.time(), {host.name for host in self._outnumbered()}
         self.changes += (Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered))
         faults = [Moment(now, StepKind.CUT_OFF, name) for name in sorted(outnumbered - was_outnumbered)]
@@ -237,10 +236,10 @@ class Observer:
         voters = self._cluster.voters
         return (h for h in self.hosts.values() if len({*voters} - h.cut_from) < quorum_of(len(voters)))
 
-    def _smaller_sides(self, cut: Cut) -> set[str]:
-        """Return the hosts on the smaller side of a cut; all of them if the sides are equal."""
-        sides = self.hosts.keys() & cut.hosts, self.hosts.keys() - cut.hosts
-        return {name for side in sides if 2 * len(side) <= len(self.hosts) for name in side}
+    def _without_quorum(self, cut: Cut) -> set[str]:
+        """Return the hosts on each side of a cut that has no quorum. Readers do not count."""
+        sides, voters = (self.hosts.keys() & cut.hosts, self.hosts.keys() - cut.hosts), {*self._cluster.voters}
+        return {name for side in sides if len(side & voters) < quorum_of(len(voters)) for name in side}
 
     async def _read_logs(self) -> None:
         versions: dict[str, list[tuple[int, int]]] = {}

@@ -26,7 +26,8 @@ function reveal(isPlayground, unwanted) {
 
 function show(next) {
   const {cluster, traffic, failover} = next;
-  if (!view) reveal(traffic, traffic ? `.watch, ${cluster.voters > 1 ? ".single" : ".several"}` : ".play");
+  const unfit = [".watch", cluster.voters > 1 ? ".single" : ".several", ...cluster.voters % 2 ? [".even"] : []];
+  if (!view) reveal(traffic, traffic ? unfit.join() : ".play");
   if (failover) showFailover(failover, view !== null);
   $("outdated").hidden = !(failover && cluster.hosts.some(host => host.name === cluster.leader && host.report.term > failover.term));
   view = next;

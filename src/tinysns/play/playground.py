@@ -20,7 +20,7 @@ from tinysns.local import published
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.play import registration
 from tinysns.play.live import LEADER_PID, Live
-from tinysns.play.users import READER, WRITER
+from tinysns.play.users import FOLLOWER, WRITER
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, load
 from tinysns.runtime.tasks import Tasks
@@ -195,7 +195,7 @@ async def _serve(
                 address = page.address
                 tasks.start("page", page.serve())
             on_ready(address)
-            await asyncio.Event().wait()
+            await cluster.watch_network()
         finally:
             await tasks.stop()
             live.observer.resume_all()
@@ -236,7 +236,7 @@ def _print_instructions(cluster: LocalCluster, setup: Setup, sns: str, page: str
 
 {terminals}
 
-  {sns} timeline {READER} --follow
+  {sns} timeline {FOLLOWER} --follow
       shows what {WRITER} posts
   {sns} post {WRITER} "still here?"{cut if len(cluster.names) > 1 else ""}
   {kill}

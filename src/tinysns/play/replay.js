@@ -19,7 +19,7 @@ function sentence({what, hosts, roles}, {old_term, term, leader, voters, steps})
     started: verb("starts a new master", "start new masters"),
     resumed: `${verb("is", "are")} resumed${hosts.includes(oldLeader) ? `, and ${oldLeader} still calls itself leader` : ""}`,
     reconnected: `${verb("is", "are")} reconnected`,
-    stepped_down: `${who} misses its quorum, and steps down`,
+    stepped_down: `${who} notices that it has no quorum, and steps down`,
     lost: `${verb("loses", "lose")} contact with ${steps[0].hosts[0]}`,
     asked: `${verb("asks", "ask")} for votes`,
     elected: `${who} ${hasAsked ? "" : "asks for votes, and "}is elected for term ${term}${oldLeader ? `; ${oldLeader} still calls itself leader of term ${old_term}` : ""}`,

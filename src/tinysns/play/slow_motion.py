@@ -65,6 +65,8 @@ _POSSIBLE = {
     StepKind.LOST: _UP,
     StepKind.ASKED: _UP,
 }
+# A cut outlasts the processes of its host, so these steps do not replace those of the master.
+_OF_NETWORK = (StepKind.CUT_OFF, StepKind.STEPPED_DOWN, StepKind.RECONNECTED)
 # After these steps, the old leader still calls itself leader.
 _UNNOTICED = (StepKind.PAUSED, StepKind.RESUMED, StepKind.CUT_OFF, StepKind.RECONNECTED)
 _ROLES = FAULTS | {
@@ -145,8 +147,8 @@ def logged_failover(logs: Logs, readers: Sequence[str] = ()) -> Failover | None:
     near = {host: [event for event in log if event.at < won.at + _LONGEST_SECONDS] for host, log in logs.items()}
     losses = (e.at - e.lost_ms / 1000 for _, e in _elected(near, won.term) if e.lost and e.lost_term == won.lost_term)
     cause = Moment(min(losses), StepKind.FAILED, won.lost)
-    witnesses = {won.lost, *(host for host, _ in _elected(near, won.term))}
-    absent = [Moment(0.0, StepKind.FAILED, host) for host in logs if host not in witnesses]
+    present = {won.lost, *(host for host, _ in _elected(near, won.term))}
+    absent = [Moment(0.0, StepKind.FAILED, host) for host in logs if host not in present]
     return failover(Outage(cause, won.lost, won.lost_term, won), near, [*absent, cause], readers)
 
 
@@ -226,9 +228,13 @@ class _Steps:
 
 
 def _role_before(at: float, host: str, log: Sequence[Event], changes: Sequence[Moment], readers: Sequence[str]) -> Role:
-    last = max((change for change in changes if change.host == host and change.at < at), default=None)
-    if last and last.what in (*FAULTS, StepKind.STEPPED_DOWN):
-        return _ROLES[last.what]
+    earlier = [change for change in changes if change.host == host and change.at < at]
+    last = max((change for change in earlier if change.what not in _OF_NETWORK), default=None)
+    last_of_network = max((change for change in earlier if change.what in _OF_NETWORK), default=None)
+    if last and last.what in FAULTS:
+        return FAULTS[last.what]
+    if last_of_network and last_of_network.what is not StepKind.RECONNECTED:
+        return Role.CUT_OFF
     if last and last.what is StepKind.STARTED and not any(isinstance(e, Elected) and last.at < e.at < at for e in log):
         return Role.STARTING
     return Role.READER if host in readers else Role.STANDBY

@@ -12,7 +12,7 @@ from tinysns.client.errors import Definite, Refusal, SnsError, refusal
 from tinysns.domain.writes import Answer, Post, Unfollow
 from tinysns.runtime.tasks import Tasks
 
-WRITER, READER = "ann", "bob"
+WRITER, FOLLOWER = "ann", "bob"
 _WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # has no effect, but passes through the log
 _SHOWN_POSTS = 12
 _SHOWN_CHARACTERS = 500
@@ -74,9 +74,9 @@ class Users:
     async def enter(self) -> None:
         """Log both in, and let the reader follow the writer."""
         with suppress(Refusal):  # in a folder that was kept, all this has been done
-            for user in (WRITER, READER):
+            for user in (WRITER, FOLLOWER):
                 await self._session.login(user)
-            await self._session.follow(READER, WRITER)
+            await self._session.follow(FOLLOWER, WRITER)
         self._tasks.start("reader", self._read())
 
     def post(self, text: str) -> None:
@@ -124,11 +124,11 @@ class Users:
 
     async def _read(self) -> None:
         try:
-            self._show(await self._client.history(READER, newest=_SHOWN_POSTS))
-            async for batch in self._client.timeline_batches(READER, self.position, heartbeat_ms=0):
+            self._show(await self._client.history(FOLLOWER, newest=_SHOWN_POSTS))
+            async for batch in self._client.timeline_batches(FOLLOWER, self.position, heartbeat_ms=0):
                 self._show(batch)
         except SnsError as e:
-            self.problems[READER] = f"{READER} cannot read: {e}"
+            self.problems[FOLLOWER] = f"{FOLLOWER} cannot read: {e}"
             self._on_change()
 
     def _show(self, posts: list[TimelinePost]) -> None:
