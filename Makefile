@@ -136,7 +136,7 @@ bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what rea
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
 	$(VENV)/python -m bench peers $(BENCH)
 
-evaluation: setup-lab  ## run the assignment's evaluation and write docs/evaluation.md (about two minutes)
+evaluation: setup-lab  ## run the assignment's evaluation and write it to build/evaluation (about two minutes)
 	lab/hosts exec $(VENV)/python -m bench evaluation $(EVALUATION)
 
 figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")

@@ -5,29 +5,29 @@ from collections.abc import Mapping
 from bench.results import Entry, number
 from bench.tables import cell
 
-_NEXT_POST = "have the next post, when the leader"
 # The label of a row, with fields of Sizes, and its result, with the `value` and the parts of its measure.
+# "Next post" is the time from the fault until the last client has the next post.
 ROWS = {
-    "idle": ("CPU time that {readers} idle Python clients add to all servers", "{value} % of a core"),
-    "kill": (f"Time until {{readers}} Python clients {_NEXT_POST} is killed", "{value} s"),
-    "stop": (f"Time until {{readers}} Python clients {_NEXT_POST} is stopped", "{value} s"),
-    "standby": ("Time until {readers} Python clients have the next post, when a standby is killed", "{value} s"),
-    "no_router": (f"Time until {{readers}} Python clients {_NEXT_POST} is killed 5 s after the router", "{value} s"),
-    "course": (f"Time until {{course_readers}} course clients {_NEXT_POST} is killed", "{value} s"),
+    "idle": ("CPU time of all servers for {readers} idle Python clients", "{value} % of a core"),
+    "kill": ("Next post at {readers} Python clients, leader killed", "{value} s"),
+    "stop": ("Next post at {readers} Python clients, leader stopped", "{value} s"),
+    "standby": ("Next post at {readers} Python clients, standby killed", "{value} s"),
+    "no_router": ("Next post at {readers} Python clients, leader killed 5 s after the router", "{value} s"),
+    "course": ("Next post at {course_readers} course clients, leader killed", "{value} s"),
     "many": (
-        f"Time until {{many_readers}} plain clients {_NEXT_POST} is killed",
+        "Next post at {many_readers} plain clients, leader killed",
         "{s} s; the baseline connects them in {baseline s} s",
     ),
     "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
     "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
     "delivery": ("CPU time for a delivery to one of {readers} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
-    "catch_up": ("Memory that {course_readers} timelines add to a master while they catch up", "{value} MiB"),
-    "written": ("Bytes that a master writes to SQLite for a post of 100 bytes, with 64 writers", "{value}"),
+    "catch_up": ("Extra memory while {course_readers} timelines catch up", "{value} MiB"),
+    "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
     "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
     "large_calls": ("CPU time of a call, against {users} users", "at most {value} times as much"),
-    "large_kill": (f"Time until {{readers}} plain clients {_NEXT_POST} is killed", "{value} s"),
+    "large_kill": ("Next post at {readers} plain clients, leader killed", "{value} s"),
     "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
     "large_rebuild": ("Rebuild of a master on an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
 }

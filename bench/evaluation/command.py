@@ -1,4 +1,4 @@
-"""Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
+"""Runs the whole evaluation, and writes it to build/evaluation. `make evaluation` calls it."""
 
 from pathlib import Path
 
@@ -26,7 +26,7 @@ _WINDOW_SECONDS = 4.0
 @inventory_option
 @local_option
 @click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
-@output_option("docs", "Write the page to this folder.", file_okay=False)
+@output_option(str(RECORDS), "Write the page, its picture and its measures to this folder.", file_okay=False)
 def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     """Evaluate a running cluster as the assignment asks, and write evaluation.md."""
     output.mkdir(parents=True, exist_ok=True)

@@ -1,10 +1,12 @@
-"""Writes docs/evaluation.md and its picture."""
+"""Writes the page of the evaluation, its picture, and its measures for `make figures`."""
 
+import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from bench.results import Measure
+from bench.checkout import ROOT
+from bench.results import Measure, Results, entries
 from chaos.checks.percentiles import summarise
 from chaos.checks.waits import Client
 from chaos.faults import Target
@@ -16,7 +18,7 @@ from chaos.report.rendering import render_page
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
 
-PAGE, PICTURE = "evaluation.md", "evaluation-timeline.svg"
+PAGE, PICTURE, MEASURES = "evaluation.md", "evaluation-timeline.svg", "evaluation.json"
 RECORDS = Path("build/evaluation")  # `latest` there is the chaos run, with its report
 TARGETS = (Target.AVAILABLE, Target.SLAVE, Target.ROUTER)
 # Like a real course client, these know one router.
@@ -26,7 +28,7 @@ LOAD = Load(
 
 
 def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: str) -> Path:
-    """Write the page and its picture, and return its path. If this fails, the old files stay."""
+    """Write the three files, and return the path of the page. If this fails, the old files stay."""
     page = render_page(
         "bench.evaluation",
         "evaluation.md.j2",
@@ -40,10 +42,12 @@ def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: s
         every_ms=LOAD.pace.every_ms,
         course_every_ms=LOAD.course_every_ms,
         picture=PICTURE,
+        docs=os.path.relpath(ROOT / "docs", folder),
     )
     with tempfile.TemporaryDirectory(dir=folder) as unfinished:
         _draw(Path(unfinished, PICTURE), kills)
         Path(unfinished, PAGE).write_text(page, encoding="utf-8")
+        Results(entries(measures)).write(Path(unfinished, MEASURES))
         for file in sorted(Path(unfinished).iterdir()):
             file.replace(folder / file.name)
     return folder / PAGE

@@ -1,15 +1,16 @@
-"""Rewrites the marked blocks of pages, and leaves all other text alone. Paths are relative to the checkout."""
+"""Reads and rewrites the marked blocks of pages, and leaves other text alone. Paths are relative to the checkout."""
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.tables import table
 from chaos.cannot_run import CannotRun
 
-README, FIGURES = Path("README.md"), Path("docs/figures.md")
-SCALING, CHAOS = Path("docs/scaling.md"), Path("docs/chaos.md")
-_BOLD_ROW = re.compile(r"(?m)^\| \*\*(.+?)\*\* \| (.+?) \|")
+README, FIGURES, CHAOS = Path("README.md"), Path("docs/figures.md"), Path("docs/chaos.md")
+_END = "<!-- end -->"
+_ORIGINS = "origins"  # the name of a block
+_ORIGIN_LINE = re.compile(r"(?m)^- (`.+?`): (.+)$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,15 +23,36 @@ class Block:
 
     def write(self) -> None:
         """Replace the block in its page. Raises CannotRun if the page lacks its marks."""
-        mark = f"<!-- figures: {self.name} -->"
-        before, _, rest = self.page.read_text(encoding="utf-8").partition(mark)
-        _, end, after = rest.partition("<!-- end -->")
-        if not end:
-            raise CannotRun(f"{self.page} has no block `{self.name}`; add the lines {mark} and <!-- end -->")
-        self.page.write_text(f"{before}{mark}\n\n{self.text}\n\n{end}{after}", encoding="utf-8")
+        before, _, after = _split(self.page, self.name)
+        self.page.write_text(f"{before}\n\n{self.text}\n\n{after}", encoding="utf-8")
 
 
-def headlines() -> Block:
-    """Return the README's table: the rows of the page of figures whose names are bold."""
-    rows = _BOLD_ROW.findall(FIGURES.read_text(encoding="utf-8"))
-    return Block(README, "headlines", table(("measure", "result"), rows))
+def read_block(page: Path, name: str) -> str:
+    """Raises CannotRun if the page lacks the marks of this block."""
+    _, text, _ = _split(page, name)
+    return text.strip("\n")
+
+
+def _split(page: Path, name: str) -> tuple[str, str, str]:
+    """Return a page up to a block, the block, and the rest. The marks belong to the outer two."""
+    begin = f"<!-- figures: {name} -->"
+    before, _, rest = page.read_text(encoding="utf-8").partition(begin)
+    text, end, after = rest.partition(_END)
+    if not end:
+        raise CannotRun(f"{page} has no block `{name}`; add the lines {begin} and {_END}")
+    return before + begin, text, end + after
+
+
+def origins_with(part: str, origins: Iterable[str]) -> Block:
+    """Return the block that says where each part was measured, with new origins for one part.
+
+    An origin is a version, a commit and a machine. Parts that share one share a line: "- `hour`, `peers`: ORIGIN".
+    The origins of the other parts come from the page, because a checkout need not have their results.
+    """
+    parts_of: dict[str, set[str]] = {}
+    for names, origin in _ORIGIN_LINE.findall(read_block(FIGURES, _ORIGINS)):
+        parts_of[origin] = set(names.split(", ")) - {f"`{part}`"}
+    for origin in origins:
+        parts_of.setdefault(origin, set()).add(f"`{part}`")
+    lines = [f"- {', '.join(sorted(parts))}: {origin}" for origin, parts in parts_of.items() if parts]
+    return Block(FIGURES, _ORIGINS, "\n".join(sorted(lines)))

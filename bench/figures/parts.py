@@ -1,10 +1,24 @@
-"""The parts of `make figures`: the command of each one, the files that it leaves, and the blocks that show them."""
+"""The parts of `make figures`.
+
+A *part* is one command that measures, and the blocks of the docs that show its result. Each quantity belongs to one
+part, so that the docs have one value for it. Only `peers` repeats some, because it compares systems in one run.
+
+    hour         downtime after kills, and lost posts
+    peers        Tiny SNS beside etcd and NATS; the time until a post is acknowledged or delivered
+    faults       downtime after all other faults
+    crowd        waits and costs of thousands of clients
+    scale        CPU time of a delivery, a page and a post
+    million      memory of a master, a backup and a rebuild. It needs 35 GB of disk space
+    evaluation   course clients, and posts in batches
+    lab          the login of a new client
+    example      the example report, and its picture. It needs Chromium
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.evaluation.page import PAGE, PICTURE, RECORDS
+from bench.evaluation.page import MEASURES, RECORDS
 from bench.figures import benchmarks, runs
 from bench.figures.pages import Block
 
@@ -12,15 +26,15 @@ _BENCH, _RUN = Path("build/bench"), Path("build/chaos/latest")
 _CHAOS = "lab/hosts exec .venv/bin/sns-chaos run"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Part:
     target: str  # the command without its options
-    options: str
-    result: Path  # a JSON file
-    blocks: Callable[..., Iterator[Block]]  # takes the results
-    more_files: tuple[Path, ...] = ()  # that `blocks` needs; of a folder, its contents
-    needs_lab: bool = False
-    is_default: bool = True
+    options: str = ""
+    result: Path  # the JSON file that the command writes
+    more_files: tuple[Path, ...] = ()  # other files that `blocks` needs; a folder means its contents
+    blocks: Callable[..., Iterator[Block]]  # turns one `Result` into blocks; that of `crowd` takes several
+    needs_lab: bool = False  # False: no lab may run, because even an idle one takes CPU time
+    is_default: bool = True  # False: it takes long, and runs only if --only names it
 
     @property
     def command(self) -> str:
@@ -31,57 +45,67 @@ class Part:
         return [self.result, *self.more_files]
 
 
-def _only(*names: str, more: str = "") -> str:
-    return f'BENCH="{more}{" ".join(f"--only {name}" for name in names)}"'
+def _only(*names: str) -> str:
+    """Return the variable that lets a make target run only these benchmarks."""
+    options = " ".join(f"--only {name}" for name in names)
+    return f'BENCH="{options}"'
 
 
 # In the order of a run: first those that need a machine without a lab, and last those that leave most data in the lab.
 PARTS = {
-    "peers": Part("make bench-peers", "", _BENCH / "peers.json", benchmarks.peers),
-    "loopback": Part(
-        "make bench-loopback",
-        _only(
-            "post_to_follower_ms",
-            "leader_kill_write_downtime",
-            "posts_per_second",
-            more="--rounds 3 --kills 9 ",
-        ),
-        _BENCH / "summary.json",
-        benchmarks.loopback,
-    ),
+    "peers": Part(target="make bench-peers", result=_BENCH / "peers.json", blocks=benchmarks.peers),
     "crowd": Part(
-        "make bench-crowd",
-        _only("kill", "stop", "standby", "no_router", "many", "course", "newest", "delivery", "footprint"),
-        _BENCH / "crowd.json",
-        benchmarks.crowd,
+        target="make bench-crowd",
+        options=_only("kill", "stop", "standby", "no_router", "many", "course", "footprint"),
+        result=_BENCH / "crowd.json",
+        blocks=benchmarks.crowd,
     ),
-    "million": Part("make bench-crowd", _only("large"), _BENCH / "crowd.json", benchmarks.million, is_default=False),
-    "scale": Part("make bench-scale", "", _BENCH / "scale.json", benchmarks.scale, (_BENCH / "scale.svg",)),
+    "million": Part(
+        target="make bench-crowd",
+        options=_only("large"),
+        result=_BENCH / "crowd.json",
+        blocks=benchmarks.million,
+        is_default=False,
+    ),
+    "scale": Part(
+        target="make bench-scale",
+        result=_BENCH / "scale.json",
+        more_files=(_BENCH / "scale.svg",),
+        blocks=benchmarks.scale,
+    ),
     "lab": Part(
-        "make bench",
-        _only("idle_master_mib", "post_to_follower_ms", "new_client_without_router"),
-        _BENCH / "summary.json",
-        benchmarks.lab,
+        target="make bench",
+        options=_only("new_client_without_router"),
+        result=_BENCH / "summary.json",
+        blocks=benchmarks.lab,
         needs_lab=True,
     ),
     "example": Part(
-        _CHAOS,
-        "--faults kill:leader,pause:leader,kill:standby,kill:router --windows 6 --window-seconds 8 --seed 3",
-        _RUN / "report.json",
-        runs.example,
-        (_RUN,),
+        target=_CHAOS,
+        options="--faults kill:leader,pause:leader,kill:standby,kill:router --windows 6 --window-seconds 8 --seed 3",
+        result=_RUN / "report.json",
+        more_files=(_RUN,),
+        blocks=runs.example,
         needs_lab=True,
     ),
     "evaluation": Part(
-        "make evaluation",
-        f'EVALUATION="-o {RECORDS}"',
-        RECORDS / "latest/report.json",
-        runs.evaluation,
-        (RECORDS / PAGE, RECORDS / PICTURE),
+        target="make evaluation",
+        result=RECORDS / "latest/report.json",
+        more_files=(RECORDS / MEASURES,),
+        blocks=runs.evaluation,
         needs_lab=True,
     ),
     "faults": Part(
-        _CHAOS, "--faults all --each 1 --window-seconds 4 --seed 17", _RUN / "report.json", runs.faults, needs_lab=True
+        target=_CHAOS,
+        # Without a target, leader and standby would take turns, and each row would have fewer samples.
+        options="--faults all:leader --each 3 --window-seconds 4 --seed 17",
+        result=_RUN / "report.json",
+        blocks=runs.faults,
+        needs_lab=True,
     ),
-    "hour": Part("make chaos-hour", "", _RUN / "report.json", runs.hour, needs_lab=True, is_default=False),
+    "hour": Part(
+        target="make chaos-hour", result=_RUN / "report.json", blocks=runs.hour, needs_lab=True, is_default=False
+    ),
 }
+# The options accept these names, but no page has a block for them.
+EMPTY_PARTS = ("loopback",)

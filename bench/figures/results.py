@@ -28,11 +28,14 @@ class Stamp:
     commit: str
     machine: str
 
-    def __str__(self) -> str:
-        return (
-            f"    {self.command}\n\n"
-            f"Measured on {self.day} with version {self.version}, commit {self.commit}.\nMachine: {self.machine}."
-        )
+    @property
+    def origin(self) -> str:
+        return f"version {self.version}, commit {self.commit}, on {self.machine}"
+
+    @property
+    def code(self) -> str:
+        """The command as a code block of Markdown."""
+        return f"    {self.command}"
 
 
 def stamp_now(command: str) -> Stamp:

@@ -44,7 +44,7 @@ class Etcd(PeerCluster):
     def conditions(self) -> str:
         found = system.version_of(self._program)
         if self.tuned:
-            return f"With `{' '.join(_TUNED)}`, and otherwise like etcd."
+            return f"With `{' '.join(_TUNED)}`. Otherwise like etcd."
         return (
             f"Version {found} with default settings, without TLS. A post is a put, and a subscriber is a watch. "
             f"The client is grpcio {version('grpcio')} with the stubs of aetcd {version('aetcd')}."

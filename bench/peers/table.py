@@ -1,6 +1,7 @@
 """The sizes of a run, and its Markdown: a table, and its conditions. Measures are called "SYSTEM/NAME"."""
 
 import textwrap
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -8,7 +9,8 @@ from bench.peers.system import TEXT_BYTES, TRY_SECONDS
 from bench.results import Entry, Results, number
 from bench.tables import paragraphs, table
 
-Samples: TypeAlias = dict[str, list[float]]
+Samples: TypeAlias = dict[str, list[float]]  # of one system, by the name of the measure
+_Columns: TypeAlias = dict[str, dict[str, Entry]]  # by the title of the system, then by the name of the measure
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +40,7 @@ TITLES = {
     "nats": "NATS JetStream",
 }
 COUNTS = ("lost", "duplicated", "posts")  # their samples are added up
-_HEADLINES = {
+_ROWS = {
     "kill_ms": "writer's downtime, leader killed, ms",
     "sham_ms": "writer's downtime, no fault, ms",
     "stop_ms": "writer's downtime, leader stopped, ms",
@@ -47,34 +49,70 @@ _HEADLINES = {
     "silent_percent": "{subscribers} silent subscribers, CPU, % of a core",
     "deliveries_per_cpu_second": "{subscribers} subscribers, deliveries per CPU-second",
     "idle_percent": "no clients, CPU, % of a core",
-}
-_DETAILS = {
     "writers_cpu_ms": "{writers} unbatched writers, CPU per post, ms",
     "writers_client_percent": "{writers} unbatched writers, their own CPU, % of a core",
     "acknowledged_ms": "one writer, until a post is acknowledged, ms",
     "delivered_ms": "one writer, until a subscriber has a post, ms",
-    "single_cpu_ms": "one writer and one subscriber, CPU per post, ms",
-    "memory_mib": "one writer and one subscriber, memory (PSS), MiB",
+    "single_cpu_ms": "one writer, CPU per post, ms",
+    "memory_mib": "one writer, memory (PSS), MiB",
+}
+# The README has only these, with shorter labels.
+_MAIN_SYSTEMS = ("tiny", "etcd", "etcd-tuned", "nats")
+_MAIN_ROWS = {
+    "kill_ms": "lone writer's downtime, leader killed, ms",
+    "stop_ms": "lone writer's downtime, leader hangs, ms",
+    "posts_per_second": "posts/s of {writers} writers",
+    "deliveries_per_cpu_second": "deliveries per CPU-second",
+    "memory_mib": "memory of all servers, MiB",
 }
 
 
 def markdown(results: Results) -> str:
-    notes = (textwrap.fill(f"- {note}", 120, subsequent_indent="  ", break_on_hyphens=False) for note in results.notes)
-    return paragraphs(comparison(results), "\n".join(notes))
+    return paragraphs(comparison(results), _bullets(results.notes))
 
 
-def comparison(results: Results, *, headline: bool = False) -> str:
-    """Return a column for each system, and a row for each measured figure. `headline`: only the main figures."""
-    columns = {title: found for system, title in TITLES.items() if (found := results.group(system))}
-    rows = {
-        label.format_map(results.settings): [_cell(column.get(name)) for column in columns.values()]
-        for name, label in (_HEADLINES if headline else _HEADLINES | _DETAILS).items()
+def comparison(results: Results) -> str:
+    """Return a column for each system, and a row for each measured figure."""
+    columns = _columns(results, TITLES)
+    rows = _rows(results, columns, _ROWS, _cell)
+    counts = ([f"{column[name].p50:,.0f}" for name in COUNTS if name in column] for column in columns.values())
+    rows["all faults, posts lost/duplicated/acknowledged"] = [*map("/".join, counts)]
+    return _table("median (maximum; samples)", columns, rows)
+
+
+def medians(results: Results) -> str:
+    """Return the main figures of the main systems, as plain numbers."""
+    columns = _columns(results, _MAIN_SYSTEMS)
+    return _table("median", columns, _rows(results, columns, _MAIN_ROWS, lambda entry: number(entry.p50)))
+
+
+def versions(results: Results) -> str:
+    """Return the first sentence of each note on a system. It gives the version and the settings, or a failure."""
+    of_systems = [note for note in results.notes if note.startswith("**")]
+    return _bullets(note.partition(". ")[0].removesuffix(".") + "." for note in of_systems)
+
+
+def _columns(results: Results, systems: Iterable[str]) -> _Columns:
+    return {TITLES[system]: found for system in systems if (found := results.group(system))}
+
+
+def _rows(
+    results: Results, columns: _Columns, labels: Mapping[str, str], show: Callable[[Entry], str]
+) -> dict[str, list[str]]:
+    """Return the cells of each row, by its label. A cell is empty if its system lacks the measure."""
+    return {
+        label.format_map(results.settings): [show(one[name]) if name in one else "" for one in columns.values()]
+        for name, label in labels.items()
     }
-    if not headline:
-        counts = ([f"{column[name].p50:,.0f}" for name in COUNTS if name in column] for column in columns.values())
-        rows["all faults, posts lost / duplicated / acknowledged"] = [*map(" / ".join, counts)]
+
+
+def _table(corner: str, columns: _Columns, rows: Mapping[str, list[str]]) -> str:
     filled = ([label, *(cell or "–" for cell in cells)] for label, cells in rows.items() if any(cells))
-    return table(("median (maximum; samples)", *columns), filled, numeric=True)
+    return table((corner, *columns), filled, numeric=True)
+
+
+def _bullets(notes: Iterable[str]) -> str:
+    return "\n".join(textwrap.fill(f"- {note}", 120, subsequent_indent="  ", break_on_hyphens=False) for note in notes)
 
 
 def conditions(plan: Plan, cores: int) -> list[str]:
@@ -89,7 +127,7 @@ def conditions(plan: Plan, cores: int) -> list[str]:
         "Downtime is measured as in a chaos test: from the SIGKILL, SIGSTOP or signal 0 until the first later post is "
         "acknowledged. That writer has one post in flight. After a SIGSTOP, further long waits are added until all "
         "nodes are healthy again. A sample is one fault. "
-        f"In the rows with one writer, it posts every {1000 * plan.every_seconds:g} ms. "
+        f"In the rows with one writer, it posts every {1000 * plan.every_seconds:g} ms to one subscriber. "
         f"The samples of a rate are successive spans of about {plan.sample_seconds:g} s on one cluster.",
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
         "ms, over open connections. A transaction or a message id prevents duplicates. A killed node starts again "
@@ -97,7 +135,5 @@ def conditions(plan: Plan, cores: int) -> list[str]:
     ]
 
 
-def _cell(entry: Entry | None) -> str:
-    if entry is None:
-        return ""
+def _cell(entry: Entry) -> str:
     return f"{number(entry.p50)} ({number(entry.max)}; {entry.runs})" if entry.runs > 1 else number(entry.p50)

@@ -29,7 +29,7 @@ _TUNED_SUSPECT_MS = 40
 class TinySns(Cluster):
     def conditions(self) -> str:
         if self.tuned:
-            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`, and otherwise like Tiny SNS."
+            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`. Otherwise like Tiny SNS."
         return (
             f"Version {tinysns.__version__} with default settings, and TLS on all links. "
             "CPU time and memory include the router and the three slaves. A slave restarts a killed master at once. "

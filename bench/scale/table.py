@@ -16,8 +16,16 @@ def by_readers(results: Results, name: str) -> dict[int, Entry]:
     return {readers: found[str(readers)] for readers in sorted(map(int, found))}
 
 
+def method(results: Results) -> str:
+    cores = results.settings["cores"]
+    limit = f"A cgroup limits each master to {cores:g} cores."
+    if not results.settings["is_limited"]:
+        limit = f"Without cgroups, rates are computed from CPU times, for masters with {cores:g} cores each."
+    return f"{limit} {results.settings['clients']:,} clients are connected."
+
+
 def markdown(results: Results) -> str:
-    rows, posts, cores = [], [], results.settings["cores"]
+    rows, posts = [], []
     for load in LOADS:
         for readers, one in by_readers(results, load).items():
             factor = f"{one.p50 / results.measures[f'{load}/1'].p50:.2f}x"
@@ -28,13 +36,10 @@ def markdown(results: Results) -> str:
         factor = f"{one.p50 / results.measures['post/0'].p50:.2f}x"
         others = (f"{one.parts[role]:.2f}" if role in one.parts else "" for role in ("standby", "reader"))
         posts.append(["single posts", str(readers), f"{one.p50:.2f}", factor, *others])
-    method = f"A cgroup limits each master to {cores:g} cores."
-    if not results.settings["is_limited"]:
-        method = f"Without cgroups, rates are computed from CPU times, for masters with {cores:g} cores each."
     of_reads = ("load", "readers", "per second", "against 1 reader", "p99, s", "readers' CPU, ms", "leader's CPU, ms")
     of_posts = ("CPU for a post", "readers", "leader, ms", "against no reader", "a standby, ms", "a reader, ms")
     return paragraphs(
-        f"{method} {results.settings['clients']:,} clients are connected. The latency limit is {_LIMIT_SECONDS:g} s.",
+        f"{method(results)} The latency limit is {_LIMIT_SECONDS:g} s.",
         table(of_reads, rows, numeric=True),
         table(of_posts, posts, numeric=True),
     )

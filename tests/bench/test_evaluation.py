@@ -1,10 +1,12 @@
 """The page of the evaluation shows the results of benchmarks and of a chaos run."""
 
+import json
+import re
 from pathlib import Path
 
 import pytest
 
-from bench.evaluation.page import PICTURE, TARGETS, write_page
+from bench.evaluation.page import MEASURES, PICTURE, TARGETS, write_page
 from bench.results import Measure
 from chaos.report import build
 from tests.chaos.factories import MS, append
@@ -31,3 +33,5 @@ def test_the_page_shows_the_downtime_of_each_target_beside_the_sham(
     assert ("Warning" in page) == warns
     assert page.count("| 1,234 |") == len(RATES)
     assert "leader killed" in (tmp_path / PICTURE).read_text()
+    assert json.loads((tmp_path / MEASURES).read_text())["posts_per_second"]["p50"] == 1234
+    assert all((tmp_path / link).exists() for link in re.findall(r"\]\((.+?)\)", page))

@@ -1,5 +1,6 @@
 """`make figures` writes each part into its blocks of the pages, and the README agrees with the page of figures."""
 
+import json
 import re
 import shlex
 import shutil
@@ -11,25 +12,34 @@ from click.testing import CliRunner, Result
 
 from bench.crowd.rows import ROWS
 from bench.crowd.sizes import Sizes
+from bench.evaluation.page import MEASURES
 from bench.figures.command import command
-from bench.figures.pages import CHAOS, FIGURES, README, SCALING, headlines
+from bench.figures.pages import CHAOS, FIGURES, README, read_block
 from bench.figures.parts import PARTS
+from bench.figures.results import keep, stamp_now
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
+from chaos.faults import FAULTS
+from chaos.plan import make_rounds
+from chaos.preflight import read_faults
 from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
 
 ROOT = Path(__file__).parents[2]
+README_BLOCKS = ["hour", "peers"]
+MAX_README_WORDS, MAX_PAGE_WORDS = 170, 1700
+LOGINS = [Measure("new_client", "ms", [4321]), Measure("new_client_without_router", "ms", [10, 20, 30])]
 
 
 @pytest.fixture
 def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The current folder, with copies of the pages, and a lab that is not running."""
-    for page in (README, FIGURES, SCALING, CHAOS):
+    """The current folder, with copies of the pages, a README with empty blocks, and a lab that is not running."""
+    for page in (FIGURES, CHAOS):
         (tmp_path / page).parent.mkdir(exist_ok=True)
         shutil.copy(ROOT / page, tmp_path / page)
     monkeypatch.chdir(tmp_path)
+    README.write_text("".join(f"<!-- figures: {name} -->\n<!-- end -->\n" for name in README_BLOCKS))
     set_lab_status("lab: not up")
     return tmp_path
 
@@ -49,16 +59,21 @@ def run(*arguments: str) -> Result:
     return CliRunner().invoke(command, arguments)
 
 
-def outside_of(block: str, page: Path) -> str:
-    return re.sub(rf"(?s)<!-- figures: {block} -->.*?<!-- end -->", "", page.read_text())
+def outside_of(blocks: str, page: Path) -> str:
+    return re.sub(rf"(?s)<!-- figures: ({blocks}) -->.*?<!-- end -->", "", page.read_text())
+
+
+def numbers(text: str) -> set[str]:
+    return set(re.findall(r"\d(?:[\d,.]*\d)?", text))
 
 
 def assert_readme_agrees() -> None:
-    section = README.read_text().partition("\n## Figures\n")[2].partition("\n## ")[0]
-    assert f"\n\n{headlines().text}\n\n" in section
-    page = FIGURES.read_text().replace("**", "")
-    assert [row for row in re.findall(r"(?m)^\| .*", section) if row not in page] == []
-    assert not re.findall(r"\d", re.sub(r"(?s)<!-- figures: .*?<!-- end -->", "", section))
+    assert re.findall(r"<!-- figures: (\w+) -->", README.read_text()) == README_BLOCKS
+    for name in README_BLOCKS:
+        assert numbers(read_block(README, name)) <= numbers(read_block(FIGURES, name))
+    assert sum(len(read_block(README, name).split()) for name in README_BLOCKS) < MAX_README_WORDS
+    section = outside_of(r"\w+", README).partition("\n## Figures\n")[2].partition("\n## ")[0]
+    assert not numbers(section)
 
 
 def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -66,33 +81,112 @@ def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytes
     assert_readme_agrees()
 
 
-def test_a_part_rewrites_only_its_block_and_the_headlines(checkout: Path) -> None:
-    measures = [Measure("posts_per_second", "posts/s", [1000, 2000, 3000]), Measure("idle_master_mib", "MiB", [65])]
-    write_summary(checkout, measures)
-    before = outside_of("loopback", FIGURES), outside_of("headlines", README)
-    assert run("--loopback", "summary.json").exception is None
-    assert (outside_of("loopback", FIGURES), outside_of("headlines", README)) == before
-    assert "| Memory of an idle master | 65 MiB | 1 |" in FIGURES.read_text()
-    assert "| Acknowledged posts, in batches of 64 | 2,000 posts/s (median), 3,000 (maximum) |" in README.read_text()
-    assert_readme_agrees()
+def test_a_part_rewrites_only_its_block_and_its_origin(checkout: Path) -> None:
+    write_summary(checkout, [*LOGINS, Measure("idle_master_mib", "MiB", [65])])
+    before = outside_of("lab|origins", FIGURES), README.read_text()
+    others = set(re.findall(r"`(\w+)`", read_block(FIGURES, "origins"))) - {"lab"}
+    assert run("--bench", "summary.json").exception is None
+    assert (outside_of("lab|origins", FIGURES), README.read_text()) == before
+    assert "or 20 ms while the router is stopped" in read_block(FIGURES, "lab")
+    assert "MiB" not in read_block(FIGURES, "lab"), "the memory of a master belongs to another part"
+    origins = read_block(FIGURES, "origins")
+    assert f"- `lab`: {stamp_now('').origin}" in origins.splitlines()
+    assert sorted(re.findall(r"`(\w+)`", origins)) == sorted({"lab", *others})
 
 
 @pytest.mark.usefixtures("empty_picture")
 def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     simulate(checkout)
     acknowledged = build(checkout).verdict.delivered.acknowledged
-    write_summary(checkout, [Measure("new_client", "ms", [16])])
-    Results(entries([single("etcd/kill_ms", 1234, "")]), asdict(Plan())).write(checkout / "peers.json")
+    peers = [Measure("etcd/kill_ms", "", [1000, 1234, 2000]), single("etcd/memory_mib", 54, "")]
+    notes = ["All clients use Python.", "**etcd:** Version 3.4.23 without TLS. A post is a put."]
+    Results(entries(peers), asdict(Plan()), notes).write(checkout / "peers.json")
     ours = [single("kill", 2.5, "s"), *(Measure(row, "", [], failed="late") for row in ROWS if row != "kill")]
     Results(entries(ours), asdict(Sizes()), options="--large").write(checkout / "crowd.json")
-    assert run(*(f"--{part}=." for part in ("peers", "bench", "faults", "hour", "crowd"))).exception is None
+    assert run(*(f"--{part}=." for part in ("peers", "hour", "crowd", "million"))).exception is None
     page, readme = FIGURES.read_text(), README.read_text()
-    assert page.count("| `kill` of leader | 1 | 50 | 51 | 51 | 50 |\n") == 2
-    assert page.count("| failed: late |") == len(ROWS) - 1
+    assert "| leader killed | 1 | 50 | 51 | 51 |\n" in page
+    assert "| 1,234 (2,000; 3) |" in page
+    assert read_block(FIGURES, "peers").endswith("|\n\n- **etcd:** Version 3.4.23 without TLS.")
+    assert "leader killed | 2.5 s |" in page
+    assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [8, 4]
     assert 'make bench-crowd BENCH="--large"' in page
-    assert "| First login of a new client | 16 ms | 1 |" in page
-    assert all(f"| {figure} |" in readme for figure in ("1,234", "2.5 s", f"0 of {acknowledged}"))
+    assert all(f"| {figure} |" in readme for figure in ("1,234", "54", f"0 of {acknowledged:,}", "50 ms"))
+    assert "no fault" in readme
     assert_readme_agrees()
+
+
+def write_every_result(folder: Path) -> None:
+    """Write the files of all parts, with as many rows and samples as those of real runs."""
+    simulate(folder, ["available"] * 2)
+    build(folder)
+    report = json.loads((folder / "report.json").read_text())
+    kills = [("kill", target) for target in ("standby", "slave", "router")]
+    names = [name for name in (*read_faults("all:leader"), *kills) if name[0] != "delay"]
+    report["faults"] = [report["faults"][0] | {"kind": kind, "target": target} for kind, target in names * 3]
+    report["probe_ms"] = {" ".join(name): report["probe_ms"]["kill available"] for name in names}
+    report["left_out"] = ["delay of leader: on h1, the kernel has no netem"]
+    (folder / "report.json").write_text(json.dumps(report))
+    report["faults"] = [fault for fault in report["faults"] if fault["kind"] == "kill"]
+    (folder / "kills").mkdir()
+    (folder / "kills/report.json").write_text(json.dumps(report))
+    write_summary(folder, LOGINS)
+    posts = [f"course_{way}_{name}" for way in ("router", "master") for name in ("post_ms", "posts_per_second")]
+    Results(entries(Measure(name, "", [2, 3]) for name in (*posts, "posts_per_second"))).write(folder / MEASURES)
+    parts = dict.fromkeys(("s", "baseline s", "follows", "posts", "peak MiB"), 1.0)
+    Results(entries(single(row, 1, "", parts) for row in ROWS), asdict(Sizes())).write(folder / "crowd.json")
+    costs = {"readers ms": 0.5, "leader": 1.0, "standby": 0.5, "reader": 0.3}
+    scale = entries(single(name, 1, "", costs) for name in ("deliveries/1", "pages/1", "post/0", "post/8"))
+    Results(scale, {"cores": 0.2, "is_limited": True, "clients": 1000}).write(folder / "scale.json")
+    (folder / "scale.svg").write_text("<svg/>")
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_the_whole_page_is_short_and_names_a_shared_origin_once(checkout: Path) -> None:
+    write_every_result(checkout / "all")
+    for name in PARTS.keys() - {"example", "peers"}:  # the page has the whole table of the peers
+        keep(name, [checkout / ("all/kills" if name == "hour" else "all")], stamp_now(PARTS[name].command))
+    FIGURES.write_text(FIGURES.read_text().replace("`peers`", "`hour`"))
+    assert run("--again").exception is None
+    page = FIGURES.read_text()
+    assert len(page.split()) <= MAX_PAGE_WORDS
+    assert page.count(", commit ") == 1
+    assert page.count("| leader killed |") == 1
+    assert "`kill`" not in read_block(FIGURES, "faults")
+    assert "| course client, through the router | 2 (3) | 2 |" in page
+    assert "For 1.25 cores, you need 3 readers" in page
+    assert "must have only kills" in run("--hour", "all").output
+
+
+@pytest.mark.parametrize("targets", [("available", "available"), ("available", "standby", "available")])
+@pytest.mark.usefixtures("empty_picture")
+def test_the_table_of_faults_refuses_a_row_of_one_sample(checkout: Path, targets: tuple[str, ...]) -> None:
+    simulate(checkout, targets, kind="pause")
+    build(checkout)
+    found = run("--faults", ".")
+    if "standby" in targets:
+        assert "pause of standby has fewer than two samples" in found.output
+        assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
+    else:
+        assert "| `pause` | 51 (55) | 51 (55) |" in read_block(FIGURES, "faults")
+
+
+def test_the_run_for_the_table_of_faults_has_three_samples_of_each_kind() -> None:
+    words = PARTS["faults"].options.split()
+    options = dict(zip(words[::2], words[1::2], strict=True))
+    steps = make_rounds(1, int(options["--each"]), 4, read_faults(options["--faults"])).steps
+    names = [(step.kind, step.target) for step in steps]
+    assert {kind for kind, _ in names} == {kind for kind, _ in FAULTS}
+    assert min(map(names.count, names)) >= 3
+
+
+@pytest.mark.parametrize("arguments", [("--only", "loopback"), ("--loopback", ".")])
+@pytest.mark.usefixtures("checkout")
+def test_a_part_without_figures_is_accepted_and_measures_nothing(arguments: tuple[str, str]) -> None:
+    found = run(*arguments)
+    assert found.exception is None
+    assert found.output.count("==>") == found.output.count("nothing to write") == 1
+    assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
 
 
 @pytest.mark.usefixtures("empty_picture")
@@ -121,14 +215,14 @@ def test_a_run_on_a_busy_machine_changes_no_page(checkout: Path, part: str, sham
 
 
 def test_a_failed_part_loses_no_other_result(checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_summary(checkout, [Measure("new_client", "ms", [4321])])
+    write_summary(checkout, LOGINS)
     monkeypatch.setitem(PARTS, "peers", replace(PARTS["peers"], target="false"))
-    copy = replace(PARTS["loopback"], target="install -D", options="summary.json build/bench/summary.json")
-    monkeypatch.setitem(PARTS, "loopback", copy)
-    assert 'FIGURES="--only peers"' in str(run("--only", "peers", "--only", "loopback").exception)
+    copy = replace(PARTS["lab"], target="install -D", options="summary.json build/bench/summary.json", needs_lab=False)
+    monkeypatch.setitem(PARTS, "lab", copy)
+    assert 'FIGURES="--only peers"' in str(run("--only", "peers", "--only", "lab").exception)
     written = FIGURES.read_text()
-    assert "| 4,321 ms |" in written
-    assert f"    {copy.command}\n\nMeasured on " in written
+    assert "takes 4,321 ms" in written
+    assert f"    {copy.command}\n" in written
     shutil.copy(ROOT / FIGURES, FIGURES)
     assert run("--again").exception is None
     assert FIGURES.read_text() == written

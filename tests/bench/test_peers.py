@@ -39,7 +39,7 @@ def test_the_table_shows_one_sample_as_one_number_and_omits_empty_rows() -> None
         "|---|--:|--:|",
         "| writer's downtime, leader killed, ms | 15 (20; 3) | 1,218 |",
         "| no clients, CPU, % of a core | 4.2 | – |",
-        "| all faults, posts lost / duplicated / acknowledged | 0 / 2 / 1,200 | – |",
+        "| all faults, posts lost/duplicated/acknowledged | 0/2/1,200 | – |",
     ]
 
 

@@ -22,10 +22,11 @@ def simulate(
     stalls: Sequence[tuple[int, int]] = ((SIGNAL_NS, 50 * MS),),
     idle_cores: float = 1.0,
     load: str = "--writers 1 --followers 1 --every-ms 20",
+    kind: str = "kill",
 ) -> None:
-    """Kill one target in each window. `stalls`: when the service stops in each window, and for how long."""
+    """Inject a fault into one target in each window. `stalls`: when the service stops in each window, and for how long."""
     (folder / "history").mkdir(parents=True)
-    plan = Plan(1, WINDOW_NS / S, tuple(Step("kill", target, 0.6, 0.0) for target in targets))
+    plan = Plan(1, WINDOW_NS / S, tuple(Step(kind, target, 0.6, 0.0) for target in targets))
     (folder / "plan.json").write_text(plan.to_json())
     end_ns = len(targets) * WINDOW_NS
     with ExitStack() as stack:
@@ -62,7 +63,7 @@ def simulate(
             at_ns = n * WINDOW_NS
             times = {"sham_ns": SHAM_NS, "asked_ns": SIGNAL_NS - 60 * MS, "signal_ns": SIGNAL_NS}
             times |= {"done_ns": SIGNAL_NS + 100 * MS, "recovered_ns": HEALTHY_NS}
-            fault = {"window": n + 1, "kind": "kill", "target": target, "host": "h1"}
+            fault = {"window": n + 1, "kind": kind, "target": target, "host": "h1"}
             write("run", at_ns + 1, "window", number=n + 1)
             write("run", at_ns + HEALTHY_NS, "fault", **fault, **{key: at_ns + ns for key, ns in times.items()})
             write("run", at_ns + WINDOW_NS, "window over", number=n + 1)
