@@ -127,7 +127,7 @@ bench: setup-lab  ## benchmark the lab's cluster and write the results to build/
 bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench cluster --loopback $(BENCH)
 
-bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 readers and a large graph (BENCH="--quick --only many")
+bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m bench crowd $(BENCH)
 
 bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")

@@ -20,7 +20,7 @@ from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, local_
 from chaos.faults import FAULTS
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
-from chaos.plan import Plan, make_plan, make_rounds, read_plan, target_name
+from chaos.plan import Plan, kind_name, make_plan, make_rounds, read_plan, target_name
 from chaos.preflight import check_plan, read_budgets, read_faults, split_by_support
 from chaos.record import read_record
 from chaos.remotes import Remotes
@@ -71,11 +71,13 @@ def cli() -> None:
 @click.option("--writers", type=click.IntRange(1), default=3, show_default=True, help="Start this many writers.")
 @click.option("--followers", type=click.IntRange(1), default=3, show_default=True, help="Start this many followers.")
 @click.option(
+    "--crowd",
     "--readers",
+    "crowd",
     type=click.IntRange(0),
     default=0,
     show_default=True,
-    help="Add a crowd of this many clients, which each read one post a second.",
+    help="Add a crowd of this many clients, which each receive one post a second.",
 )
 @click.option(
     "--every-ms",
@@ -111,7 +113,7 @@ def run_command(
     dry_run: bool,
     writers: int,
     followers: int,
-    readers: int,
+    crowd: int,
     every_ms: float,
     budgets: tuple[str, ...],
     recover_seconds: float,
@@ -152,9 +154,7 @@ def run_command(
         _show_plan(console, plan)
         return
     load = _fit_to_machine(console, Load(writers, followers, Pace(every_ms)))
-    load = dataclasses.replace(
-        load, mixers=1, visitors=1, course_families=families, stopped_reader=True, readers=readers
-    )
+    load = dataclasses.replace(load, mixers=1, visitors=1, course_families=families, stopped_follower=True, crowd=crowd)
     options = Options(plan, load, recover_seconds, left_out)
     sys.exit(_run(console, remotes, options, new_folder(output)))
 
@@ -173,13 +173,17 @@ def stop_command(inventory: Path, local: bool) -> None:
 
 @cli.command("faults")
 def faults_command() -> None:
-    """List all faults and their targets. A `reader` is a master without a vote; `available` means `leader`."""
+    """List all faults and their targets. A `reader` is a master without a vote.
+
+    Options also accept the names in report.json: `available` for `leader`, `deaf` for `drop-incoming`, `mute` for
+    `drop-outgoing`, and `narrow` for `throttle`.
+    """
     table = Table(box=None)
     for heading in ("kind", "targets", "effect"):
         table.add_column(heading)
     for kind in dict.fromkeys(kind for kind, _ in FAULTS):
         faults = [fault for fault in FAULTS.values() if fault.kind == kind]
-        table.add_row(kind, " ".join(target_name(fault.target) for fault in faults), type(faults[0]).__doc__)
+        table.add_row(kind_name(kind), " ".join(target_name(fault.target) for fault in faults), type(faults[0]).__doc__)
     ReportConsole().print(table)
 
 

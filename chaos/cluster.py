@@ -1,4 +1,8 @@
-"""Asks the processes of the cluster for their status."""
+"""Asks the processes of the cluster for their status.
+
+`ClusterStatus.problems` alone defines a healthy cluster, so that chaos runs, benchmarks, playbooks and `sns status`
+agree.
+"""
 
 import asyncio
 import contextlib

@@ -9,6 +9,7 @@ from pathlib import Path
 from chaos.checks.downtime import longest_ns
 from chaos.history import Result, history_files
 from chaos.lines import HistoryLine, Tail
+from chaos.plan import kind_name
 from chaos.record import FaultRecord
 
 
@@ -29,7 +30,8 @@ class EarlyStop:
                 return f"{follower.name} skipped the acknowledged post at position {min(lost)}"
         budget_ms = self._budgets_ms.get(fault.kind, 0)
         if budget_ms and fault.asked_ns and (waited_ms := self._longest_ms(fault)) - fault.bare_ms > budget_ms:
-            return f"a client had a gap of {waited_ms:.0f} ms, and the budget of {fault.kind} is {budget_ms:.0f} ms"
+            kind = kind_name(fault.kind)
+            return f"a client had a gap of {waited_ms:.0f} ms, and the budget of {kind} is {budget_ms:.0f} ms"
         return ""
 
     def _longest_ms(self, fault: FaultRecord) -> float:

@@ -1,8 +1,10 @@
 """Reads histories: what each client did and saw. Each process has a file with one line for each event (lines.py).
 
+A *receiver* is a follower, or the full read of one master at the end of a run.
+
 Whatever grows with the length of a run is a `Stream`, which reads the file again for each iteration.
 
-A process of the crowd has many readers. Its history has each post once, and a second file has a RECEIPT for each
+A process of the crowd has many clients. Its history has each post once, and a second file has a RECEIPT for each
 delivery.
 """
 
@@ -20,7 +22,7 @@ from chaos.streams import Stream
 
 READ_PAUSE_NS = 50_000_000  # of a visitor, between an answer and its next read
 _TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
-# The number of a reader in its process, the index of a post in the history, and the ms since the crowd began.
+# The number of a client in its process, the index of a post in the history, and the ms since the crowd began.
 RECEIPT = struct.Struct("<HII")
 _RECEIPTS_AT_ONCE = 100_000
 
@@ -68,7 +70,7 @@ class WriterHistory:
 
 @dataclass(slots=True)  # not frozen, like Write
 class Delivery:
-    """One post that a reader received."""
+    """One post that a receiver received."""
 
     at_ns: int
     position: int
@@ -77,14 +79,17 @@ class Delivery:
 
 
 @dataclass(frozen=True, slots=True)
-class ReaderHistory:
-    """Everything that one reader received, in order. `ended`: it read as far as asked; if not, `problem` says why."""
+class ReceiverHistory:
+    """Everything that one receiver received, in order. `ended`: it read as far as asked; if not, `problem` says why."""
 
     name: str
     deliveries: Collection[Delivery]
     ended: bool
     live: bool = True  # a follower; False: a new client that read everything after the traffic
     problem: str = ""
+
+
+ReaderHistory = ReceiverHistory  # the name that tinysns/lessons/scene.py imports
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +124,7 @@ class MixerHistory:
     changes: Collection[Change]  # in order of their calls, like the lists
     listings: Collection[FollowList]
     ended: bool
-    timeline: ReaderHistory
+    timeline: ReceiverHistory
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,7 +165,7 @@ class CourseHistory:
 
 
 @dataclass(frozen=True, slots=True)
-class StoppedReaderHistory:
+class StoppedFollowerHistory:
     """One course client that was stopped while an author posted. Posts are given by their numbers."""
 
     name: str
@@ -179,13 +184,13 @@ class StoppedReaderHistory:
 
 @dataclass(frozen=True, slots=True)
 class CrowdHistory:
-    """Everything that the readers in one process of the crowd received."""
+    """Everything that the clients in one process of the crowd received."""
 
     name: str
-    readers: int
+    clients: int
     began_ns: int
     last_ns: int  # of its last event
-    posts: Collection[Delivery]  # the first delivery of each post to any reader
+    posts: Collection[Delivery]  # the first delivery of each post to any client
     receipts: Iterable[bytes]  # a RECEIPT for each delivery, in order; each item has many
     received: int  # the number of deliveries
     ended: bool
@@ -196,18 +201,18 @@ class Histories:
     """The histories of all clients of a run."""
 
     writers: tuple[WriterHistory, ...] = ()
-    readers: tuple[ReaderHistory, ...] = ()
+    receivers: tuple[ReceiverHistory, ...] = ()
     mixers: tuple[MixerHistory, ...] = ()
     courses: tuple[CourseHistory, ...] = ()
     visitors: tuple[VisitorHistory, ...] = ()
-    stopped_readers: tuple[StoppedReaderHistory, ...] = ()
+    stopped_followers: tuple[StoppedFollowerHistory, ...] = ()
     crowd: tuple[CrowdHistory, ...] = ()
     crowd_authors: tuple[WriterHistory, ...] = ()  # one, if the run has a crowd
     probes: tuple[WriterHistory, ...] = ()  # one, if the run has a probe
 
     @property
     def crowd_size(self) -> int:
-        return sum(part.readers for part in self.crowd)
+        return sum(part.clients for part in self.crowd)
 
     @property
     def acknowledged(self) -> Collection[Write]:
@@ -215,8 +220,8 @@ class Histories:
         return Stream(lambda: (write for writer in self.writers for write in writer.acknowledged))
 
     @property
-    def followers(self) -> list[ReaderHistory]:
-        return [reader for reader in self.readers if reader.live]
+    def followers(self) -> list[ReceiverHistory]:
+        return [receiver for receiver in self.receivers if receiver.live]
 
 
 def text_of(run: str, author: str, number: int) -> str:
@@ -267,10 +272,10 @@ def read_writer(path: Path) -> WriterHistory:
     return WriterHistory(path.stem, writer.author, Stream(writes, file.counts["invoke"]), bool(file.counts["end"]))
 
 
-def read_reader(path: Path) -> ReaderHistory:
+def read_receiver(path: Path) -> ReceiverHistory:
     """Read the history of a follower, or of a client that read everything after the traffic."""
     file = EventFile(path)
-    return ReaderHistory(
+    return ReceiverHistory(
         path.stem, _deliveries(file), _ended(file), not file.counts["reread"], file.last("end").problem
     )
 
@@ -290,7 +295,7 @@ def read_mixer(path: Path) -> MixerHistory:
             if call.call == "list" and answer.event == Result.OK:
                 yield FollowList(call.master, call.at_ns, answer.at_ns, frozenset(answer.follows.split()))
 
-    timeline = read_reader(path.with_name(path.name.replace("mixer", "mixed")))
+    timeline = read_receiver(path.with_name(path.name.replace("mixer", "mixed")))
     return MixerHistory(path.stem, file.last("mixer").user, Stream(changes), Stream(listings), _ended(file), timeline)
 
 
@@ -336,9 +341,9 @@ def read_course(path: Path) -> CourseHistory:
     return CourseHistory(path.stem, client.author, timelines, _ended(file), typed_ns, follows, received_ns)
 
 
-def read_stopped_reader(path: Path) -> StoppedReaderHistory:
+def read_stopped_follower(path: Path) -> StoppedFollowerHistory:
     file = EventFile(path)
-    return StoppedReaderHistory(
+    return StoppedFollowerHistory(
         name=path.stem,
         author=file.last("enter").author,
         router=file.last("enter").router,
@@ -369,8 +374,8 @@ def read_crowd(path: Path) -> CrowdHistory:
     posts, start = _deliveries(file), file.last("crowd")
     count, last_ns = len(posts), max(file.last(event).at_ns for event in ("got", "end"))
     for some in receipts():
-        if any(reader >= start.number or post >= count for reader, post, _ in RECEIPT.iter_unpack(some)):
-            raise ValueError(f"{source.name} names a reader or a post that {path.name} lacks")
+        if any(client >= start.number or post >= count for client, post, _ in RECEIPT.iter_unpack(some)):
+            raise ValueError(f"{source.name} names a client or a post that {path.name} lacks")
     return CrowdHistory(path.stem, start.number, start.due_ns, last_ns, posts, Stream(receipts), received, _ended(file))
 
 
@@ -383,12 +388,12 @@ def read_histories(folder: Path) -> Histories:
     """Read the histories of all clients in a run directory."""
     return Histories(
         writers=tuple(map(read_writer, history_files(folder, "writer"))),
-        readers=tuple(map(read_reader, history_files(folder, "follower", "reread"))),
+        receivers=tuple(map(read_receiver, history_files(folder, "follower", "reread"))),
         mixers=tuple(map(read_mixer, history_files(folder, "mixer"))),
         courses=tuple(map(read_course, history_files(folder, "course"))),
         visitors=tuple(map(read_visitor, history_files(folder, "visitor"))),
-        stopped_readers=tuple(map(read_stopped_reader, history_files(folder, "stopped"))),
-        crowd=tuple(map(read_crowd, history_files(folder, "readers"))),
+        stopped_followers=tuple(map(read_stopped_follower, history_files(folder, "stopped"))),
+        crowd=tuple(map(read_crowd, history_files(folder, "crowd", "readers"))),  # stored runs can have either name
         crowd_authors=tuple(map(read_writer, history_files(folder, "author"))),
         probes=tuple(map(read_writer, history_files(folder, "probe"))),
     )

@@ -1,7 +1,7 @@
 """Writes and reads the files of a run, which have one JSON line for each event.
 
 Times are CLOCK_MONOTONIC in ns, which all processes of a machine share. Each line is written at once, so a crash loses
-at most the last one. Readers ignore an incomplete last line.
+at most the last one. An incomplete last line is ignored.
 """
 
 import json

@@ -14,6 +14,19 @@ from chaos.cannot_run import CannotRun
 # Every second one is a kill of the leader, because clients notice that most.
 KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))
 LASTS = 0.25
+# Programs and stored runs depend on the names on the left, so files and the registry of faults have them.
+_PLAIN_KINDS = {"deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
+_STORED_KINDS = {plain: stored for stored, plain in _PLAIN_KINDS.items()}
+
+
+def kind_name(kind: str) -> str:
+    """Return a kind of fault as people read it."""
+    return _PLAIN_KINDS.get(kind, kind)
+
+
+def stored_kind(name: str) -> str:
+    """Return a kind of fault as files and the registry of faults have it."""
+    return _STORED_KINDS.get(name, name)
 
 
 def target_name(target: str) -> str:
@@ -28,7 +41,7 @@ def stored_target(name: str) -> str:
 
 def fault_name(kind: str, target: str) -> str:
     """Return a fault as people read it, such as "kill of leader"."""
-    return f"{kind} of {target_name(target)}"
+    return f"{kind_name(kind)} of {target_name(target)}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +100,9 @@ def read_plan(path: Path) -> Plan:
     try:
         found = json.loads(path.read_text())
         plan = msgspec.convert(found.get("plan", found), Plan)
-        return replace(plan, steps=tuple(replace(step, target=stored_target(step.target)) for step in plan.steps))
+        steps = (replace(step, kind=stored_kind(step.kind), target=stored_target(step.target)) for step in plan.steps)
+        budgets_ms = {stored_kind(kind): ms for kind, ms in plan.budgets_ms.items()}
+        return replace(plan, steps=tuple(steps), budgets_ms=budgets_ms)
     except OSError as e:
         raise CannotRun(f"cannot read the plan {path}: {e.strerror}") from e
     except (ValueError, AttributeError) as e:

@@ -85,7 +85,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
         steps = enumerate(plan.steps, 1)
         windows = (FaultWindow(n, step, *shared, traffic, on_progress) for n, step in steps)
-        routers = inventory.router_addresses if options.load.stopped_reader else ()
+        routers = inventory.router_addresses if options.load.stopped_follower else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
             recorder.write("problem", sentence=f"the run ended early: {why}")

@@ -16,7 +16,7 @@ from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished,
 from chaos.faults.base import WRITE_SECONDS
 from chaos.faults.signals import sham
 from chaos.host_clock import HostClock, own_clock, read_clock
-from chaos.plan import Plan, Step
+from chaos.plan import Plan, Step, kind_name
 from chaos.record import FaultRecord, RunRecorder
 from chaos.remotes import RemoteError, Remotes
 from chaos.traffic.processes import Traffic
@@ -201,7 +201,7 @@ class FaultWindow:
         try:
             return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
         except NotYet as e:
-            sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
+            sentence = f"window {self.number}: the runner could not undo the fault {kind_name(fault.kind)} {e}"
             self.recorder.write("problem", sentence=sentence)
             return ""
 

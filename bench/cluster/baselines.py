@@ -15,26 +15,26 @@ _WRITE = b"x" * 256
 _BLOCK_BYTES = 1 << 20
 
 
-def floor_kill(effort: Effort, sink: Sink, folder: Path) -> None:
+def baseline_kill(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure downtime and longest gap of a client when the baseline server is killed and a warm spare is ready."""
     with Baseline() as bare:
         bare.begin()
         kills = [bare.kill() for _ in range(effort.bare_kills)]
-    sink.add("floor_kill_downtime", "ms", [kill.downtime_ms for kill in kills])
-    sink.add("floor_kill", "ms", [kill.gap_ms for kill in kills])
+    sink.add("baseline_kill_downtime", "ms", [kill.downtime_ms for kill in kills])
+    sink.add("baseline_kill", "ms", [kill.gap_ms for kill in kills])
 
 
-def floor_echo(effort: Effort, sink: Sink, folder: Path) -> None:
+def baseline_echo(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure round trips on a bidirectional stream to the baseline server, 100 a second."""
     with start_server() as server, Helper("the baseline client", BareClient) as client:
         client.call(BareClient.connect, 0, server.call(BareServer.listen))
-        sink.add("floor_echo", "ms", client.call(BareClient.echo, effort.bare_echoes))
+        sink.add("baseline_echo", "ms", client.call(BareClient.echo, effort.bare_echoes))
 
 
-def floor_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
+def baseline_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure fdatasync on the disk of `folder`, after a small append and after a small write to allocated blocks."""
     folder.mkdir(parents=True, exist_ok=True)
-    path = folder / "floor-fsync"
+    path = folder / "baseline-fsync"
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
     try:
         os.pwrite(descriptor, b"0" * _BLOCK_BYTES, 0)
@@ -46,8 +46,8 @@ def floor_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
     finally:
         os.close(descriptor)
         path.unlink()
-    sink.add("floor_fsync", "ms", appends)
-    sink.add("floor_fsync_overwrite", "ms", overwrites)
+    sink.add("baseline_fsync", "ms", appends)
+    sink.add("baseline_fsync_overwrite", "ms", overwrites)
 
 
 def _synced_ms(descriptor: int, offset: int) -> float:
@@ -58,7 +58,7 @@ def _synced_ms(descriptor: int, offset: int) -> float:
 
 
 BASELINES: dict[str, Callable[[Effort, Sink, Path], None]] = {
-    "floor_kill": floor_kill,
-    "floor_echo": floor_echo,
-    "floor_fsync": floor_fsync,
+    "baseline_kill": baseline_kill,
+    "baseline_echo": baseline_echo,
+    "baseline_fsync": baseline_fsync,
 }

@@ -45,7 +45,7 @@ def posting(
     if problems:
         raise CannotRun(f"{name}: {'; '.join(problems)}; see {folder}")
     traffic.seen = seen = read_histories(folder)
-    check(name, check_delivery(seen.writers, seen.readers), folder)
+    check(name, check_delivery(seen.writers, seen.receivers), folder)
     session.posts += len(seen.acknowledged)
 
 

@@ -117,7 +117,7 @@ def report(
     others = {name: entry for name, entry in entries((*baselines, *theirs)).items() if name not in shared}
     shown = Results(entries((*baselines, *ours)), notes=notes, commit=commit, theirs=others)
     results = replace(shown, measures=with_old_names(shown.measures), theirs=with_old_names(others))
-    for name in results.measures.keys() - shared.keys():
+    for name in results.measures.keys() - with_old_names(shared).keys():
         Results({name: results.measures[name]}).write(output / f"{name}.json")
     publish(results, output / "summary.json", overview(shown))
 

@@ -33,11 +33,11 @@ def course_streams(session: BenchContext) -> None:
 
 async def _measure(address: str, name: str, singles: int) -> tuple[list[float], float]:
     async with asyncio.timeout(_MAX_SECONDS), open_channel(address) as channel:
-        author, reader = CourseUser(channel, name), CourseUser(channel, f"{name}-reader")
+        author, follower = CourseUser(channel, name), CourseUser(channel, f"{name}-follower")
         await author.log_in()
-        await reader.log_in()
-        await reader.follow(name)
-        posting, reading = await author.open_timeline(), await reader.open_timeline()
+        await follower.log_in()
+        await follower.follow(name)
+        posting, reading = await author.open_timeline(), await follower.open_timeline()
 
         async def post(numbers: range) -> None:
             for n in numbers:
@@ -46,7 +46,7 @@ async def _measure(address: str, name: str, singles: int) -> tuple[list[float], 
         async def read(numbers: range) -> None:
             for n in numbers:
                 if getattr(await reading.read(), "msg", "").strip() != str(n):
-                    raise Lost(f"{reader.name} did not receive post {n} next")
+                    raise Lost(f"{follower.name} did not receive post {n} next")
 
         async def seconds_for(numbers: range) -> float:
             began = time.monotonic()

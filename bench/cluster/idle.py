@@ -49,13 +49,13 @@ def idle_streams(session: BenchContext) -> None:
     Only the second thousand of timelines counts, because the first one also fills memory pools.
     """
     with start_server() as server:
-        floor = _growth_kib(server.process.pid, server.call(BareServer.listen), ECHO, b"1")
+        baseline = _growth_kib(server.process.pid, server.call(BareServer.listen), ECHO, b"1")
     routers, user = session.cluster.inventory.router_addresses, "silent"
     session.log_in(user)
     first = sns_pb2.Message(username=user, msg="Set Stream").SerializeToString()
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
-    session.sink.add("floor_stream", "KiB", [floor])
-    session.sink.add("idle_stream_kib", "KiB", [found], of="floor_stream")
+    session.sink.add("baseline_stream", "KiB", [baseline])
+    session.sink.add("idle_stream_kib", "KiB", [found], of="baseline_stream")
 
 
 def _growth_kib(pid: int, address: str, method: str, first: bytes) -> float:

@@ -49,8 +49,8 @@ def single_posts(session: BenchContext, per_second: int = 100) -> None:
     waits = [(arrivals[write.text] - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     answers = [(write.answered_ns - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     suffix = "" if per_second == 100 else f"_{per_second}"
-    sink.add(f"post_acknowledged_ms{suffix}", "ms", answers, of="floor_echo")
-    sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
+    sink.add(f"post_acknowledged_ms{suffix}", "ms", answers, of="baseline_echo")
+    sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="baseline_echo")
 
 
 def busy_posts(session: BenchContext) -> None:
@@ -71,8 +71,8 @@ def busy_posts(session: BenchContext) -> None:
     answers = [(write.answered_ns - write.waited_since_ns) / 1e6 for write in due]
     arrivals = [{delivery.text: delivery.at_ns for delivery in follower.deliveries} for follower in run.seen.followers]
     deliveries = [(at_ns[write.text] - write.waited_since_ns) / 1e6 for write in due for at_ns in arrivals]
-    sink.add("busy_posts_acknowledged_ms", "ms", answers, of="floor_echo")
-    sink.add("busy_posts_follower_ms", "ms", deliveries, of="floor_echo")
+    sink.add("busy_posts_acknowledged_ms", "ms", answers, of="baseline_echo")
+    sink.add("busy_posts_follower_ms", "ms", deliveries, of="baseline_echo")
     sink.add("busy_posts_cpu_ms_per_post", "ms", [masters_ms], parts=cpu)
     reached = answered / span.seconds
     sink.add("busy_posts_reached_per_second", "posts/s", [reached])

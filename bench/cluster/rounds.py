@@ -46,14 +46,21 @@ _ONCE: dict[str, Bench] = {
     "deploy_second": deploy_second,
     "deploy_fresh": deploy_fresh,
 }
-# Files have a measure under all its names, and --only accepts each.
+# Files have a measure under all its names. --only accepts each name of a benchmark.
 OLD_NAMES = {
     "available_kill_write_gap": "leader_kill_write_gap",
     "available_kill_write_gap_until_back": "leader_kill_write_gap",
     "available_kill_timeline_gap": "leader_kill_timeline_gap",
     "post_to_follower": "post_to_follower_ms",
+    "floor_kill": "baseline_kill",
+    "floor_kill_downtime": "baseline_kill_downtime",
+    "floor_echo": "baseline_echo",
+    "floor_fsync": "baseline_fsync",
+    "floor_fsync_overwrite": "baseline_fsync_overwrite",
+    "floor_stream": "baseline_stream",
 }
-NAMES = (*BASELINES, *_IN_ROUNDS, *_ONCE, *OLD_NAMES)
+_BENCHMARKS = (*BASELINES, *_IN_ROUNDS, *_ONCE)
+NAMES = (*_BENCHMARKS, *(old for old, name in OLD_NAMES.items() if name in _BENCHMARKS))
 
 _NEED_DEPLOYED = ("new_client_without_router", "balanced_spread", "deploy_second", "deploy_fresh")
 _NEED_LOOPBACK = (  # they use the processes of this machine
@@ -66,11 +73,11 @@ _DEPLOYED_DEFAULTS = (
 )
 # The baselines that each measure is compared with.
 _BASELINES_OF = {
-    "post_to_follower_ms": ("floor_echo", "floor_fsync"),
-    "busy_posts": ("floor_echo", "floor_fsync"),
-    "leader_kill_write_downtime": ("floor_kill",),
-    "leader_kill_write_gap": ("floor_kill",),
-    "leader_kill_timeline_gap": ("floor_kill",),
+    "post_to_follower_ms": ("baseline_echo", "baseline_fsync"),
+    "busy_posts": ("baseline_echo", "baseline_fsync"),
+    "leader_kill_write_downtime": ("baseline_kill",),
+    "leader_kill_write_gap": ("baseline_kill",),
+    "leader_kill_timeline_gap": ("baseline_kill",),
 }
 
 

@@ -57,13 +57,13 @@ def overload(session: BenchContext) -> None:
     Add the rate, the waits, and how the masters coped. Raises Lost if a post was lost.
     """
     cluster = session.cluster
-    ((best, calm_ms),) = post(session, session.effort.batches)
+    ((best, alone_ms),) = post(session, session.effort.batches)
     before = cluster.wait_healthy()
     found = post(session, int(best * _OVERLOAD_SECONDS / _OVERLOAD_AUTHORS / BATCH), _OVERLOAD_AUTHORS)
     after = cluster.wait_healthy()
     for name, unit, value in (
         ("overload_rate", "x best", sum(one.rate for one in found) / best),
-        ("overload_wait", "x calm", max(one.wait_ms for one in found) / calm_ms),
+        ("overload_wait", "x one author", max(one.wait_ms for one in found) / alone_ms),
         ("overload_leader_changes", "", after.term - before.term),
         ("overload_masters_restarted", "", after.restarts_since(before)),
         ("overload_largest_master", "MiB", max(master.resident_bytes for master in after.masters) / 2**20),
@@ -84,7 +84,7 @@ def post(session: BenchContext, batches: int, authors: int = 1) -> list[Posted]:
 
 class _BatchAuthor:
     async def post(self, author: str, batches: int, inventory: Inventory) -> Posted:
-        reader = f"{author}-reader"
+        follower = f"{author}-follower"
         letters = string.ascii_letters + string.digits + " "
         pool = ["".join(random.choices(letters, k=_TEXT_BYTES)) for _ in range(_POOL)]
         texts = [f"{n:08d} {pool[n % len(pool)]}"[:_TEXT_BYTES] for n in range(batches * BATCH)]
@@ -100,9 +100,9 @@ class _BatchAuthor:
 
         async with Client(inventory.router_addresses) as client:
             session = client.session(_IN_FLIGHT)
-            for user in (author, reader):
+            for user in (author, follower):
                 await session.login(user)
-            await session.follow(reader, author)
+            await session.follow(follower, author)
             for n in range(batches):
                 await session.room(60)
                 batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
@@ -111,17 +111,17 @@ class _BatchAuthor:
             if outcomes != {Outcome.DONE.name}:
                 raise CannotRun(f"received the answers {', '.join(sorted(outcomes))}")
             for host in inventory.masters:
-                if wrong := await _compare(client, reader, host.master, texts):
+                if wrong := await _compare(client, follower, host.master, texts):
                     raise Lost(f"found that {wrong}")
         warm = int(len(times) * _WARM_PART)
         rate = (len(times) - 1 - warm) * BATCH / (times[-1] - times[warm])
         return Posted(rate, 1000 * median(waits))
 
 
-async def _compare(client: Client, reader: str, master: str, texts: Sequence[str]) -> str:
+async def _compare(client: Client, follower: str, master: str, texts: Sequence[str]) -> str:
     """Return "", or what is wrong with the timeline of this master."""
     seen, last = 0, 0
-    async with aclosing(client.history_batches(reader, only=(master,))) as history:
+    async with aclosing(client.history_batches(follower, only=(master,))) as history:
         async for batch in history:
             for post in batch:
                 if post.position <= last:

@@ -1,1 +1,1 @@
-"""The benchmark of a crowd: many readers and a large state, on this machine. `make bench-crowd` runs it."""
+"""The benchmark of a crowd: many clients and a large state, on this machine. `make bench-crowd` runs it."""

@@ -8,16 +8,16 @@ from contextlib import contextmanager
 from functools import partial
 
 from bench import accounting
+from bench.clients import Author, CheapCrowd, Crowd
 from bench.cluster.context import unique_name
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
-from bench.readers import Author, CheapCrowd, Crowd
 from bench.results import Measure
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.waiting import complete
 
-_OPENING_FACTOR = 2  # readers get more time to connect than to receive a post
+_OPENING_FACTOR = 2  # clients get more time to connect than to receive a post
 
 
 class Audience:
@@ -33,11 +33,11 @@ class Audience:
         self.opening_seconds = self._wait(began, _OPENING_FACTOR * wait_seconds, "their first post")
 
     def next_post_seconds(self) -> float:
-        """Post, and return the time until the last reader has the post. Raises CannotRun."""
+        """Post, and return the time until the last client has the post. Raises CannotRun."""
         return self._post_and_wait(time.monotonic())
 
     def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals, *, of_leader: bool = True) -> Measure:
-        """Send a signal to the leader or a standby, and post. Return the time until the last reader has the post."""
+        """Send a signal to the leader or a standby, and post. Return the time until the last client has the post."""
         self.next_post_seconds()
         leader = complete(cluster.local.leader())
         victim = cluster.local.master_pid(next(name for name in cluster.local.names if (name == leader) == of_leader))
@@ -51,7 +51,7 @@ class Audience:
                 seconds, failed = [], str(e)
         if seconds:
             complete(cluster.local.leader())  # the return of the victim may cause incidents as well
-        parts = cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"readers' CPU s": span.cpu_seconds}
+        parts = cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"clients' CPU s": span.cpu_seconds}
         return Measure(row, "s", seconds, parts={name: [value] for name, value in parts.items()}, failed=failed)
 
     def _post_and_wait(self, began: float) -> float:
@@ -61,8 +61,8 @@ class Audience:
 
     def _wait(self, began: float, seconds: float, what: str) -> float:
         arrival = self._crowd.call(Crowd.wait_for, self._number, began + seconds - time.monotonic())
-        if arrival.readers < self.count:
-            raise CannotRun(f"{arrival.readers:,} of {self.count:,} readers had {what} within {seconds:g} s")
+        if arrival.clients < self.count:
+            raise CannotRun(f"{arrival.clients:,} of {self.count:,} clients had {what} within {seconds:g} s")
         return arrival.last_seconds - began
 
 

@@ -27,7 +27,7 @@ class CrowdBaseline(BareServer):
         return address
 
     async def post(self, text: str) -> int:
-        """Send a post to all readers, and return its position."""
+        """Send a post to all clients, and return its position."""
         position = len(self._messages) + 1
         self._messages.append(Posts(posts=[_post(position, STAR, text)]).SerializeToString())
         self._posted.set()

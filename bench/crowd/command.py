@@ -26,9 +26,14 @@ FAILED = 1
 _SPARE_DESCRIPTORS = 200
 
 
-def _size_option(name: str, help: str, least: int = 1) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    default = getattr(Sizes(), name.replace("-", "_"))
-    return click.option(f"--{name}", type=click.IntRange(least), metavar="N", help=f"{help}  [default: {default:.0f}]")
+def _size_option(
+    name: str, help: str, least: int = 1, alias: str = ""
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Return the option for a field of Sizes. `alias`: another name that it accepts."""
+    field = name.replace("-", "_")
+    flags = [f"--{flag}" for flag in (name, alias) if flag]
+    help = f"{help}  [default: {getattr(Sizes(), field):.0f}]"
+    return click.option(*flags, field, type=click.IntRange(least), metavar="N", help=help)
 
 
 @click.command()
@@ -37,14 +42,16 @@ def _size_option(name: str, help: str, least: int = 1) -> Callable[[Callable[...
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the scenarios work.")
 @click.option("--prepare", is_flag=True, help="Only generate the graphs that these scenarios need.")
 @click.option("--against", metavar="COMMIT", help="Also measure the servers of this commit, with your clients.")
-@_size_option("readers", "Use this many readers in each scenario with faults, and in `delivery`.")
-@_size_option("many-readers", "Use this many readers in `many`.")
-@_size_option("course-readers", "Use this many course clients in `course`, and timelines in `footprint`.")
+@_size_option("crowd", "Use this many clients in each scenario with faults, and in `delivery`.", alias="readers")
+@_size_option("many-clients", "Use this many clients in `many`.", alias="many-readers")
+@_size_option(
+    "course-clients", "Use this many course clients in `course`, and timelines in `footprint`.", alias="course-readers"
+)
 @_size_option("users", "Put this many users into the usual graph.", least=100)
 @_size_option("state-users", "Put this many users into the graph of `state`.", least=100)
 @_size_option("large-users", "Put this many users into the graph of `large`.", least=100)
 @_size_option("seed", "Generate the graphs from this seed.", least=0)
-@_size_option("wait-seconds", "Wait this long for a post to reach all readers.")
+@_size_option("wait-seconds", "Wait this long for a post to reach all clients.")
 @click.option(
     "--row-seconds",
     type=click.IntRange(1),
@@ -63,7 +70,7 @@ def command(
     output: Path,
     **given: Any,
 ) -> None:
-    """Measure a cluster on 127.0.0.1 with many readers and a power-law graph of users.
+    """Measure a cluster on 127.0.0.1 with many clients and a power-law graph of users.
 
     Library clients use TLS. The other clients and the baseline server do not. CPU times are those of all masters.
 
@@ -71,8 +78,8 @@ def command(
     """
     sizes = replace(QUICK if quick else Sizes(), **{name: size for name, size in given.items() if size is not None})
     names = [name for name in SCENARIOS if name in only or (large if name == "large" else not only)]
-    if (most := scratch.allow_descriptors()) < sizes.many_readers + _SPARE_DESCRIPTORS and "many" in names:
-        raise CannotRun(f"`ulimit -Hn` is {most}, too low for so many readers; raise it, or lower --many-readers")
+    if (most := scratch.allow_descriptors()) < sizes.many_clients + _SPARE_DESCRIPTORS and "many" in names:
+        raise CannotRun(f"`ulimit -Hn` is {most}, too low for so many clients; raise it, or lower --many-clients")
     output, folder = output.resolve(), output.resolve() / "crowd"
     setups = []
     for found in (checkout.ours(), *([checkout.against(against, click.echo)] if against else [])):

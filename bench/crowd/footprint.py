@@ -21,8 +21,8 @@ def catching_up_mib(cluster: CrowdCluster, timelines: int) -> float:
     pid = local.master_pid(host)
 
     async def measure() -> float:
-        async def read(reader: str) -> None:
-            async with aclosing(client.timeline(reader, cursor, only=[local.client_masters[host]])) as posts:
+        async def read(follower: str) -> None:
+            async with aclosing(client.timeline(follower, cursor, only=[local.client_masters[host]])) as posts:
                 for _ in range(OLD_POSTS):
                     await anext(posts)
 

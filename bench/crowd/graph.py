@@ -1,7 +1,7 @@
 """Generates a backup with a power-law graph. Writes through the service would take hours, so SQL fills the tables.
 
 Follows per user have a Pareto distribution with a mean of about 20, and their targets a Zipf distribution. Each user
-has 10 posts. The readers of the benchmarks come in addition: fans follow only the star, and each of the `followers`
+has 10 posts. The clients of the benchmarks come in addition: fans follow only the star, and each of the `followers`
 follows a fixed number of users.
 """
 
@@ -73,7 +73,7 @@ def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes) -> Path:
     done = subprocess.run((checkout.python, "-P", "-c", _WRITE_EMPTY, new), capture_output=True, text=True)
     if done.returncode:
         raise CannotRun(f"cannot create {new}: {done.stderr.strip()[-300:]}")
-    fans = max(sizes.readers, sizes.many_readers, sizes.course_readers)
+    fans = max(sizes.crowd, sizes.many_clients, sizes.course_clients)
     recipe = hashlib.sha256(new.read_bytes() + Path(__file__).read_bytes()).hexdigest()[:8]
     path = folder / f"{users}-users-{fans}-fans-seed-{sizes.seed}-{recipe}.db"
     if path.exists():
@@ -99,8 +99,8 @@ def _fill(database: sqlite3.Connection, users: int, fans: int, rng: random.Rando
     database.executemany(f"INSERT INTO people VALUES (?, ?, min(?, {_MAX_FOLLOWS}), ?)", people)
     fixed = list(_fixed_follows(users, fans, rng))
     database.executemany("INSERT INTO follows(user, target, since, until) VALUES (?, ?, 2 << 16, 1 << 62)", fixed)
-    readers = sorted({STAR, *(name for name, _ in fixed)})
-    database.executemany("INSERT INTO users(name, since) VALUES (?, 1 << 16)", ((name,) for name in readers))
+    clients = sorted({STAR, *(name for name, _ in fixed)})
+    database.executemany("INSERT INTO users(name, since) VALUES (?, 1 << 16)", ((name,) for name in clients))
     database.execute("INSERT INTO users(name, since) SELECT name, 1 << 16 FROM people")
     database.execute(_FOLLOWS, {"users": users})
     database.execute(_POSTS, {"users": users, "text": _TEXT})

@@ -12,11 +12,11 @@ from pathlib import Path
 
 from bench import accounting
 from bench.checkout import Checkout
+from bench.clients import CheapCrowd, CourseCrowd, LibraryCrowd
 from bench.crowd import audience, costs, footprint
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.sizes import Sizes
-from bench.readers import CheapCrowd, CourseCrowd, LibraryCrowd
 from bench.results import Measure, single
 from chaos.cannot_run import CannotRun
 from tinysns.client import SnsError
@@ -47,11 +47,11 @@ class Setup:
     @contextmanager
     def library_clients(self, cluster: CrowdCluster) -> Iterator[Audience]:
         create = partial(LibraryCrowd, cluster.local.client_routers, cluster.local.ca)
-        with audience.of_cluster(cluster, create, self.sizes.readers, self.sizes.wait_seconds) as crowd:
+        with audience.of_cluster(cluster, create, self.sizes.crowd, self.sizes.wait_seconds) as crowd:
             time.sleep(pace.crowd_seconds(crowd.count))  # a crowd opens its spare links during this time
             yield crowd
 
-    def cheap_readers(self, cluster: CrowdCluster, count: int) -> AbstractContextManager[Audience]:
+    def cheap_clients(self, cluster: CrowdCluster, count: int) -> AbstractContextManager[Audience]:
         create = partial(CheapCrowd, cluster.leader().address, cluster.local.router)
         return audience.of_cluster(cluster, create, count, self.sizes.wait_seconds)
 
@@ -89,14 +89,14 @@ def _no_router(setup: Setup) -> Iterator[Measure]:
 
 def _footprint(setup: Setup) -> Iterator[Measure]:
     with setup.running(setup.sizes.users, hosts=3) as cluster:
-        yield single("catch_up", footprint.catching_up_mib(cluster, setup.sizes.course_readers), "MiB")
+        yield single("catch_up", footprint.catching_up_mib(cluster, setup.sizes.course_clients), "MiB")
         yield single("written", footprint.written_bytes(cluster, 2 * setup.sizes.call_seconds), "bytes")
 
 
 def _many(setup: Setup) -> Iterator[Measure]:
-    with audience.of_baseline(setup.sizes.many_readers, setup.sizes.wait_seconds) as (crowd, _):
+    with audience.of_baseline(setup.sizes.many_clients, setup.sizes.wait_seconds) as (crowd, _):
         baseline = crowd.opening_seconds
-    with setup.running(setup.sizes.users) as cluster, setup.cheap_readers(cluster, setup.sizes.many_readers) as crowd:
+    with setup.running(setup.sizes.users) as cluster, setup.cheap_clients(cluster, setup.sizes.many_clients) as crowd:
         found = crowd.after_fault("many", cluster, signal.SIGKILL)
         parts = {"baseline s": [baseline], "first opening s": [crowd.opening_seconds], **found.parts}
         if found.values:
@@ -107,7 +107,7 @@ def _many(setup: Setup) -> Iterator[Measure]:
 def _course(setup: Setup) -> Iterator[Measure]:
     with setup.running(setup.sizes.users) as cluster:
         create = partial(CourseCrowd, cluster.local.router)
-        with audience.of_cluster(cluster, create, setup.sizes.course_readers, setup.sizes.wait_seconds) as crowd:
+        with audience.of_cluster(cluster, create, setup.sizes.course_clients, setup.sizes.wait_seconds) as crowd:
             yield crowd.after_fault("course", cluster, signal.SIGKILL)
 
 
@@ -128,9 +128,9 @@ def _delivery(setup: Setup) -> Iterator[Measure]:
                 crowd.next_post_seconds()
         return 1e6 * span.cpu_seconds / posts / crowd.count
 
-    with audience.of_baseline(setup.sizes.readers, setup.sizes.wait_seconds) as (crowd, pid):
+    with audience.of_baseline(setup.sizes.crowd, setup.sizes.wait_seconds) as (crowd, pid):
         baseline = cpu_us(crowd, {"the baseline server": pid})
-    with setup.running(setup.sizes.users) as cluster, setup.cheap_readers(cluster, setup.sizes.readers) as crowd:
+    with setup.running(setup.sizes.users) as cluster, setup.cheap_clients(cluster, setup.sizes.crowd) as crowd:
         ours = cpu_us(crowd, cluster.master_pids())
         yield single("delivery", ours / baseline, "x", {"µs": ours, "baseline µs": baseline})
 
@@ -156,7 +156,7 @@ def _large(setup: Setup) -> Iterator[Measure]:
         ratios = {name: large[name] / small[name] for name in small}
         yield single("large_calls", max(ratios.values()), "x", ratios)
         yield single("large_memory", _master_mib(cluster), "MiB")
-        with setup.cheap_readers(cluster, sizes.readers) as crowd:
+        with setup.cheap_clients(cluster, sizes.crowd) as crowd:
             yield crowd.after_fault("large_kill", cluster, signal.SIGKILL)
         cluster.wait_healthy()
         began = time.monotonic()

@@ -5,16 +5,16 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Sizes:
-    readers: int = 1_000
-    many_readers: int = 10_000
-    course_readers: int = 500
+    crowd: int = 1_000
+    many_clients: int = 10_000
+    course_clients: int = 500
     users: int = 20_000
     state_users: int = 200_000
     large_users: int = 1_000_000
     seed: int = 1
     idle_seconds: float = 10.0
     call_seconds: float = 3.0
-    wait_seconds: float = 45.0  # for a post to reach all readers
+    wait_seconds: float = 45.0  # for a post to reach all clients
     repeats: int = 3
 
 

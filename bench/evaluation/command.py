@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from bench.cluster.baselines import floor_echo, floor_fsync
+from bench.cluster.baselines import baseline_echo, baseline_fsync
 from bench.cluster.context import BenchContext, Effort
 from bench.cluster.course_streams import course_streams
 from bench.cluster.kills import run_kills
@@ -33,7 +33,7 @@ def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     effort, sink = Effort(kills=kills, posting_seconds=5.0), Sink(click.echo)
     with take_cluster(read_playground() if local else read_inventory(inventory)) as cluster:
         session = BenchContext(cluster, effort, RECORDS, sink)
-        for baseline in (floor_echo, floor_fsync):
+        for baseline in (baseline_echo, baseline_fsync):
             baseline(effort, sink, RECORDS)
         for bench in (single_posts, course_streams, posts_per_second):
             bench(session)

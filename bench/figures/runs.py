@@ -1,4 +1,4 @@
-"""Turns the report.json of chaos runs into blocks. chaos/report/json.py describes its fields."""
+"""Turns the report.json of chaos runs into blocks. chaos/report/__init__.py describes its fields."""
 
 import json
 import os
@@ -16,7 +16,7 @@ from bench.figures.results import Result
 from bench.results import Results, number
 from bench.tables import paragraphs, table
 from chaos.cannot_run import CannotRun
-from chaos.plan import fault_name, target_name
+from chaos.plan import fault_name, kind_name, target_name
 from chaos.report import build
 
 _Report: TypeAlias = Mapping[str, Any]
@@ -67,8 +67,9 @@ def faults(result: Result) -> Iterator[Block]:
         kind, target = name.split()
         if min((waits["runs"] for waits in _shown_waits(run, name).values()), default=0) < 2:
             raise CannotRun(f"{fault_name(kind, target)} has fewer than two samples; repeat the run with --each 3")
-        label = f"`{kind}`" if target == "available" else f"`{kind}` of {target}"
+        label = f"`{kind_name(kind)}`" + ("" if target == "available" else f" of {target}")
         rows.append((label, _python_cell(run["probe_ms"][name]), _course_cell(run, name)))
+    rows.sort()
     rows.append(("no fault", _python_cell(run["sham_ms"]), _cell(run["sham_ms"].get("course"))))
     text = paragraphs(
         result.stamp.code,

@@ -108,15 +108,15 @@ class EtcdWriter(PeerWriter):
 
 
 class Watches(PeerCrowd):
-    async def _read(self, reader: int, cursor: int) -> None:
+    async def _read(self, index: int, cursor: int) -> None:
         first, end = f"{self._tag}/".encode(), f"{self._tag}0".encode()  # "0" is the character after "/"
         create = rpc.WatchCreateRequest(key=first, range_end=end, start_revision=1)
-        async with _channel(self._port(reader)) as channel:
+        async with _channel(self._port(index)) as channel:
             call = rpc.WatchStub(channel).Watch(wait_for_ready=True)
             await call.write(rpc.WatchRequest(create_request=create))
             async for response in call:
                 for event in response.events:
-                    self._receive(reader, event.kv.value.decode())
+                    self._receive(index, event.kv.value.decode())
 
 
 def _channel(port: int) -> grpc.aio.Channel:

@@ -104,8 +104,8 @@ class Publisher(PeerWriter):
 
 
 class Consumers(PeerCrowd):
-    async def _read(self, reader: int, cursor: int) -> None:
-        stream, subscriptions = (await _connect(self._port(reader))).jetstream(), []
+    async def _read(self, index: int, cursor: int) -> None:
+        stream, subscriptions = (await _connect(self._port(index))).jetstream(), []
 
         async def subscribed() -> bool:
             with contextlib.suppress(*_NOT_YET):
@@ -115,7 +115,7 @@ class Consumers(PeerCrowd):
 
         await until(subscribed, "NATS creates a consumer", WAIT_SECONDS)
         while True:
-            self._receive(reader, (await subscriptions[0].next_msg(timeout=None)).data.decode())
+            self._receive(index, (await subscriptions[0].next_msg(timeout=None)).data.decode())
 
 
 async def _connect(port: int) -> Client:

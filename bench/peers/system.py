@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from bench.checkout import ROOT
-from bench.readers import Crowd
+from bench.clients import Crowd
 from chaos.cannot_run import CannotRun
 from chaos.helpers import with_death_signal
 
@@ -53,8 +53,8 @@ class PeerCrowd(Crowd):
         super().__init__()
         self._ports, self._first = ports, first
 
-    def _port(self, reader: int) -> int:
-        return self._ports[(self._first + reader) % len(self._ports)]
+    def _port(self, index: int) -> int:
+        return self._ports[(self._first + index) % len(self._ports)]
 
 
 class Cluster(ABC):

@@ -11,9 +11,9 @@ from pathlib import Path
 from grpc.aio import StreamStreamCall
 
 import tinysns
+from bench.clients import LibraryCrowd, number_of
 from bench.peers import system
 from bench.peers.system import NODES, Cluster, Writer
-from bench.readers import LibraryCrowd, number_of
 from chaos.cannot_run import CannotRun
 from chaos.waiting import complete
 from tinysns.client import Client, Session

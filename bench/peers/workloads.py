@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.accounting import Span, watch, watching
+from bench.clients import Arrival, Crowd
 from bench.peers.system import WAIT_SECONDS, Cluster, Writer
 from bench.peers.table import Plan, Samples
 from bench.peers.writers import Writers
-from bench.readers import Arrival, Crowd
 from chaos.cannot_run import CannotRun
 from chaos.checks.downtime import Wait, added_downtime_ms, downtime_ms
 from chaos.helpers import Helper
@@ -210,7 +210,7 @@ def _faults(
     for author, posts in waits.items():
         with _subscribed(cluster, author, 1, leader) as reading:
             arrivals = _arrivals(reading, 1, len(posts) - 1)
-        lost, duplicated = damage(len(posts), Counter({n: one.readers for n, one in arrivals.items()}))
+        lost, duplicated = damage(len(posts), Counter({n: one.clients for n, one in arrivals.items()}))
         counts["posts"].append(len(posts))
         counts["lost"].append(lost)
         counts["duplicated"].append(duplicated)
@@ -241,8 +241,8 @@ def _subscribed(cluster: Cluster, author: str, count: int, leader: int) -> Itera
 def _arrivals(reading: Helper[Crowd], count: int, number: int) -> Mapping[int, Arrival]:
     """Wait until all `count` subscribers have this post, and return the arrivals of all posts. Raises CannotRun."""
     arrivals = reading.call(Crowd.arrivals, number, WAIT_SECONDS)
-    if arrivals[number].readers < count:
-        raise CannotRun(f"{arrivals[number].readers} of {count} subscribers had post {number} in {WAIT_SECONDS:g} s")
+    if arrivals[number].clients < count:
+        raise CannotRun(f"{arrivals[number].clients} of {count} subscribers had post {number} in {WAIT_SECONDS:g} s")
     return arrivals
 
 

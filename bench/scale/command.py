@@ -45,7 +45,7 @@ def command(quick: bool, cores: float, clients: int | None, no_cgroups: bool, ou
     folder, began = output.resolve() / "scale", time.monotonic()
     scratch.allow_descriptors()
     quotas = None if no_cgroups else find_quotas()
-    sizes = Sizes(readers=plan.clients, many_readers=0, course_readers=0)
+    sizes = Sizes(crowd=plan.clients, many_clients=0, course_clients=0)
     backup = graph.cached(checkout.ours(), output.resolve() / "graphs", plan.users, sizes)
     scratch.start_empty(folder)
     found = []

@@ -6,8 +6,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench.clients import Author, LibraryCrowd
 from bench.crowd import graph
-from bench.readers import Author, LibraryCrowd
 from bench.results import Lost
 from tinysns.client import Limits
 from tinysns.client._links.choosing import LINKS

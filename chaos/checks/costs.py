@@ -23,13 +23,13 @@ class CheckedFault:
     longest_ms: ByClient  # the longest wait until the cluster was healthy
     control_ms: ByClient  # the same in an equally long time before the fault; empty: the last fault was too close
     gaps_ms: ByClient  # until the cluster was healthy
-    calm_ms: float  # the longest gap of a writer in this window before the fault
+    gap_before_ms: float  # the longest gap of a writer in this window before the fault
     in_flight: int  # posts at the instant of the signal
     posts_per_second: float
     steps: Steps | None  # of the first election
     phases: Phases | None
     crowd_ms: CrowdWait | None  # None: no post was on its way to a crowd
-    calm_crowd_ms: CrowdWait | None  # in this window before the fault
+    crowd_before_ms: CrowdWait | None  # in this window before the fault
     course_disconnected: bool  # their timeline ended; only `gaps_ms` has them, with their restart by the runner
 
     @property
@@ -51,7 +51,7 @@ def measure(record: RunRecord, seen: Histories, posts: Mapping[int, int]) -> Ite
         before, control_ns = excerpt.before(asked_ns), asked_ns - (end_ns - asked_ns)
         disconnected = _is_disconnected(excerpt, ends_ns, asked_ns, end_ns)
         during = elected[_count_until(elected, asked_ns) : _count_until(elected, end_ns)]
-        calm_crowd_ms, crowd_ms = crowd.around(window.begin_ns, asked_ns, end_ns)
+        crowd_before_ms, crowd_ms = crowd.around(window.begin_ns, asked_ns, end_ns)
         downtime_ms = excerpt.downtimes_ms(fault.at_ns, fault.clock_error_ns, None if fault.is_instant else end_ns)
         yield CheckedFault(
             fault=fault,
@@ -61,13 +61,13 @@ def measure(record: RunRecord, seen: Histories, posts: Mapping[int, int]) -> Ite
             longest_ms=_connected(excerpt.longest_ms(asked_ns, end_ns), disconnected),
             control_ms=before.longest_ms(control_ns, asked_ns) if control_ns >= healthy_ns else {},
             gaps_ms=excerpt.gaps_ms(asked_ns, end_ns),
-            calm_ms=before.gaps_ms(window.begin_ns, asked_ns).get(Client.WRITES, 0.0),
+            gap_before_ms=before.gaps_ms(window.begin_ns, asked_ns).get(Client.WRITES, 0.0),
             in_flight=excerpt.in_flight(fault.at_ns),
             posts_per_second=posts.get(window.number, 0) / max(window.seconds, 1e-9),
             steps=_steps(fault, during[0], excerpt) if during else None,
             phases=phases(during, excerpt.successes_ns[Client.WRITES], asked_ns, end_ns),
             crowd_ms=crowd_ms,
-            calm_crowd_ms=calm_crowd_ms,
+            crowd_before_ms=crowd_before_ms,
             course_disconnected=disconnected,
         )
         healthy_ns = end_ns

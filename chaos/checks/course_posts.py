@@ -15,7 +15,7 @@ from chaos.history import (
     CourseHistory,
     CourseTimeline,
     Histories,
-    StoppedReaderHistory,
+    StoppedFollowerHistory,
     Write,
     WriterHistory,
     number_of,
@@ -60,30 +60,30 @@ def as_writer(client: CourseHistory) -> WriterHistory:
     return WriterHistory(client.name, client.author, Stream(writes, client.typed), client.ended)
 
 
-def check_stopped_readers(record: RunRecord, seen: Histories) -> Iterator[str]:
-    """Yield a sentence for each stopped reader that did not receive all posts once and in order.
+def check_stopped_followers(record: RunRecord, seen: Histories) -> Iterator[str]:
+    """Yield a sentence for each stopped follower that did not receive all posts once and in order.
 
     Its timeline may end early only if a fault has affected its router.
     """
-    for reader in seen.stopped_readers:
-        due = _due(reader, seen)
-        received = [number for number in reader.received if number in due]
-        if received != sorted(due)[: None if reader.caught_up else len(received)]:
-            yield f"{reader.name} did not receive its {len(due)} posts once and in order"
-        elif reader.cut_off_ns and not _router_failed(record, reader):
-            yield f"{reader.name} lost its timeline at {reader.router} after {len(received)} of {len(due)} posts"
+    for follower in seen.stopped_followers:
+        due = _due(follower, seen)
+        received = [number for number in follower.received if number in due]
+        if received != sorted(due)[: None if follower.caught_up else len(received)]:
+            yield f"{follower.name} did not receive its {len(due)} posts once and in order"
+        elif follower.cut_off_ns and not _router_failed(record, follower):
+            yield f"{follower.name} lost its timeline at {follower.router} after {len(received)} of {len(due)} posts"
 
 
-def _due(reader: StoppedReaderHistory, seen: Histories) -> set[int]:
-    """Return the numbers of the posts that a stopped reader must receive."""
-    writes = (write for writer in seen.writers if writer.author == reader.author for write in writer.acknowledged)
-    until_last = takewhile(lambda write: write.number <= reader.last, writes)
-    return {write.number for write in until_last if write.invoked_ns > reader.opened_ns}
+def _due(follower: StoppedFollowerHistory, seen: Histories) -> set[int]:
+    """Return the numbers of the posts that a stopped follower must receive."""
+    writes = (write for writer in seen.writers if writer.author == follower.author for write in writer.acknowledged)
+    until_last = takewhile(lambda write: write.number <= follower.last, writes)
+    return {write.number for write in until_last if write.invoked_ns > follower.opened_ns}
 
 
-def _router_failed(record: RunRecord, reader: StoppedReaderHistory) -> bool:
-    faults = _faults_of_router(record, reader.router)
-    return any(reader.opened_ns <= fault.asked_ns <= reader.cut_off_ns for fault in faults)
+def _router_failed(record: RunRecord, follower: StoppedFollowerHistory) -> bool:
+    faults = _faults_of_router(record, follower.router)
+    return any(follower.opened_ns <= fault.asked_ns <= follower.cut_off_ns for fault in faults)
 
 
 def _router_had_fault(record: RunRecord, timeline: CourseTimeline) -> bool:

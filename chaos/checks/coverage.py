@@ -76,7 +76,7 @@ def _idle_windows(
 
 def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     yield from record.problems
-    kinds = (seen.writers, seen.readers, seen.mixers, seen.courses, seen.visitors, seen.stopped_readers, seen.crowd)
+    kinds = (seen.writers, seen.receivers, seen.mixers, seen.courses, seen.visitors, seen.stopped_followers, seen.crowd)
     endings = [(client.name, client.ended) for kind in (*kinds, seen.crowd_authors, seen.probes) for client in kind]
     cut = [name for name, ended in endings if not ended]
     if cut:
@@ -84,7 +84,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     lost = set(record.clients) - {name for name, _ in endings}
     if lost:
         yield f"there is no record of {', '.join(sorted(lost))}"
-    if not any(reader.live for reader in seen.readers):
+    if not any(receiver.live for receiver in seen.receivers):
         yield "the run had no follower"
     if seen.crowd and not any(author.acknowledged for author in seen.crowd_authors):
         yield "no post for the crowd was acknowledged"

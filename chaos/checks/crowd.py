@@ -1,9 +1,9 @@
-"""Checks what every reader of the crowd received, and computes how long the crowd waited.
+"""Checks what every client of the crowd received, and computes how long the crowd waited.
 
-The rules are those of delivery.py. Readers who received the same posts in the same order are checked together, so a
-correct crowd costs as much as one reader for each process.
+The rules are those of delivery.py. Clients that received the same posts in the same order are checked together, so a
+correct crowd costs as much as one client for each process.
 
-A reader waits for a post from its author's first attempt until the reader has that post, or a later one.
+A client waits for a post from its author's first attempt until the client has that post, or a later one.
 """
 
 import hashlib
@@ -24,7 +24,7 @@ from chaos.history import (
     CrowdHistory,
     Delivery,
     Histories,
-    ReaderHistory,
+    ReceiverHistory,
     Result,
     Write,
     WriterHistory,
@@ -32,29 +32,29 @@ from chaos.history import (
 )
 from chaos.streams import Slices, Stream
 
-_RECEIPT = numpy.dtype([("reader", "<u2"), ("post", "<u4"), ("at_ms", "<u4")])  # as history.RECEIPT
+_RECEIPT = numpy.dtype([("client", "<u2"), ("post", "<u4"), ("at_ms", "<u4")])  # as history.RECEIPT
 _NS_PER_MS = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class CrowdWait:
-    """The longest wait of each reader in some time, in ms: that of the median reader, and that of the last one."""
+    """The longest wait of each client in some time, in ms: that of the median client, and that of the last one."""
 
     median: float
     last: float
 
 
 def check_crowd(seen: Histories) -> Delivered:
-    """Compare the answers that the crowd's author received with the posts that each reader received."""
-    authors = [_confirmed_by_readers(author, seen.crowd) for author in seen.crowd_authors]
-    found = check_delivery(authors, [reader for part in seen.crowd for reader in _different_readers(part)])
+    """Compare the answers that the crowd's author received with the posts that each client received."""
+    authors = [_confirmed_by_clients(author, seen.crowd) for author in seen.crowd_authors]
+    found = check_delivery(authors, [client for part in seen.crowd for client in _different_clients(part)])
     return replace(found, acknowledged=sum(len(author.acknowledged) for author in seen.crowd_authors))
 
 
-def _confirmed_by_readers(author: WriterHistory, crowd: Sequence[CrowdHistory]) -> WriterHistory:
-    """Count a post without an answer as acknowledged if any reader received it, so that no other may skip it.
+def _confirmed_by_clients(author: WriterHistory, crowd: Sequence[CrowdHistory]) -> WriterHistory:
+    """Count a post without an answer as acknowledged if any client received it, so that no other may skip it.
 
-    Readers stop at the last acknowledged post, so later ones stay unknown.
+    Clients stop at the last acknowledged post, so later ones stay unknown.
     """
     last = max((write.position for write in author.acknowledged), default=0)
     unknown = {write.text for write in author.writes if write.result is Result.UNKNOWN}
@@ -70,27 +70,27 @@ def _confirmed_by_readers(author: WriterHistory, crowd: Sequence[CrowdHistory]) 
     return replace(author, writes=Stream(lambda: map(confirmed, author.writes)))
 
 
-def _different_readers(part: CrowdHistory) -> Iterator[ReaderHistory]:
-    """Yield one history for each sequence of posts that any reader received."""
-    digests = [hashlib.sha256() for _ in range(part.readers)]
+def _different_clients(part: CrowdHistory) -> Iterator[ReceiverHistory]:
+    """Yield one history for each sequence of posts that any client received."""
+    digests = [hashlib.sha256() for _ in range(part.clients)]
     for some in part.receipts:
         receipts = numpy.frombuffer(some, _RECEIPT)
-        readers = receipts["reader"].copy()  # comparisons are faster without the other fields in between
-        for reader, digest in enumerate(digests):
-            digest.update(receipts["post"][readers == reader].tobytes())
+        clients = receipts["client"].copy()  # comparisons are faster without the other fields in between
+        for client, digest in enumerate(digests):
+            digest.update(receipts["post"][clients == client].tobytes())
     alike: dict[bytes, list[int]] = {}
-    for reader, digest in enumerate(digests):
-        alike.setdefault(digest.digest(), []).append(reader)
+    for client, digest in enumerate(digests):
+        alike.setdefault(digest.digest(), []).append(client)
     for first, *others in alike.values():
-        name = f"reader {first + 1} of {part.name}" + (f" (and {len(others)} more)" if others else "")
-        yield ReaderHistory(name, Stream(partial(_deliveries, part, first)), part.ended)
+        name = f"client {first + 1} of {part.name}" + (f" (and {len(others)} more)" if others else "")
+        yield ReceiverHistory(name, Stream(partial(_deliveries, part, first)), part.ended)
 
 
-def _deliveries(part: CrowdHistory, reader: int) -> Iterator[Delivery]:
+def _deliveries(part: CrowdHistory, client: int) -> Iterator[Delivery]:
     posts, passed = iter(part.posts), 0
     for some in part.receipts:
         receipts = numpy.frombuffer(some, _RECEIPT)
-        for index in receipts["post"][receipts["reader"] == reader].tolist():
+        for index in receipts["post"][receipts["client"] == client].tolist():
             if index < passed:  # only after a wrong delivery
                 posts, passed = iter(part.posts), 0
             yield next(islice(posts, index - passed, None))
@@ -103,7 +103,7 @@ class _Post:
 
     sent_ns: int
     everywhere_ns: int
-    arrived_ns: NDArray[numpy.int64]  # for each reader
+    arrived_ns: NDArray[numpy.int64]  # for each client
 
 
 class CrowdWaits:
@@ -113,7 +113,7 @@ class CrowdWaits:
         self._posts = Slices(_posts(seen), lambda post: (post.sent_ns, post.everywhere_ns))
 
     def around(self, begin_ns: int, fault_ns: int, end_ns: int) -> tuple[CrowdWait | None, CrowdWait | None]:
-        """Return the waits for posts that all readers had before the fault, and for those on their way after it."""
+        """Return the waits for posts that all clients had before the fault, and for those on their way after it."""
         posts = self._posts.between(begin_ns, end_ns)
         before = [post for post in posts if post.sent_ns >= begin_ns and post.everywhere_ns < fault_ns]
         during = [post for post in posts if post.sent_ns < end_ns and post.everywhere_ns >= fault_ns]
@@ -137,21 +137,21 @@ def _posts(seen: Histories) -> Iterator[_Post]:
 
 
 def _arrivals_ns(part: CrowdHistory, posts: int) -> Iterator[list[int]]:
-    """Yield for each of the author's `posts` when each reader had it or a later one; else when its history ended."""
+    """Yield for each of the author's `posts` when each client had it or a later one; else when its history ended."""
     numbers = array("I", (number if (number := number_of(post.text)) <= posts else 0 for post in part.posts))
-    rows, done = deque[dict[int, int]](), 0  # a row, by reader, for each post after the `done` ones that all have
-    reached, last_ns = [0] * part.readers, part.last_ns
-    for reader, index, at_ms in (receipt for some in part.receipts for receipt in RECEIPT.iter_unpack(some)):
+    rows, done = deque[dict[int, int]](), 0  # a row, by client, for each post after the `done` ones that all have
+    reached, last_ns = [0] * part.clients, part.last_ns
+    for client, index, at_ms in (receipt for some in part.receipts for receipt in RECEIPT.iter_unpack(some)):
         at_ns = part.began_ns + at_ms * _NS_PER_MS
         last_ns = max(last_ns, at_ns)
-        while reached[reader] < numbers[index]:
-            if reached[reader] == done + len(rows):
+        while reached[client] < numbers[index]:
+            if reached[client] == done + len(rows):
                 rows.append({})
-            rows[reached[reader] - done][reader] = at_ns
-            reached[reader] += 1
-        while rows and len(rows[0]) == part.readers:
+            rows[reached[client] - done][client] = at_ns
+            reached[client] += 1
+        while rows and len(rows[0]) == part.clients:
             yield [at_ns for _, at_ns in sorted(rows.popleft().items())]
             done += 1
     for _ in range(done, posts):
         row = rows.popleft() if rows else {}
-        yield [row.get(reader, last_ns) for reader in range(part.readers)]
+        yield [row.get(client, last_ns) for client in range(part.clients)]

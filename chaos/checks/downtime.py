@@ -6,6 +6,9 @@ A *wait* lasts from the sending of a post until it, or a later one, is acknowled
                because it has one in flight and sends the next at once. For a fault that lasts, long waits are added.
     gap        the longest time between two successes of a client that tries all the time. It includes the interval of
                that client, and everything else that slowed the machine down in that time.
+
+Reports lead with the downtime. The gap of a busy client mostly measures the machine, and misses posts that are slow but
+steady. A sham, which is signal 0, shows what the measure itself costs.
 """
 
 from bisect import bisect_left, bisect_right

@@ -8,6 +8,7 @@
 
 The last posts of a course client may be lost if a fault affects its router. The downtime of course clients is
 reported, but counts against no budget: they cannot leave a router that fails, so no failover can shorten their wait.
+Their other lost posts fail the run.
 """
 
 from collections.abc import Sequence
@@ -16,7 +17,7 @@ from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
 from chaos.checks.costs import CheckedFault, measure
-from chaos.checks.course_posts import CoursePosts, as_writer, check_course, check_stopped_readers
+from chaos.checks.course_posts import CoursePosts, as_writer, check_course, check_stopped_followers
 from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.crowd import check_crowd
 from chaos.checks.delivery import Delivered, Finding, check_delivery
@@ -46,19 +47,19 @@ class Verdict:
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[CheckedFault, ...]
-    stopped_readers: tuple[str, ...]  # a sentence for each one that missed posts
+    stopped_followers: tuple[str, ...]  # a sentence for each one that missed posts
 
 
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     """Check the records of a run, and return the verdict."""
     authors = (*seen.writers, *seen.probes, *map(as_writer, seen.courses))
-    delivered = check_delivery(authors, seen.readers) + check_crowd(seen)
+    delivered = check_delivery(authors, seen.receivers) + check_crowd(seen)
     course = check_course(record, seen, delivered.unstored)
     follows = check_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults = tuple(measure(record, seen, posts))
-    stopped = tuple(check_stopped_readers(record, seen))
+    stopped = tuple(check_stopped_followers(record, seen))
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),

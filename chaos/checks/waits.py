@@ -7,7 +7,7 @@ from enum import StrEnum
 from itertools import chain, pairwise
 
 from chaos.checks.downtime import NEVER, NS_PER_MS, Wait, added_downtime_ms, downtime_ms, longest_ns
-from chaos.history import READ_PAUSE_NS, CourseHistory, Histories, ReaderHistory, Result, WriterHistory, number_of
+from chaos.history import READ_PAUSE_NS, CourseHistory, Histories, ReceiverHistory, Result, WriterHistory, number_of
 from chaos.streams import Slices
 
 
@@ -37,7 +37,7 @@ def acknowledgements(writer: WriterHistory) -> Iterator[Wait]:
         yield Wait(waiting_ns[0], NEVER)
 
 
-def deliveries(writers: Iterable[WriterHistory], follower: ReaderHistory) -> Iterator[Wait]:
+def deliveries(writers: Iterable[WriterHistory], follower: ReceiverHistory) -> Iterator[Wait]:
     """Yield the wait of a follower for each acknowledged post."""
     sent = heapq.merge(*(((write.position, write.invoked_ns) for write in writer.acknowledged) for writer in writers))
     return _arrivals(sent, ((delivery.position, delivery.at_ns) for delivery in follower.deliveries))
@@ -174,6 +174,6 @@ def _to_course(probe: WriterHistory, client: CourseHistory) -> Iterator[Wait]:
     return _arrivals(_sent(probe), client.received_ns)
 
 
-def _to_follower(probe: WriterHistory, follower: ReaderHistory) -> Iterator[Wait]:
+def _to_follower(probe: WriterHistory, follower: ReceiverHistory) -> Iterator[Wait]:
     own = (delivery for delivery in follower.deliveries if delivery.author == probe.author)
     return _arrivals(_sent(probe), ((number_of(delivery.text), delivery.at_ns) for delivery in own))

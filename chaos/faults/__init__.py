@@ -6,14 +6,25 @@ from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentit
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
 from chaos.faults.memory import Memory
-from chaos.faults.network import Clients, Deaf, Delay, LinkDown, Loss, Mute, Narrow, Partial, Partition, Split
+from chaos.faults.network import (
+    Clients,
+    Delay,
+    DropIncoming,
+    DropOutgoing,
+    LinkDown,
+    Loss,
+    Partial,
+    Partition,
+    Split,
+    Throttle,
+)
 from chaos.faults.power import Blackout, Power
 from chaos.faults.signals import KillAgain, KillOnce, Minority, Pause, Restart, Rolling
 
 __all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Target", "Unfinished", "Victim"]
 
 _OF_HOSTS: tuple[Callable[[Target], BaseFault], ...] = (
-    *(LinkDown, Partition, Split, Deaf, Mute, Partial, Clients, Loss, Delay, Narrow),
+    *(LinkDown, Partition, Split, DropIncoming, DropOutgoing, Partial, Clients, Loss, Delay, Throttle),
     *(DiskFull, Inodes, DiskStall, DiskSlow),
     *(Memory, Power, Clock, ClockBehind, ClockDrift),
 )

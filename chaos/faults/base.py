@@ -118,7 +118,7 @@ class BaseFault(ABC):
     """
 
     target: Target
-    kind: ClassVar[str]
+    kind: ClassVar[str]  # as files have it; plan.kind_name returns the name for people
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
     runs_on_host: ClassVar[bool] = True  # False: on the runner's machine, whose clock `Injection.host_clock` then is

@@ -117,7 +117,7 @@ class Partition(_BetweenHosts):
         return _drop("saddr", others), _drop("daddr", others)
 
 
-class Deaf(_BetweenHosts):
+class DropIncoming(_BetweenHosts):
     """The host receives nothing from other hosts. They still receive its packets."""
 
     kind = "deaf"
@@ -126,7 +126,7 @@ class Deaf(_BetweenHosts):
         return _drop("saddr", others), ""
 
 
-class Mute(_BetweenHosts):
+class DropOutgoing(_BetweenHosts):
     """Other hosts receive nothing from the host. It still receives their packets."""
 
     kind = "mute"
@@ -235,7 +235,7 @@ exit 1"""
         return f'tc qdisc delete dev "$card" root handle {_HANDLE} 2>/dev/null || true'
 
 
-class Narrow(Delay):
+class Throttle(Delay):
     """The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped."""
 
     kind = "narrow"

@@ -1,4 +1,109 @@
-"""Creates all reports from the files of a run directory, even if the runner has crashed."""
+"""Creates all reports from the files of a run directory, even if the runner has crashed.
+
+The run directory
+-----------------
+
+It is named after the start of the run. The link `latest` beside it points to the one that was reported last.
+
+    report.html            the report for people: one file that works offline
+    report.json            the report for programs, described below
+    junit.xml              for CI servers: a test for each fault, each guarantee, and the verdict
+    plan.json              `seed`, `window_seconds`, `budgets_ms` by kind of fault, and `steps` (plan.py)
+    run.jsonl              what the runner did and saw (record.py)
+    history/NAME.jsonl     what one client did and saw (history.py). NAME is writer-N, probe-N, follower-N, course-N,
+                           mixer-N, visitor-N, stopped-N, author-N or crowd-N. The full reads at the end are
+                           reread-HOST and mixed-N
+    history/NAME.stderr    the error output of that client
+    history/NAME.receipts  each delivery to one process of the crowd, in 10 bytes (history.RECEIPT)
+    events/                the journal of each host during the run (journal.py)
+    crash.txt              a traceback, if the runner has failed unexpectedly
+
+`sns-chaos report` creates the first three from the others. Each line of a .jsonl file is one event: `e` is its name,
+and `t` its time in ns of the runner's monotonic clock (lines.py).
+
+Terms
+-----
+
+    downtime   from a fault until the probe's first later post is acknowledged, or has arrived (checks/downtime.py)
+    wait       from the start of any call or post until its answer or arrival
+    gap        the time between two successes of one client, including its own interval
+    sham       signal 0, sent just before each fault and measured like it
+    baseline   a gRPC server that stores nothing, called and killed beside the service
+    summary    an object with `runs`, `min`, `p50`, `p99` and `max`
+    by fault   an object with keys such as "kill available": the kind and the target
+    by client  an object with the keys `writes`, `timeline` (followers) and `course`. Waits also have `reads`, and
+               `arrivals` for the logins of new clients. A client that was disconnected or never continued is missing
+
+Files call the target `leader` "available". They call the kinds `drop-incoming`, `drop-outgoing` and `throttle` "deaf",
+"mute" and "narrow". A name in brackets below is a second key with the same value.
+
+report.json
+-----------
+
+    version                   2; it grows when a field is removed or changes its meaning
+    verdict, reasons          "pass", "fail", "too slow" or "no verdict"; a sentence for each reason
+    summary, warning          the first lines of the report; its warning (empty: none)
+    too_busy                  whether a tenth of the shams were as slow as the median kill of the leader
+    checks                    the guarantees: `name`, `title` (for people), `looked_at` (the amount of data; empty:
+                              none), `problem` (empty: passed) and `needs` (what a run must have for this check)
+    acknowledged, lost, duplicated, out_of_order, invented
+                              numbers of posts
+    findings                  the first hundred of `lost`, `duplicated`, `out_of_order`, `invented`, `course` and
+                              `follows`, each with its `text` and a `sentence`
+    faults                    see below
+    elections                 the number of leaders that were elected during the run
+    probe_ms, longest_ms      summaries of downtimes and of longest waits, by fault and then by client
+    sham_ms, control_ms       summaries of downtimes and of longest waits without a fault, by client
+    baseline_ms               a summary of the baseline's downtimes (null: not measured)
+    downtime_ms               summaries of the writers' longest gaps, by fault. The true median is in `p50_between`
+                              with 95 % confidence (null: fewer than ten faults)
+    timeline_downtime_ms      summaries of the followers' longest gaps, by fault
+    course_downtime_ms        summaries of the longest gaps of course clients that stayed connected, by fault
+    gap_before_ms (calm_ms)   a summary of the writers' longest gaps before the faults (null: no fault)
+    baseline_gap_ms (floor_ms)
+                              a summary of the longest gaps after kills of the baseline (null: not measured)
+    visible_ms                a summary of the times from the first attempt to post until a follower has the post
+    writers                   each one's `name`, `author`, and numbers of `attempted` and `acknowledged` posts
+    receivers (readers)       followers (`live`) and full reads: `name`, the number of posts `received`, whether it
+                              `ended` as asked, and otherwise its `problem`
+    crowd                     null, or the numbers of `clients` (readers), of `acknowledged` posts for them, and of
+                              posts `received` by all. `downtime_ms` (by fault) and `wait_before_ms` (calm_ms) have
+                              summaries of the waits of the `median` and the `last` client
+    left_out                  faults and clients that these hosts do not support, with the reasons
+    run, started, seconds     the name of the run, its start, and its length (null: unfinished)
+    command, plan             the command line; the contents of plan.json, for --plan
+    inventory, hosts, policy  the inventory, its number of hosts, and the policy of the routers
+    revision, release         the commit of the runner, and the release of the service
+    load, cores, idle_cores   the options that repeat the load; the runner's cores, and how many stayed idle
+
+Each of `faults` has:
+
+    window, window_seconds    the number of its window; its `begin` and `end`, from the start of the clients
+    at_seconds                its time, from the start of the clients
+    kind, target, host        what was done, and to which process or host
+    probe_ms, sham_ms         the downtime by client; that after the sham
+    clock_error_ms            the most by which both can be wrong
+    longest_ms, control_ms    the longest wait by client; that in an equally long time before (empty: the previous
+                              fault was too close)
+    steps_ms                  from the signal until the fault was `noticed`, a leader was `elected`, and a new post was
+                              `acknowledged` (null: no election)
+    in_flight                 the posts that waited for their acknowledgement at the signal
+    downtime_ms               the longest gap of `writes`, `timeline` and `reads`, and the longest login, `arrivals`
+    course_ms                 the longest gap of course clients (null: not measured)
+    course_disconnected       whether the fault ended their timeline
+    crowd_ms                  the wait of the crowd's `median` and `last` client (null: no crowd)
+    phases_ms                 parts of the writers' longest gap: `noticed`, `elected`, `first_answer` and `last_answer`
+                              (null: no election)
+    gap_before_ms (calm_ms)   the writers' longest gap in this window before the fault
+    baseline_wait_ms (bare_ms)
+                              the longest wait for the baseline until the recovery
+    pace, posts_per_second    the speed of the machine (1: full); the rate of posts in this window
+    healed_after_seconds      from the fault until it was undone (null: never)
+    seen_back_after_seconds   from the fault until its target was back (null: never)
+    evidence, host_clock      output of the host; the time on its clock
+    proof                     `pid`, `incarnation` and `term` of the process `before` and `after`
+    waited_for, problem       the last process to recover; what went wrong (empty: nothing)
+"""
 
 import os
 from pathlib import Path

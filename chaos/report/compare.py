@@ -16,7 +16,7 @@ from chaos.report.json import VERSION
 _RATE, _BASELINE = "posts/s", "baseline, ms"
 _STYLE = {Trend.BETTER: "green", Trend.WORSE: "red", Trend.NOISE: "", Trend.TOO_FEW: "dim"}
 
-Report = dict[str, Any]  # see json.py for its fields
+Report = dict[str, Any]  # see __init__.py for its fields
 
 
 def read_report(path: Path) -> Report:
@@ -28,6 +28,8 @@ def read_report(path: Path) -> Report:
         raise CannotRun(f"{file} cannot be read ({e}); `sns-chaos report {path}` makes it") from e
     if not isinstance(found, dict) or found.get("version") != VERSION:
         raise CannotRun(f"{file} has another format; create it again with `sns-chaos report FOLDER`")
+    if "load" in found:
+        found["load"] = found["load"].replace("--readers", "--crowd")  # two names of one option
     return found
 
 
@@ -47,7 +49,7 @@ def _figures(report: Report) -> dict[str, list[float]]:
     found: dict[str, list[float]] = {}
     for fault in report["faults"]:
         name = fault_name(fault["kind"], fault["target"])
-        crowd = {f"{reader} reader": ms for reader, ms in (fault.get("crowd_ms") or {}).items()}
+        crowd = {f"{client} client": ms for client, ms in (fault.get("crowd_ms") or {}).items()}
         course = {} if fault.get("course_disconnected") else {"course": fault.get("course_ms")}
         probe = {f"downtime of {client}": ms for client, ms in fault.get("probe_ms", {}).items()}
         for what, ms in (probe | fault["downtime_ms"] | course | crowd).items():

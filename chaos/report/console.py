@@ -68,10 +68,10 @@ def _cells(found: Mapping[Client, Summary], disconnects: int = 0) -> list[str]:
 
 
 def _crowd_table(run: Run, only_kills: bool) -> Table:
-    title = f"Waits of the crowd of {run.seen.crowd_size:,} readers, in ms"
-    table = _table(title, only_kills, "median reader", "last reader")
+    title = f"Waits of the crowd of {run.seen.crowd_size:,} clients, in ms"
+    table = _table(title, only_kills, "median client", "last client")
     rows = [(_name(downtime, only_kills), downtime.crowd) for downtime in run.downtimes.values()]
-    for name, crowd in (*rows, ("no fault", run.calm_crowd)):
+    for name, crowd in (*rows, ("no fault", run.crowd_before)):
         if crowd:
             table.add_row(name, str(crowd.last.runs), _cell(crowd.median), _cell(crowd.last))
     return table

@@ -62,7 +62,7 @@ class Downtime:
 
 @dataclass(frozen=True, slots=True)
 class CrowdDowntime:
-    """The waits of the crowd's median reader and of its last reader for several faults, in ms."""
+    """The waits of the crowd's median client and of its last client for several faults, in ms."""
 
     median: Summary
     last: Summary
@@ -106,14 +106,14 @@ class Run:
         return by_client(checked.control_ms for checked in self.verdict.faults)
 
     @property
-    def calm(self) -> Summary | None:
+    def gaps_before(self) -> Summary | None:
         """The longest gaps of writers before the faults, in ms; None: there was no fault."""
-        return summarise([checked.calm_ms for checked in self.verdict.faults]) if self.verdict.faults else None
+        return summarise([checked.gap_before_ms for checked in self.verdict.faults]) if self.verdict.faults else None
 
     @property
-    def calm_crowd(self) -> CrowdDowntime | None:
+    def crowd_before(self) -> CrowdDowntime | None:
         """The waits of the crowd before the faults; None: not measured."""
-        return _crowd_downtime(checked.calm_crowd_ms for checked in self.verdict.faults)
+        return _crowd_downtime(checked.crowd_before_ms for checked in self.verdict.faults)
 
     @property
     def baseline(self) -> Summary | None:

@@ -26,21 +26,21 @@ def checks(run: Run) -> list[Check]:
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
-    readers = len(seen.readers) + seen.crowd_size
+    receivers = len(seen.receivers) + seen.crowd_size
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
     met = f"; posts were in flight at {in_flight} of {len(verdict.faults)} faults" if seen.probes else ""
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
-            f"{delivered.acknowledged:,} posts, {readers:,} readers{met}" if delivered.acknowledged else "",
+            f"{delivered.acknowledged:,} posts, {receivers:,} receivers{met}" if delivered.acknowledged else "",
             ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
             "an acknowledged post",
         ),
         Check(
             "what clients of the course type is stored, though they look at no result",
             "every post of a course client is stored, unless its router fails",
-            _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.readers) else "",
+            _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.receivers) else "",
             f"{len(course.lost)} lost" if course.lost else "",
             "posts of course clients, and a full read of a master at the end",
         ),
@@ -75,17 +75,17 @@ def checks(run: Run) -> list[Check]:
         Check(
             "stopped reader",
             "a course client that was stopped receives every post afterwards",
-            _count(sum(len(reader.received) for reader in seen.stopped_readers if reader.caught_up), "post"),
-            "; ".join(verdict.stopped_readers),
-            _stopped_reader_needs(run),
+            _count(sum(len(one.received) for one in seen.stopped_followers if one.caught_up), "post"),
+            "; ".join(verdict.stopped_followers),
+            _stopped_follower_needs(run),
         ),
     ]
 
 
-def _stopped_reader_needs(run: Run) -> str:
-    if not run.seen.stopped_readers:
+def _stopped_follower_needs(run: Run) -> str:
+    if not run.seen.stopped_followers:
         return f"a run of {STOPPED_SECONDS:g} s or more"
-    if not any(reader.opened_ns for reader in run.seen.stopped_readers):
+    if not any(one.opened_ns for one in run.seen.stopped_followers):
         return "a cluster without master_single_login"
     return f"a router without a fault for {STOPPED_SECONDS:g} s"
 

@@ -1,4 +1,4 @@
-"""Writes report.json, the report for programs."""
+"""Writes report.json, the report for programs. The docstring of this package describes its fields."""
 
 import json
 from collections.abc import Mapping
@@ -18,8 +18,9 @@ _MAX_FINDINGS = 100
 
 
 def write_json(run: Run) -> None:
-    """Write report.json. docs/chaos.md describes its fields."""
     record, verdict, delivered = run.record, run.verdict, run.verdict.delivered
+    gaps_before = asdict(run.gaps_before) if run.gaps_before else None
+    baseline_gaps = asdict(summarise(record.baseline_kills_ms)) if record.baseline_kills_ms else None
     report = {
         "version": VERSION,
         "verdict": str(verdict.word),
@@ -45,8 +46,10 @@ def write_json(run: Run) -> None:
         },
         "timeline_downtime_ms": {name: asdict(row.timeline_gaps) for name, row in run.downtimes.items()},
         "course_downtime_ms": {name: asdict(row.course_gaps) for name, row in run.downtimes.items() if row.course_gaps},
-        "calm_ms": asdict(run.calm) if run.calm else None,
-        "floor_ms": asdict(summarise(record.baseline_kills_ms)) if record.baseline_kills_ms else None,
+        "gap_before_ms": gaps_before,
+        "calm_ms": gaps_before,
+        "baseline_gap_ms": baseline_gaps,
+        "floor_ms": baseline_gaps,
         "visible_ms": asdict(run.visible) if run.visible else None,
         "crowd": _crowd(run) if run.seen.crowd else None,
         "checks": [asdict(check) for check in checks(run)],
@@ -57,7 +60,7 @@ def write_json(run: Run) -> None:
         ],
         "readers": [
             {"name": r.name, "live": r.live, "received": len(r.deliveries), "ended": r.ended, "problem": r.problem}
-            for r in run.seen.readers
+            for r in run.seen.receivers
         ],
         "findings": {
             "lost": _findings(delivered.lost),
@@ -81,6 +84,7 @@ def write_json(run: Run) -> None:
         "idle_cores": round(record.idle_cores, 2),
         "plan": asdict(run.plan),
     }
+    report["receivers"] = report["readers"]
     with (run.folder / "report.json").open("w") as file:
         json.dump(report, file, indent=1)
         file.write("\n")
@@ -95,12 +99,15 @@ def _rounded(found: ByClient) -> dict[Client, float]:
 
 
 def _crowd(run: Run) -> dict[str, object]:
+    before = asdict(run.crowd_before) if run.crowd_before else None
     return {
+        "clients": run.seen.crowd_size,
         "readers": run.seen.crowd_size,
         "acknowledged": sum(len(author.acknowledged) for author in run.seen.crowd_authors),
         "received": sum(part.received for part in run.seen.crowd),
         "downtime_ms": {name: asdict(downtime.crowd) for name, downtime in run.downtimes.items() if downtime.crowd},
-        "calm_ms": asdict(run.calm_crowd) if run.calm_crowd else None,
+        "wait_before_ms": before,
+        "calm_ms": before,
     }
 
 
@@ -127,8 +134,10 @@ def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
         "course_ms": gaps_ms.get(Client.COURSE),
         "course_disconnected": checked.course_disconnected,
         "crowd_ms": asdict(checked.crowd_ms) if checked.crowd_ms else None,
-        "calm_ms": round(checked.calm_ms, 3),
+        "gap_before_ms": round(checked.gap_before_ms, 3),
+        "calm_ms": round(checked.gap_before_ms, 3),
         "phases_ms": asdict(checked.phases) if checked.phases else None,
+        "baseline_wait_ms": fault.bare_ms,
         "bare_ms": fault.bare_ms,
         "pace": fault.pace,
         "window": fault.window,

@@ -1,4 +1,4 @@
-"""Renders the templates of reports, and of the pages in docs/ that contain measured figures."""
+"""Renders the templates of reports, and of the page of the evaluation."""
 
 import os
 import platform

@@ -182,7 +182,7 @@ class CourseClient(RecordedClient):
 
 
 @dataclass
-class StoppedReader(RecordedClient):
+class StoppedFollower(RecordedClient):
     """Opens a timeline with the posts of one author. It reads them at `finish`, after it was stopped with SIGSTOP."""
 
     router: str

@@ -1,4 +1,4 @@
-"""The crowd: many readers who follow one slow author. Each reader is a client of its own, with default limits."""
+"""The crowd: many clients that follow one slow author. Each has its own connections, and default limits."""
 
 import asyncio
 import contextlib
@@ -11,9 +11,9 @@ from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, Pace, Pac
 from chaos.traffic.recorded_client import cancel
 from tinysns.client import Client, Unreachable
 
-READERS_PER_PROCESS = 250
+CLIENTS_PER_PROCESS = 250
 AUTHOR_PACE = Pace(every_ms=1000)
-_CONNECT_ATTEMPTS = 20  # of each reader; on a busy machine, the default limit can be too short
+_CONNECT_ATTEMPTS = 20  # of each client; on a busy machine, the default limit can be too short
 _POLL_SECONDS = 0.1
 _FLUSH_SECONDS = 1.0
 
@@ -36,8 +36,8 @@ class CrowdAuthor(PacedWriter):
 
 
 @dataclass
-class CrowdReaders(LibraryUser):
-    """The readers of one process. `user` logs them in, and lets them follow the author."""
+class CrowdClients(LibraryUser):
+    """The clients of one process. `user` logs them in, and lets them follow the author."""
 
     author: str
     count: int
@@ -50,17 +50,17 @@ class CrowdReaders(LibraryUser):
         self.record("crowd", n=self.count, due=self._began_ns)
         self._receipts = self.connections.enter_context(receipts_file(self.history).open("wb"))
         self._indexes: dict[tuple[int, str, str], int] = {}  # of the posts in the history
-        self._positions = [0] * self.count  # the highest one that each reader has received
+        self._positions = [0] * self.count  # the highest one that each client has received
         await super().prepare()
         self._reading = []
-        for reader in range(self.count):
-            user = f"{self.user}-{reader + 1}"
+        for index in range(self.count):
+            user = f"{self.user}-{index + 1}"
             await self.session.login(user)
             await self.session.follow(user, self.author)
-            self._reading.append(asyncio.create_task(self._read(reader, await self._connect(), user), name=user))
+            self._reading.append(asyncio.create_task(self._read(index, await self._connect(), user), name=user))
 
     async def start(self) -> None:
-        """Return once all readers have a post, so that the first fault finds their timelines open."""
+        """Return once all clients have a post, so that the first fault finds their timelines open."""
         await self._reach(1)
         await super().start()
 
@@ -81,7 +81,7 @@ class CrowdReaders(LibraryUser):
                 return await self.connections.enter_async_context(Client(self.routers))
         return await self.connections.enter_async_context(Client(self.routers))
 
-    async def _read(self, reader: int, client: Client, user: str) -> None:
+    async def _read(self, index: int, client: Client, user: str) -> None:
         async with contextlib.aclosing(client.timeline(user)) as posts:
             async for post in posts:
                 at_ms = round((time.monotonic_ns() - self._began_ns) / 1e6)
@@ -89,11 +89,11 @@ class CrowdReaders(LibraryUser):
                 if key not in self._indexes:
                     self._indexes[key] = len(self._indexes)
                     self.record("got", p=post.position, a=post.author, x=post.text)
-                self._receipts.write(RECEIPT.pack(reader, self._indexes[key], at_ms))
-                self._positions[reader] = max(self._positions[reader], post.position)
+                self._receipts.write(RECEIPT.pack(index, self._indexes[key], at_ms))
+                self._positions[index] = max(self._positions[index], post.position)
 
     async def _reach(self, position: int) -> None:
-        """Wait until all readers have this position, or until those without it make no progress."""
+        """Wait until all clients have this position, or until those without it make no progress."""
         missing, since = 0, time.monotonic()
         while time.monotonic() < since + SILENT_SECONDS:  # after that, the checks find out what is missing
             now_missing = sum(max(0, position - reached) for reached in self._positions)
@@ -101,4 +101,4 @@ class CrowdReaders(LibraryUser):
                 return
             if now_missing != missing:
                 missing, since = now_missing, time.monotonic()
-            await asyncio.sleep(_POLL_SECONDS)  # an event for each delivery would slow the readers down
+            await asyncio.sleep(_POLL_SECONDS)  # an event for each delivery would slow the clients down

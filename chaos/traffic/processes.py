@@ -12,8 +12,8 @@ from typing import Self, TypeVar
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.history import history_files, read_writer
-from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedReader
-from chaos.traffic.crowd import AUTHOR_PACE, READERS_PER_PROCESS, CrowdAuthor, CrowdReaders
+from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
+from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
 from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient
@@ -34,8 +34,8 @@ class Load:
     visitors: int = 0  # read all the time, and log in again and again as new clients
     course_families: tuple[str, ...] = ()  # a course client for each; the first follows the probe, the second the first
     course_changes_router: bool = True  # False: course clients know only the first router
-    stopped_reader: bool = False  # see suspension.py
-    readers: int = 0  # the crowd
+    stopped_follower: bool = False  # see suspension.py
+    crowd: int = 0  # clients that follow one slow author, see crowd.py
     probe: bool = False  # see probe.py
 
     @property
@@ -44,7 +44,7 @@ class Load:
         return max(_MIN_COURSE_EVERY_MS, 2 * self.pace.every_ms)
 
     def __str__(self) -> str:
-        crowd = f" --readers {self.readers}" if self.readers else ""
+        crowd = f" --crowd {self.crowd}" if self.crowd else ""
         return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}{crowd}"
 
 
@@ -93,11 +93,11 @@ class Traffic:
             self._add("follower", LiveFollower, authors, next(masters, "")) for _ in range(load.followers)
         ]
         _call_all((*mixers, *visitors, *self._followers), RecordedClient.prepare)
-        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.readers else []
+        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.crowd else []
         _call_all(self._crowd_authors, RecordedClient.prepare)
-        processes = math.ceil(load.readers / READERS_PER_PROCESS)
-        counts = (len(range(n, load.readers, processes)) for n in range(processes))
-        self._crowd = [self._add("readers", CrowdReaders, self._users["author"][0], count) for count in counts]
+        processes = math.ceil(load.crowd / CLIENTS_PER_PROCESS)
+        counts = (len(range(n, load.crowd, processes)) for n in range(processes))
+        self._crowd = [self._add("crowd", CrowdClients, self._users["author"][0], count) for count in counts]
         _call_all(self._crowd, RecordedClient.prepare)
         _call_all((*self._crowd_authors, *self._crowd), RecordedClient.start)  # here, because it can take long
 
@@ -118,12 +118,12 @@ class Traffic:
         """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
         return {client.name: client.process.pid for client in self.clients.values()}
 
-    def add_stopped_reader(self, router: str) -> Helper[StoppedReader]:
+    def add_stopped_follower(self, router: str) -> Helper[StoppedFollower]:
         """Start a course client that follows the first writer. Return once its timeline is open. Raises CannotRun."""
-        reader = self._add("stopped", StoppedReader, router, self._users["writer"][0])
-        reader.call(StoppedReader.prepare)
-        reader.call(StoppedReader.start)
-        return reader
+        follower = self._add("stopped", StoppedFollower, router, self._users["writer"][0])
+        follower.call(StoppedFollower.prepare)
+        follower.call(StoppedFollower.start)
+        return follower
 
     def finish(self) -> list[str]:
         """Let all clients complete their histories. Return what went wrong.
@@ -137,7 +137,7 @@ class Traffic:
         )
         last, last_of_crowd = self._last_position("writer"), self._last_position("author")
         reading = [client.submit(LiveFollower.finish, last) for client in self._followers]
-        problems += _problems(reading + [client.submit(CrowdReaders.finish, last_of_crowd) for client in self._crowd])
+        problems += _problems(reading + [client.submit(CrowdClients.finish, last_of_crowd) for client in self._crowd])
         return problems + _problems([client.submit(RecordedClient.finish) for client in self._course])
 
     def reread(self, host: str, master: str) -> str:
@@ -164,7 +164,8 @@ class Traffic:
     def _add(self, kind: str, client: Callable[..., _Client], *fields: object) -> Helper[_Client]:
         """Start the next client of this kind. `fields`: those that its class adds to RecordedClient."""
         n = len(self._users[kind]) + 1
-        user, history = f"{self.run}-{kind[0]}{n}", self.history(f"{kind}-{n}")
+        initial = "cr" if kind == "crowd" else kind[0]  # course clients have "c"
+        user, history = f"{self.run}-{initial}{n}", self.history(f"{kind}-{n}")
         self._users[kind].append(user)
         create = partial(client, history, self.routers, self.run, user, *fields)
         with history.with_suffix(".stderr").open("w") as stderr:

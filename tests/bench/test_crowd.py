@@ -1,4 +1,4 @@
-"""The benchmark of a crowd: its graph, its cheap readers, and a whole run."""
+"""The benchmark of a crowd: its graph, its cheap clients, and a whole run."""
 
 import asyncio
 import json
@@ -14,11 +14,11 @@ import pytest
 from click.testing import CliRunner
 
 from bench.checkout import ROOT, Checkout
+from bench.clients import CheapCrowd
 from bench.crowd import command, graph
 from bench.crowd.rows import ROWS
 from bench.crowd.scenarios import SCENARIOS
 from bench.crowd.sizes import QUICK
-from bench.readers import CheapCrowd
 from bench.results import Lost, Results
 from chaos.cannot_run import CannotRun
 from tinysns.rpc.failures import abort
@@ -66,7 +66,7 @@ def post(position: int, text: str) -> Posts:
     return Posts(posts=[TimelinePost(position=position, text=text)])
 
 
-async def test_a_cheap_reader_obeys_retry_info_and_continues_from_its_cursor() -> None:
+async def test_a_cheap_client_obeys_retry_info_and_continues_from_its_cursor() -> None:
     calls = []
 
     async def timeline(request: TimelineRequest, context: grpc.aio.ServicerContext) -> None:
@@ -81,7 +81,7 @@ async def test_a_cheap_reader_obeys_retry_info_and_continues_from_its_cursor() -
         await asyncio.Event().wait()
 
     async with crowd_of_one(timeline) as crowd:
-        assert (await crowd.wait_for(1, SECONDS)).readers == 1
+        assert (await crowd.wait_for(1, SECONDS)).clients == 1
         assert await crowd.take_counts() == {"openings": 4, "of them told to wait": 2}
     cursors, connections = zip(*calls, strict=True)
     assert cursors == (10, 10, 10, 11)
@@ -124,3 +124,11 @@ def test_a_tiny_run_goes_on_after_a_failed_row(output: Path, monkeypatch: pytest
     many = found["many"]
     assert many.p50 * many.parts["baseline s"] == pytest.approx(many.parts["s"], abs=0.001 * (1 + many.p50))
     assert many.parts["elections"] >= 1
+
+
+@pytest.mark.parametrize(
+    ("name", "old"), [("crowd", "readers"), ("many-clients", "many-readers"), ("course-clients", "course-readers")]
+)
+def test_the_options_for_clients_also_accept_their_old_names(name: str, old: str) -> None:
+    for option in (name, old):
+        assert command.command.make_context("crowd", [f"--{option}", "7"]).params[name.replace("-", "_")] == 7

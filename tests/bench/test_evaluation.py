@@ -23,7 +23,7 @@ def test_the_page_shows_the_downtime_of_each_target_beside_the_sham(
 ) -> None:
     simulate(tmp_path / "run", [str(target) for target in TARGETS], idle_cores=idle_cores)
     append(tmp_path / "run/history/course-1.jsonl", [{"t": 2 * WINDOW_NS + SIGNAL_NS + MS, "e": "thrown out"}])
-    measures = [Measure(name, "ms", [2.0, 3.0]) for name in (*TIMES, "floor_echo", "floor_fsync")]
+    measures = [Measure(name, "ms", [2.0, 3.0]) for name in (*TIMES, "baseline_echo", "baseline_fsync")]
     measures += [Measure(name, "posts/s", [1234.0]) for name in RATES]
     page = write_page(tmp_path, measures, build(tmp_path / "run"), "make evaluation").read_text()
     assert "| leader | 1 | 51 | 51 | 50 |" in page

@@ -45,10 +45,11 @@ def test_an_older_release_gets_only_settings_that_it_knows() -> None:
 
 
 def test_a_measure_brings_its_baseline_along() -> None:
-    assert chosen(["available_kill_write_gap"], loopback=False) == ["floor_kill", "leader_kill_write_gap"]
-    assert chosen(["floor_echo"], loopback=True) == ["floor_echo"]
+    assert chosen(["available_kill_write_gap"], loopback=False) == ["baseline_kill", "leader_kill_write_gap"]
+    assert chosen(["baseline_echo"], loopback=True) == ["baseline_echo"]
+    assert chosen(["floor_echo"], loopback=True) == ["baseline_echo"]
     names = chosen([], loopback=True)
-    assert names[:3] == ["floor_kill", "floor_echo", "floor_fsync"]
+    assert names[:3] == ["baseline_kill", "baseline_echo", "baseline_fsync"]
     assert "busy_posts" in names
     assert not {"busy", "frozen_python", "deploy_second"} & set(names)
 

@@ -14,10 +14,10 @@ from bench.results import Lost, Measure, Results, Sink, entries
 from bench.tables import overview
 from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
-from tests.chaos.factories import READERS, WRITERS, with_deliveries
+from tests.chaos.factories import RECEIVERS, WRITERS, with_deliveries
 
-FLOOR = Measure("floor_kill", "ms", [4.0, 5.0, 90.0])
-GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="floor_kill")
+BASELINE = Measure("baseline_kill", "ms", [4.0, 5.0, 90.0])
+GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="baseline_kill")
 
 
 def summary(folder: Path, *arguments: Any) -> dict[str, Any]:
@@ -27,7 +27,7 @@ def summary(folder: Path, *arguments: Any) -> dict[str, Any]:
 
 
 def test_an_entry_has_the_figures_and_their_multiples_of_the_baseline() -> None:
-    found = entries([FLOOR, GAP])
+    found = entries([BASELINE, GAP])
     assert msgspec.to_builtins(found["gap"]) == {
         "unit": "ms",
         "runs": 100,
@@ -37,9 +37,9 @@ def test_an_entry_has_the_figures_and_their_multiples_of_the_baseline() -> None:
         "max": 100.0,
         "multiple_p50": 10.0,
         "multiple_p99": 19.8,
-        "of": "floor_kill",
+        "of": "baseline_kill",
     }
-    assert "of" not in msgspec.to_builtins(found["floor_kill"])
+    assert "of" not in msgspec.to_builtins(found["baseline_kill"])
 
 
 def test_a_measure_without_a_baseline_has_no_multiples() -> None:
@@ -53,13 +53,14 @@ def test_ratios_cover_the_measures_that_both_commits_have() -> None:
 
 
 def test_the_file_names_the_compared_commit(tmp_path: Path) -> None:
-    theirs = [Measure("gap", "ms", [25.0], of="floor_kill")]
-    found = summary(tmp_path, [FLOOR], [GAP], "abc", theirs, ["fsyncs are not known"])
-    assert set(found) == {"floor_kill", "gap", "against", "notes"}
+    theirs = [Measure("gap", "ms", [25.0], of="baseline_kill")]
+    found = summary(tmp_path, [BASELINE], [GAP], "abc", theirs, ["fsyncs are not known"])
+    assert set(found) == {"baseline_kill", "floor_kill", "gap", "against", "notes"}
+    assert found["floor_kill"] == found["baseline_kill"]
     assert found["against"]["commit"] == "abc"
     assert found["against"]["ratios"] == {"gap": 2.0}
     assert found["against"]["theirs"]["gap"]["multiple_p50"] == 5.0
-    assert "floor_kill" not in found["against"]["theirs"]
+    assert "baseline_kill" not in found["against"]["theirs"]
 
 
 def test_the_file_has_no_comparison_without_another_commit(tmp_path: Path) -> None:
@@ -78,9 +79,9 @@ def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
 
 def test_the_printed_lines_show_multiples_and_parts() -> None:
     cpu = Measure("cpu", "ms", [3.0], parts={"leader": [2.0]})
-    _, _, first, second, third = overview(Results(entries([FLOOR, GAP, cpu]))).splitlines()
-    assert first == "| floor_kill | 5 ms (median), 90 (maximum) | 3 |"
-    assert "10.0 / 19.8 x floor_kill" in second
+    _, _, first, second, third = overview(Results(entries([BASELINE, GAP, cpu]))).splitlines()
+    assert first == "| baseline_kill | 5 ms (median), 90 (maximum) | 3 |"
+    assert "10.0 / 19.8 x baseline_kill" in second
     assert third == "| cpu | 3 ms; leader 2 | 1 |"
 
 
@@ -90,7 +91,9 @@ def test_one_sample_is_printed_as_one_number_beside_that_of_the_other_commit() -
 
 
 def test_results_are_read_as_they_were_written(tmp_path: Path) -> None:
-    results = Results(entries([FLOOR, GAP, Measure("late", "", [], failed="why")]), {"users": 5}, ["a"], options="-x")
+    results = Results(
+        entries([BASELINE, GAP, Measure("late", "", [], failed="why")]), {"users": 5}, ["a"], options="-x"
+    )
     results.write(tmp_path / "any.json")
     assert Results.of_json(json.loads((tmp_path / "any.json").read_text())) == results
 
@@ -103,13 +106,13 @@ def test_a_renamed_measure_is_also_written_under_its_old_names(tmp_path: Path) -
 
 
 def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:
-    check("run", check_delivery(WRITERS, READERS), Path())
-    short = with_deliveries(READERS[0], [d for d in READERS[0].deliveries if d.text != "r/w0/7"])
+    check("run", check_delivery(WRITERS, RECEIVERS), Path())
+    short = with_deliveries(RECEIVERS[0], [d for d in RECEIVERS[0].deliveries if d.text != "r/w0/7"])
     with pytest.raises(Lost, match=r"run: 1 posts lost, e\.g\. r/w0/7: acknowledged at position"):
-        check("run", check_delivery(WRITERS, (short, *READERS[1:])), Path())
-    twice = with_deliveries(READERS[0], [*READERS[0].deliveries, READERS[0].deliveries[-1]])
+        check("run", check_delivery(WRITERS, (short, *RECEIVERS[1:])), Path())
+    twice = with_deliveries(RECEIVERS[0], [*RECEIVERS[0].deliveries, RECEIVERS[0].deliveries[-1]])
     with pytest.raises(Lost, match="duplicated"):
-        check("run", check_delivery(WRITERS, (twice, *READERS[1:])), Path())
+        check("run", check_delivery(WRITERS, (twice, *RECEIVERS[1:])), Path())
 
 
 def test_a_run_without_posts_gives_no_figures() -> None:

@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 from chaos.faults import ProcessIdentity
-from chaos.history import Delivery, Histories, ReaderHistory, Result, Write, WriterHistory, text_of
+from chaos.history import Delivery, Histories, ReceiverHistory, Result, Write, WriterHistory, text_of
 from chaos.plan import Plan, Step
 from chaos.record import FaultRecord, RunRecord, StateDigest, WindowRecord
 
@@ -38,19 +38,19 @@ def writer(author: int) -> WriterHistory:
     return WriterHistory(f"writer-{author}", f"w{author}", tuple(writes), ended=True)
 
 
-def reader(name: str, *, live: bool = True) -> ReaderHistory:
+def receiver(name: str, *, live: bool = True) -> ReceiverHistory:
     """Receives everything 2 ms after it was tried."""
     deliveries = (
         Delivery(n * EVERY_NS + 2 * MS, position(author, n), f"w{author}", text_of(RUN, f"w{author}", n))
         for n in range(1, POSTS + 1)
         for author in (0, 1)
     )
-    return ReaderHistory(name, tuple(deliveries), ended=True, live=live)
+    return ReceiverHistory(name, tuple(deliveries), ended=True, live=live)
 
 
 WRITERS = (writer(0), writer(1))
-READERS = (reader("follower-1"), reader("follower-2"), reader("reread-h1", live=False))
-SEEN = Histories(WRITERS, READERS)
+RECEIVERS = (receiver("follower-1"), receiver("follower-2"), receiver("reread-h1", live=False))
+SEEN = Histories(WRITERS, RECEIVERS)
 _MASTERS = ProcessIdentity(1, 2, 3), ProcessIdentity(4, 3, 4)  # before and after the kill
 _SLAVES = ProcessIdentity(5), ProcessIdentity(6)
 RECORD = RunRecord(
@@ -78,8 +78,8 @@ def spoil_writer(found: WriterHistory, number: int, **change: object) -> WriterH
     return dataclasses.replace(found, writes=tuple(writes))
 
 
-def with_deliveries(found: ReaderHistory, deliveries: list[Delivery]) -> ReaderHistory:
-    """Return the reader with other deliveries."""
+def with_deliveries(found: ReceiverHistory, deliveries: list[Delivery]) -> ReceiverHistory:
+    """Return the receiver with other deliveries."""
     return dataclasses.replace(found, deliveries=tuple(deliveries))
 
 
@@ -93,7 +93,7 @@ def write_run(folder: Path) -> None:
             events.append({"t": write.invoked_ns, "e": "invoke", "n": write.number})
             events.append({"t": write.answered_ns, "e": "ok", "n": write.number, "p": write.position})
         append(folder / "history" / f"{w.name}.jsonl", [*events, {"t": 3 * S, "e": "end", "problem": ""}])
-    for r in READERS:
+    for r in RECEIVERS:
         first = [] if r.live else [{"t": 1, "e": "reread"}]
         got = [{"t": d.at_ns, "e": "got", "p": d.position, "a": d.author, "x": d.text} for d in r.deliveries]
         append(folder / "history" / f"{r.name}.jsonl", [*first, *got, {"t": 3 * S, "e": "end", "problem": ""}])

@@ -24,7 +24,7 @@ def simulate(
     load: str = "--writers 1 --followers 1 --every-ms 20",
     kind: str = "kill",
 ) -> None:
-    """Inject a fault into one target in each window. `stalls`: when the service stops in each window, and for how long."""
+    """Inject one fault in each window. `stalls`: when the service stops in each window, and for how long."""
     (folder / "history").mkdir(parents=True)
     plan = Plan(1, WINDOW_NS / S, tuple(Step(kind, target, 0.6, 0.0) for target in targets))
     (folder / "plan.json").write_text(plan.to_json())
@@ -50,8 +50,8 @@ def simulate(
             else:
                 write(author, sent_ns, "invoke", n=n)
                 write(author, done_ns, "ok", n=n, p=position << 16)
-            for reader in ("follower-1", "reread-h1"):
-                write(reader, done_ns + MS, "got", p=position << 16, a=author, x=text_of(RUN, author, n))
+            for receiver in ("follower-1", "reread-h1"):
+                write(receiver, done_ns + MS, "got", p=position << 16, a=author, x=text_of(RUN, author, n))
             if follower := {"probe-1": "course-1", "course-1": "course-2"}.get(author):
                 write(follower, done_ns + MS, "got", n=n)
         for name in _FILES:

@@ -12,9 +12,9 @@ from chaos.checks.coverage import by_window
 from chaos.checks.downtime import NEVER, Wait, added_downtime_ms, downtime_ms, longest_ns
 from chaos.checks.percentiles import Summary, summarise, summarise_many
 from chaos.checks.waits import ByClient, Client, Excerpts, acknowledgements
-from chaos.history import CourseHistory, CourseTimeline, Histories, ReaderHistory, Result, VisitorHistory
+from chaos.history import CourseHistory, CourseTimeline, Histories, ReceiverHistory, Result, VisitorHistory
 from chaos.streams import Slices
-from tests.chaos.factories import MS, READERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
+from tests.chaos.factories import MS, RECEIVERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
 
 
 def gaps_ms(begin_ms: int, end_ms: int, **clients: object) -> ByClient:
@@ -78,7 +78,7 @@ def test_slices_have_the_same_gaps_as_the_whole_history(times: list[int], spans:
         assert longest_ns(slices.between(begin, end), begin, end) == longest_ns(times, begin, end)
 
 
-def deaf(found: ReaderHistory, begin_ms: int, end_ms: int) -> ReaderHistory:
+def delayed(found: ReceiverHistory, begin_ms: int, end_ms: int) -> ReceiverHistory:
     """Without the deliveries in between."""
     return with_deliveries(found, [d for d in found.deliveries if not begin_ms * MS < d.at_ns < end_ms * MS])
 
@@ -116,8 +116,8 @@ def test_a_pause_before_the_fault_does_not_count() -> None:
 
 
 def test_a_follower_that_gets_nothing_while_posts_are_acknowledged_is_down() -> None:
-    readers = (READERS[0], deaf(READERS[1], 302, 382))
-    assert gaps_ms(300, 1000, writers=WRITERS, readers=readers)[Client.TIMELINE] == pytest.approx(80)
+    receivers = (RECEIVERS[0], delayed(RECEIVERS[1], 302, 382))
+    assert gaps_ms(300, 1000, writers=WRITERS, receivers=receivers)[Client.TIMELINE] == pytest.approx(80)
 
 
 def test_a_span_in_which_nothing_was_acknowledged_does_not_count() -> None:
@@ -157,7 +157,7 @@ def test_the_longest_wait_leaves_out_the_pauses_of_a_client() -> None:
 
 
 def test_fresh_reads_have_no_downtime() -> None:
-    assert Client.TIMELINE not in gaps_ms(300, 1000, writers=WRITERS, readers=READERS[2:])
+    assert Client.TIMELINE not in gaps_ms(300, 1000, writers=WRITERS, receivers=RECEIVERS[2:])
 
 
 def test_throughput_counts_all_writers() -> None:
@@ -172,4 +172,4 @@ def test_percentiles_are_measured_values() -> None:
 
 def test_the_wait_before_the_fault_leaves_out_later_pauses() -> None:
     writers = (silent(WRITERS[0], 101, 151), silent(WRITERS[1], 299, 901))
-    assert next(measure(RECORD, Histories(writers), {})).calm_ms == pytest.approx(50)
+    assert next(measure(RECORD, Histories(writers), {})).gap_before_ms == pytest.approx(50)

@@ -19,7 +19,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def calm(folder: Path) -> Path:
+def healthy(folder: Path) -> Path:
     """Histories with a post every 5 ms."""
     for number in range(1, POSTS):
         posts(folder, number, number * 5 * MS)
@@ -33,25 +33,25 @@ def posts(folder: Path, number: int, at_ns: int, *, received: bool = True) -> No
     append(folder / "history/follower-1.jsonl", [{"t": at_ns, "e": "got", "p": place}] if received else [])
 
 
-def test_a_correct_window_does_not_stop_the_run(calm: Path) -> None:
-    assert EarlyStop(calm, {"kill": 100}).why_stop(FAULT) == ""
+def test_a_correct_window_does_not_stop_the_run(healthy: Path) -> None:
+    assert EarlyStop(healthy, {"kill": 100}).why_stop(FAULT) == ""
 
 
-def test_a_post_is_missing_only_once_a_later_one_has_arrived(calm: Path) -> None:
-    watch = EarlyStop(calm, {})
-    posts(calm, POSTS, 2000 * MS, received=False)
+def test_a_post_is_missing_only_once_a_later_one_has_arrived(healthy: Path) -> None:
+    watch = EarlyStop(healthy, {})
+    posts(healthy, POSTS, 2000 * MS, received=False)
     assert watch.why_stop(FAULT) == ""
-    posts(calm, POSTS + 1, 2005 * MS)
+    posts(healthy, POSTS + 1, 2005 * MS)
     lost = f"follower-1 skipped the acknowledged post at position {position(0, POSTS)}"
     assert watch.why_stop(FAULT) == lost
 
 
-def test_a_post_may_be_delivered_before_it_is_acknowledged(calm: Path) -> None:
-    watch, place = EarlyStop(calm, {}), position(0, POSTS)
-    append(calm / "history/follower-1.jsonl", [{"t": 2000 * MS, "e": "got", "p": place}])
+def test_a_post_may_be_delivered_before_it_is_acknowledged(healthy: Path) -> None:
+    watch, place = EarlyStop(healthy, {}), position(0, POSTS)
+    append(healthy / "history/follower-1.jsonl", [{"t": 2000 * MS, "e": "got", "p": place}])
     assert watch.why_stop(FAULT) == ""
-    append(calm / "history/writer-1.jsonl", [{"t": 2001 * MS, "e": "ok", "n": POSTS, "p": place}])
-    posts(calm, POSTS + 1, 2005 * MS)
+    append(healthy / "history/writer-1.jsonl", [{"t": 2001 * MS, "e": "ok", "n": POSTS, "p": place}])
+    posts(healthy, POSTS + 1, 2005 * MS)
     assert watch.why_stop(FAULT) == ""
 
 
@@ -63,6 +63,6 @@ def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
     assert said == "a client had a gap of 545 ms, and the budget of kill is 100 ms"
 
 
-def test_a_fault_that_was_not_injected_causes_no_wait(calm: Path) -> None:
+def test_a_fault_that_was_not_injected_causes_no_wait(healthy: Path) -> None:
     nothing = FaultRecord(1, "kill", "available", problem="no master leads")
-    assert EarlyStop(calm, {"kill": 100}).why_stop(nothing) == ""
+    assert EarlyStop(healthy, {"kill": 100}).why_stop(nothing) == ""

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from chaos.checks import linearizable
 from chaos.checks.follows import check_follows
 from chaos.checks.linearizable import Call
-from chaos.history import Change, Delivery, FollowList, MixerHistory, ReaderHistory, Result
+from chaos.history import Change, Delivery, FollowList, MixerHistory, ReceiverHistory, Result
 from tests.chaos.factories import EVERY_NS, POSTS, WRITERS, position
 
 AUTHOR = WRITERS[0].author
@@ -122,7 +122,7 @@ def mixer(first: int, last: int, changes: Sequence[Change] = CHANGES) -> MixerHi
     """One that has received these posts of the author."""
     posts = [write for write in WRITERS[0].writes if first <= write.number <= last]
     got = tuple(Delivery(1, write.position, AUTHOR, write.text) for write in posts)
-    return MixerHistory("mixer-1", "m", tuple(changes), (), True, ReaderHistory("mixed-1", got, True, live=False))
+    return MixerHistory("mixer-1", "m", tuple(changes), (), True, ReceiverHistory("mixed-1", got, True, live=False))
 
 
 def test_a_timeline_holds_the_posts_between_follow_and_unfollow() -> None:

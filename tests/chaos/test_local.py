@@ -26,7 +26,7 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
         output = playground.folder / "reports"
         faults = "kill:leader,pause:reader,restart:router,minority:leader,partition:leader,split:leader"
-        load = "--writers 1 --followers 1 --readers 5"
+        load = "--writers 1 --followers 1 --crowd 5"
         run = f"sns-chaos run --local --faults {faults} --windows 6 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())

@@ -2,12 +2,16 @@
 
 import json
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from chaos.cannot_run import CannotRun
+from chaos.cli import cli
 from chaos.plan import make_plan, make_rounds, read_plan
+from chaos.preflight import read_budgets, read_faults
 
 
 def test_the_same_seed_makes_the_same_plan() -> None:
@@ -48,3 +52,22 @@ def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str
     (tmp_path / "plan.json").write_text(content)
     with pytest.raises(CannotRun, match="is not a plan"):
         read_plan(tmp_path / "plan.json")
+
+
+@pytest.mark.parametrize(
+    ("plain", "stored"), [("drop-incoming", "deaf"), ("drop-outgoing", "mute"), ("throttle", "narrow")]
+)
+def test_people_read_the_plain_name_of_a_fault_and_files_keep_the_other(
+    tmp_path: Path, plain: str, stored: str
+) -> None:
+    faults = read_faults(f"{plain}:leader")
+    assert faults == read_faults(f"{stored}:leader") == ((stored, "available"),)
+    assert read_budgets([f"{plain}=200"]) == read_budgets([f"{stored}=200"]) == {stored: 200}
+    plan = replace(make_plan(5, 1, 2.5, faults), budgets_ms={stored: 200})
+    assert str(plan.steps[0]) == f"{plain} of leader"
+    assert json.loads(plan.to_json())["steps"][0]["kind"] == stored
+    (tmp_path / "plan.json").write_text(plan.to_json().replace(stored, plain))
+    assert read_plan(tmp_path / "plan.json") == plan
+    listed = CliRunner().invoke(cli, ["faults"]).output.split()
+    assert plain in listed
+    assert stored not in listed

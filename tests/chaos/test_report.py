@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+import chaos.report
 from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import cli
@@ -38,12 +39,20 @@ def test_report_json_has_the_fields_that_programs_need(reported: Path) -> None:
     assert report["plan"] == json.loads(PLAN.to_json())
 
 
-def test_the_docs_name_every_field_of_report_json(reported: Path) -> None:
+def test_the_docstring_names_every_field_of_report_json(reported: Path) -> None:
     report = json.loads((reported / "report.json").read_text())
-    text = (Path(__file__).parents[2] / "docs/chaos.md").read_text()
-    of_run, of_fault = text.partition("| of the run |")[2].split("| of each of its `faults` |")
-    for fields, documented in ((report, of_run), (report["faults"][0], of_fault)):
-        assert [name for name in fields if f"`{name}`" not in documented and name != "faults"] == []
+    of_run, of_fault = str(chaos.report.__doc__).partition("report.json\n---")[2].split("Each of `faults` has:")
+    for fields, text in ((report, of_run), (report["faults"][0], of_fault)):
+        first_column = " ".join(re.findall(r"(?m)^    (\S+(?: \S+)*)", text))
+        assert set(fields) - set(re.findall(r"\w+", first_column)) == set()
+
+
+def test_report_json_has_plain_names_beside_the_old_ones(reported: Path) -> None:
+    report = json.loads((reported / "report.json").read_text())
+    for plain, old in (("gap_before_ms", "calm_ms"), ("baseline_gap_ms", "floor_ms"), ("receivers", "readers")):
+        assert report[plain] == report[old]
+    for plain, old in (("gap_before_ms", "calm_ms"), ("baseline_wait_ms", "bare_ms")):
+        assert report["faults"][0][plain] == report["faults"][0][old]
 
 
 def test_the_page_needs_no_other_file_and_names_every_fault(reported: Path) -> None:

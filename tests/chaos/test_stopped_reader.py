@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.checks.course_posts import check_stopped_readers
+from chaos.checks.course_posts import check_stopped_followers
 from chaos.checks.verdict import Word, check_run
-from chaos.history import StoppedReaderHistory, read_histories
+from chaos.history import StoppedFollowerHistory, read_histories
 from chaos.record import RunRecord
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Load, Traffic
@@ -32,15 +32,15 @@ from tinysns.local.local_cluster import LocalCluster
         pytest.param((1,), "h1", 2 * S, Word.PASS, id="cut off after the kill of its backup router"),
     ],
 )
-def test_the_verdict_depends_on_what_the_stopped_reader_received(
+def test_the_verdict_depends_on_what_the_stopped_follower_received(
     received: Sequence[int], host: str, cut_off_ns: int, word: Word
 ) -> None:
-    reader = StoppedReaderHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
+    follower = StoppedFollowerHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
     record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
-    assert check_run(PLAN, record, replace(SEEN, stopped_readers=(reader,))).word is word
+    assert check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,))).word is word
 
 
-def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+def test_a_real_follower_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
     def posts() -> int:
         return len(read_histories(tmp_path).writers[0].acknowledged)
 
@@ -52,19 +52,19 @@ def test_a_real_reader_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPa
             traffic.prepare()
             suspension = Suspension(traffic, service.routers, print)
             suspension.before_window(STOPPED_SECONDS - 1)
-            assert list(traffic.clients) == ["writer-1"], "a short run has no stopped reader"
+            assert list(traffic.clients) == ["writer-1"], "a short run has no stopped follower"
             suspension.before_window(STOPPED_SECONDS)
             status = Path(f"/proc/{traffic.pids()['stopped 1']}/status")
             traffic.start()
             asyncio.run(until(lambda: posts() >= 50 and "(stopped)" in status.read_text()))
             suspension.finish()
     seen = read_histories(tmp_path)
-    assert seen.stopped_readers[0].caught_up
-    assert len(seen.stopped_readers[0].received) >= 50
-    assert list(check_stopped_readers(RunRecord(), seen)) == []
+    assert seen.stopped_followers[0].caught_up
+    assert len(seen.stopped_followers[0].received) >= 50
+    assert list(check_stopped_followers(RunRecord(), seen)) == []
 
 
-def test_no_reader_is_stopped_with_single_login(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+def test_no_follower_is_stopped_with_single_login(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
     printed: list[str] = []
     with LocalCluster(tmp_path_factory.mktemp("service"), 3, settings={"master": {"single_login": True}}) as service:
         service.start()
@@ -72,5 +72,5 @@ def test_no_reader_is_stopped_with_single_login(tmp_path_factory: pytest.TempPat
         with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=0)) as traffic:
             traffic.prepare()
             Suspension(traffic, list(service.masters.values()), printed.append).before_window(STOPPED_SECONDS)
-    assert printed == ["left out: the stopped reader, because master_single_login disconnects it"]
-    assert read_histories(tmp_path).stopped_readers[0].ended
+    assert printed == ["left out: the stopped follower, because master_single_login disconnects it"]
+    assert read_histories(tmp_path).stopped_followers[0].ended

@@ -27,18 +27,18 @@ async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> Non
     async with Cluster(seed=3) as cluster:
         await asyncio.to_thread(_run, cluster, tmp_path)
     seen = history.read_histories(tmp_path)
-    writers, readers = seen.writers, seen.readers
+    writers, receivers = seen.writers, seen.receivers
     assert [(w.name, w.author, w.ended) for w in writers] == [
         ("writer-1", "r-w1", True),
         ("writer-2", "r-w2", True),
     ]
     assert all(len(w.acknowledged) >= POSTS for w in writers)
-    assert [(r.name, r.live, r.ended) for r in readers] == [
+    assert [(r.name, r.live, r.ended) for r in receivers] == [
         ("follower-1", True, True),
         ("follower-2", True, True),
         ("reread-h2", False, True),
     ]
-    found = check_delivery(writers, readers)
+    found = check_delivery(writers, receivers)
     assert not found.wrong, found
     (mixer,) = seen.mixers
     assert mixer.ended
@@ -72,15 +72,15 @@ async def test_a_steady_writer_leaves_no_post_out_however_late_it_is(tmp_path: P
 async def test_a_crowd_in_several_processes_records_each_delivery(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaos.traffic.processes.READERS_PER_PROCESS", 3)
+    monkeypatch.setattr("chaos.traffic.processes.CLIENTS_PER_PROCESS", 3)
     async with Cluster() as cluster:
-        with Traffic(tmp_path, "r", cluster.router_addresses, Load(writers=0, followers=0, readers=5)) as traffic:
+        with Traffic(tmp_path, "r", cluster.router_addresses, Load(writers=0, followers=0, crowd=5)) as traffic:
             await asyncio.to_thread(traffic.prepare)
             traffic.post_to_crowd()
             await until(lambda: _posts_by(cluster, "r-a1") >= 2)
             assert await asyncio.to_thread(traffic.finish) == []
     seen, posts = history.read_histories(tmp_path), _posts_by(cluster, "r-a1")
-    assert [(part.readers, part.received, part.ended) for part in seen.crowd] == [(n, n * posts, True) for n in (3, 2)]
+    assert [(part.clients, part.received, part.ended) for part in seen.crowd] == [(n, n * posts, True) for n in (3, 2)]
     assert not check_crowd(seen).wrong
 
 

@@ -13,7 +13,7 @@ from chaos.history import (
     Delivery,
     Histories,
     MixerHistory,
-    ReaderHistory,
+    ReceiverHistory,
     Result,
     VisitorHistory,
     Write,
@@ -21,7 +21,7 @@ from chaos.history import (
 )
 from chaos.plan import Plan
 from chaos.record import Leader, RunRecord, StateDigest, WindowRecord
-from tests.chaos.factories import MS, PLAN, READERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
+from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
 
 DOOR = "10.0.0.1:3010"
 TYPED = tuple(text_of(RUN, "c", n) for n in range(1, 6))
@@ -38,8 +38,8 @@ def test_a_good_run_passes_without_a_reason() -> None:
 
 
 def test_a_lost_post_fails() -> None:
-    readers = (with_deliveries(READERS[0], list(READERS[0].deliveries[1:])), *READERS[1:])
-    verdict = check_run(PLAN, RECORD, Histories(WRITERS, readers))
+    receivers = (with_deliveries(RECEIVERS[0], list(RECEIVERS[0].deliveries[1:])), *RECEIVERS[1:])
+    verdict = check_run(PLAN, RECORD, Histories(WRITERS, receivers))
     assert verdict.word is Word.FAIL
     assert verdict.reasons[0].startswith("1 post was lost, the first is r/w0/1: ")
 
@@ -52,8 +52,8 @@ def test_a_process_that_did_not_come_back_fails() -> None:
 
 
 def test_a_failure_outweighs_missing_evidence() -> None:
-    readers = (with_deliveries(READERS[0], list(READERS[0].deliveries[1:])), *READERS[1:])
-    assert check_run(PLAN, changed(finished=False), Histories(WRITERS, readers)).word is Word.FAIL
+    receivers = (with_deliveries(RECEIVERS[0], list(RECEIVERS[0].deliveries[1:])), *RECEIVERS[1:])
+    assert check_run(PLAN, changed(finished=False), Histories(WRITERS, receivers)).word is Word.FAIL
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,9 @@ def only(acknowledged: Callable[[Write], bool]) -> Histories:
     """What clients would have seen if there had been no other posts."""
     writers = tuple(dataclasses.replace(w, writes=tuple(filter(acknowledged, w.writes))) for w in WRITERS)
     texts = {write.text for writer in writers for write in writer.writes}
-    return Histories(writers, tuple(with_deliveries(r, [d for d in r.deliveries if d.text in texts]) for r in READERS))
+    return Histories(
+        writers, tuple(with_deliveries(r, [d for d in r.deliveries if d.text in texts]) for r in RECEIVERS)
+    )
 
 
 def test_a_window_with_hardly_a_post_gives_no_verdict() -> None:
@@ -115,7 +117,7 @@ def test_a_service_that_refuses_all_reads_or_new_clients_does_not_pass() -> None
 def test_a_client_that_cannot_change_follows_gives_no_verdict() -> None:
     record = changed(windows=(WindowRecord(1, 1, 6 * S), WindowRecord(2, 6 * S, 12 * S)))
     changes = (Change("a", True, 1 * S, 2 * S, Result.OK, True, 1), Change("a", False, 7 * S, 8 * S, Result.FAIL))
-    mixer = MixerHistory("mixer-1", "m", changes, (), True, ReaderHistory("mixed-1", (), True, live=False))
+    mixer = MixerHistory("mixer-1", "m", changes, (), True, ReceiverHistory("mixed-1", (), True, live=False))
     reasons = check_run(PLAN, record, dataclasses.replace(SEEN, mixers=(mixer,))).reasons
     assert [reason for reason in reasons if "window" in reason and "mixer" in reason] == [
         "window 2: mixer-1 could not change any follow"
@@ -124,7 +126,7 @@ def test_a_client_that_cannot_change_follows_gives_no_verdict() -> None:
 
 def test_a_client_whose_record_ends_early_gives_no_verdict() -> None:
     writers = (dataclasses.replace(WRITERS[0], ended=False), WRITERS[1])
-    verdict = check_run(PLAN, RECORD, Histories(writers, READERS))
+    verdict = check_run(PLAN, RECORD, Histories(writers, RECEIVERS))
     assert verdict.reasons == ("the record of writer-0 ends early",)
     assert verdict.word is Word.NO_VERDICT
 
@@ -169,10 +171,10 @@ def check_typing(
     kind, target = fault.split(":")
     first = dataclasses.replace(RECORD.faults[0], kind=kind, target=target, host=host, healed_ns=healed_ns)
     got = [Delivery(1, (1 << 30) + n, "c", TYPED[n - 1]) for n in stored]
-    readers = tuple(with_deliveries(reader, [*reader.deliveries, *got]) for reader in READERS)
+    receivers = tuple(with_deliveries(receiver, [*receiver.deliveries, *got]) for receiver in RECEIVERS)
     client = CourseHistory("course-1", "c", (CourseTimeline(f"{host}:3010", TYPED, thrown_out_ns),), ended=True)
     record = changed(doors={"h1:3010": "h1", "h2:3010": "h2"}, faults=(first, RECORD.faults[1]))
-    return check_run(PLAN, record, Histories(WRITERS, readers, courses=(client,)))
+    return check_run(PLAN, record, Histories(WRITERS, receivers, courses=(client,)))
 
 
 def test_lines_typed_into_an_open_timeline_must_be_stored() -> None:
@@ -231,12 +233,12 @@ def test_a_client_without_a_record_gives_no_verdict() -> None:
 
 def test_a_course_client_that_typed_nothing_gives_no_verdict() -> None:
     silent = CourseHistory("course-1", "c", (CourseTimeline(DOOR, ()),), ended=True)
-    verdict = check_run(PLAN, RECORD, Histories(WRITERS, READERS, courses=(silent,)))
+    verdict = check_run(PLAN, RECORD, Histories(WRITERS, RECEIVERS, courses=(silent,)))
     assert (verdict.word, verdict.reasons) == (Word.NO_VERDICT, ("course-1 typed nothing",))
 
 
 def test_a_refused_post_of_a_writer_is_no_loss() -> None:
     writes = tuple(dataclasses.replace(w, result=Result.FAIL) if w.number == 3 else w for w in WRITERS[0].writes)
     writers = (dataclasses.replace(WRITERS[0], writes=writes), WRITERS[1])
-    readers = tuple(with_deliveries(r, [d for d in r.deliveries if d.text != writes[2].text]) for r in READERS)
-    assert check_run(PLAN, RECORD, Histories(writers, readers)).word is Word.PASS
+    receivers = tuple(with_deliveries(r, [d for d in r.deliveries if d.text != writes[2].text]) for r in RECEIVERS)
+    assert check_run(PLAN, RECORD, Histories(writers, receivers)).word is Word.PASS

@@ -1,7 +1,7 @@
-"""The crowd of all benchmarks and its author, each in a helper process. Every reader has connections of its own.
+"""The crowd of all benchmarks and its author, each in a helper process. Every client has connections of its own.
 
-The author's posts are numbered: "TAG 0", "TAG 1" and so on, with any text after the number. Every reader must
-receive each of them once, in order. A subclass of `Crowd` only says how one reader reads.
+The author's posts are numbered: "TAG 0", "TAG 1" and so on, with any text after the number. Every client must
+receive each of them once, in order. A subclass of `Crowd` only says how one client reads.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ def number_of(text: str) -> int:
 
 
 class Author:
-    """The star. It uses the TLS ports, because readers may fill the others."""
+    """The star. It uses the TLS ports, because clients may fill the others."""
 
     def __init__(self, routers: Sequence[str], ca: Path) -> None:
         self._client = Client(routers, ca=ca, limits=HOWEVER_SLOW)
@@ -54,14 +54,14 @@ class Author:
 
 @dataclass(frozen=True, slots=True)
 class Arrival:
-    """How many readers have a post, and when the last of them received it (CLOCK_MONOTONIC)."""
+    """How many clients have a post, and when the last of them received it (CLOCK_MONOTONIC)."""
 
-    readers: int = 0
+    clients: int = 0
     last_seconds: float = 0.0
 
 
 class Crowd(ABC):
-    _AT_ONCE = 200  # readers that wait for their first post
+    _AT_ONCE = 200  # clients that wait for their first post
 
     def __init__(self) -> None:
         self._tasks = Tasks(lambda _: os._exit(EXIT_CRASH))
@@ -76,7 +76,7 @@ class Crowd(ABC):
         self._tasks.start("open timelines", self._open_all(cursor))
 
     async def wait_for(self, number: int, seconds: float) -> Arrival:
-        """Wait until all readers have this post, for `seconds` at most. Raises Lost."""
+        """Wait until all clients have this post, for `seconds` at most. Raises Lost."""
         arrival = (await self.arrivals(number, seconds))[number]
         if self._problem:
             raise Lost(self._problem)
@@ -87,40 +87,40 @@ class Crowd(ABC):
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self._complete[number].wait()
-        gc.freeze()  # a collection in a process with thousands of readers would count as a wait
+        gc.freeze()  # a collection in a process with thousands of clients would count as a wait
         return self._arrivals
 
     async def take_counts(self) -> dict[str, float]:
-        """Return what the readers have counted since the last call."""
+        """Return what the clients have counted since the last call."""
         return {}
 
     @abstractmethod
-    async def _read(self, reader: int, cursor: int) -> None:
-        """Pass the text of each post after `cursor` to `_receive`, for ever."""
+    async def _read(self, index: int, cursor: int) -> None:
+        """Run client number `index`: pass the text of each post after `cursor` to `_receive`, for ever."""
 
     async def _open_all(self, cursor: int) -> None:
-        for reader in range(len(self._expected)):
+        for index in range(len(self._expected)):
             await self._slots.acquire()
-            self._tasks.start(fan(reader), self._read(reader, cursor))
+            self._tasks.start(fan(index), self._read(index, cursor))
 
-    def _receive(self, reader: int, text: str) -> None:
+    def _receive(self, index: int, text: str) -> None:
         if not text.startswith(f"{self._tag} "):  # course clients also get earlier posts
             return
         number = number_of(text)
-        if number != self._expected[reader]:
-            self._problem = f"received post {number} instead of {self._expected[reader]} for {fan(reader)}"
-        self._expected[reader] = number + 1
-        arrival = self._arrivals[number] = Arrival(self._arrivals[number].readers + 1, time.monotonic())
+        if number != self._expected[index]:
+            self._problem = f"received post {number} instead of {self._expected[index]} for {fan(index)}"
+        self._expected[index] = number + 1
+        arrival = self._arrivals[number] = Arrival(self._arrivals[number].clients + 1, time.monotonic())
         if number == 0:
             self._slots.release()
-        if arrival.readers == len(self._expected):
+        if arrival.clients == len(self._expected):
             self._complete[number].set()
 
 
 class LibraryCrowd(Crowd):
-    """Each reader is a `Client` with TLS and the default timeouts."""
+    """Each client uses the library, with TLS and the default timeouts."""
 
-    _AT_ONCE = 4  # connecting blocks the event loop, which other readers would take for silence of their master
+    _AT_ONCE = 4  # connecting blocks the event loop, which other clients would take for silence of their master
     _LIMITS = Limits(connect_seconds=60.0)
 
     def __init__(self, routers: Sequence[str], ca: Path, user_of: Callable[[int], str] = fan) -> None:
@@ -128,32 +128,32 @@ class LibraryCrowd(Crowd):
         self._routers, self._ca, self._user_of = routers, ca, user_of
         self._clients: list[Client] = []
 
-    async def _read(self, reader: int, cursor: int) -> None:
+    async def _read(self, index: int, cursor: int) -> None:
         async with Client(self._routers, ca=self._ca, limits=self._LIMITS) as client:
             self._clients.append(client)
-            async for post in client.timeline(self._user_of(reader), cursor):
-                self._receive(reader, post.text)
+            async for post in client.timeline(self._user_of(index), cursor):
+                self._receive(index, post.text)
 
 
 class CourseCrowd(Crowd):
-    """Each reader is a course client of the router."""
+    """Course clients, which use the router."""
 
     def __init__(self, router: str) -> None:
         super().__init__()
         self._router = router
 
-    async def _read(self, reader: int, cursor: int) -> None:
+    async def _read(self, index: int, cursor: int) -> None:
         async with open_channel(self._router) as channel:
-            async for message in await CourseUser(channel, fan(reader)).open_timeline():
-                self._receive(reader, message.msg)
+            async for message in await CourseUser(channel, fan(index)).open_timeline():
+                self._receive(index, message.msg)
 
 
 class CheapCrowd(Crowd):
-    """Each reader has one connection without TLS, and asks for no heartbeats.
+    """Each client has one connection without TLS, and asks for no heartbeats.
 
     Each begins at a random master of the route's `spread`, or else at the server `first`. If a call ends with a
-    RetryInfo, its reader waits for so long and calls again. Otherwise, it continues from its cursor on another live
-    master, chosen at random. All readers share one watch of the `router`; without one, there is no other server.
+    RetryInfo, its client waits for so long and calls again. Otherwise, it continues from its cursor on another live
+    master, chosen at random. All clients share one watch of the `router`; without one, there is no other server.
     """
 
     def __init__(self, first: str, router: str = "") -> None:
@@ -177,23 +177,23 @@ class CheapCrowd(Crowd):
                         self._spread = [*route.spread]
                 await asyncio.sleep(_MAX_PAUSE_SECONDS)
 
-    async def _read(self, reader: int, cursor: int) -> None:
-        request = TimelineRequest(user=fan(reader), after_position=cursor, heartbeat_ms=0)
+    async def _read(self, index: int, cursor: int) -> None:
+        request = TimelineRequest(user=fan(index), after_position=cursor, heartbeat_ms=0)
         address, failures = random.choice(self._spread or [self._first]), 0
         while True:
             before = request.after_position
             with contextlib.suppress(OSError):  # no master listens there
-                await self._read_from(address, reader, request)
+                await self._read_from(address, index, request)
             failures = 0 if request.after_position > before else failures + 1
             if failures:
                 await asyncio.sleep(random.random() * min(_MAX_PAUSE_SECONDS, _FIRST_PAUSE_SECONDS * 2**failures))
             address = random.choice([other for other in self._live if other != address] or [address])
 
-    async def _read_from(self, address: str, reader: int, request: TimelineRequest) -> None:
+    async def _read_from(self, address: str, index: int, request: TimelineRequest) -> None:
         def on_message(message: bytes) -> None:
             for post in Posts.FromString(message).posts:
                 request.after_position = post.position
-                self._receive(reader, post.text)
+                self._receive(index, post.text)
 
         host, _, port = address.rpartition(":")
         _, connection = await asyncio.get_running_loop().create_connection(Connection, host, int(port))
