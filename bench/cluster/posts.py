@@ -24,7 +24,7 @@ def single_posts(session: BenchContext, per_second: int = 100) -> None:
     masters = [name for name in servers if is_master(name)]
     fsyncs, fsync_begin_ns, fsync_end_ns = None, 0, 0
     with posting(session, f"lone-{per_second}", one_author(1000 / per_second)) as run:
-        time.sleep(_WARM_SECONDS)
+        time.sleep(_WARM_SECONDS)  # the first posts fill caches, and no event marks the end of that
         span = accounting.watch(servers | run.pids(), session.effort.posting_seconds)
         if masters:  # afterwards, because counting takes CPU time
             fsync_begin_ns = time.monotonic_ns()
@@ -61,7 +61,7 @@ def busy_posts(session: BenchContext) -> None:
     cluster, sink = session.cluster, session.sink
     standbys = [master.address for master in cluster.wait_healthy().masters if not master.leads]
     with posting(session, "busy-posts", _BUSY, standbys) as run:
-        time.sleep(_WARM_SECONDS)
+        time.sleep(_WARM_SECONDS)  # the first posts wait for connections, which would count as latency
         span = accounting.watch(cluster.pids() | run.pids(), session.effort.posting_seconds)
     acknowledged = run.seen.acknowledged
     answered = sum(write.answered_ns in span for write in acknowledged)

@@ -86,11 +86,18 @@ def read_result(path: Path, name: str, command: str) -> Result:
         raise CannotRun(f"the run of {file} has no valid figures. {content['warning']}")
     if (kept := file.with_name(_STAMP)).exists():
         return Result(file, content, Stamp(**json.loads(kept.read_text())))
-    stamp = replace(stamp_now(command), day=str(date.fromtimestamp(file.stat().st_mtime)))
-    if content.get("options"):
-        stamp = replace(stamp, command=f'{command} BENCH="{content["options"]}"')
-    if "verdict" in content:
+    return Result(file, content, _derive_stamp(file, content, command))
+
+
+def _derive_stamp(file: Path, content: dict[str, Any], command: str) -> Stamp:
+    """Return the stamp of a result that `make figures` did not measure, from what the result says about itself."""
+    stamp = stamp_now(command)
+    if "verdict" in content:  # the report of a chaos run
         lab = "" if "--local" in content["command"] else "lab/hosts exec "
-        stamp = replace(stamp, command=f"{lab}.venv/bin/{content['command']}", day=content["started"][:10])
-        stamp = replace(stamp, commit=content["revision"] or "unknown")
-    return Result(file, content, stamp)
+        commit = content["revision"] or "unknown"
+        return replace(
+            stamp, command=f"{lab}.venv/bin/{content['command']}", day=content["started"][:10], commit=commit
+        )
+    if content.get("options"):
+        command = f'{command} BENCH="{content["options"]}"'
+    return replace(stamp, command=command, day=str(date.fromtimestamp(file.stat().st_mtime)))

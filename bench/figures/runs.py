@@ -36,7 +36,7 @@ def hour(result: Result) -> Iterator[Block]:
     times = _times(run)
     if _LEADER_KILLED not in times or not all(map(_is_kill, times)):
         raise CannotRun("this run must have only kills, some of the leader; repeat it with `make chaos-hour`")
-    rows = []
+    rows: list[tuple[str, ...]] = []
     for name, count in sorted(times.items()):
         _, target = name.split()
         waits = _shown_waits(run, name)

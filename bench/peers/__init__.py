@@ -1,6 +1,7 @@
 """Measures Tiny SNS beside etcd and NATS JetStream, its peers: `make bench-peers`.
 
 Each workload runs on each system in turn, on a new cluster of three nodes. Only one cluster runs at a time.
+The output ends with all conditions of the run: those of `table.conditions`, and then those of each system.
 
     workloads.py   what is measured; the same code for all systems
     writers.py     the process of the writers; the same code for all systems

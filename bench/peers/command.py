@@ -1,4 +1,18 @@
-"""Runs each workload on each system, prints the table, and writes build/bench/peers.json and peers.md."""
+"""Runs each workload on each system, prints the table, and writes build/bench/peers.json and peers.md.
+
+Terms. A *system* is a product with its settings, and a column of the table. A *workload* uses a cluster in one way,
+and returns samples for some rows (workloads.py). A *note* is a sentence below the table.
+
+Invariant. Only one cluster runs at a time, and each workload gets a new one. All systems run a workload before the next
+one begins, so that a change in the machine's speed affects them alike.
+
+Steps.
+
+1. Find the systems whose servers are installed.
+2. Run the workloads. A failed one becomes a note, and its logs stay.
+3. Write and print the results.
+4. Fail if a post was lost or duplicated, or a workload has failed.
+"""
 
 import itertools
 import os
@@ -23,11 +37,13 @@ from bench.tables import publish
 from chaos.cannot_run import CannotRun
 from chaos.command import COULD_NOT_RUN, output_option
 
+DAMAGED = 1  # the exit status after a lost or duplicated post
+
 
 class System(NamedTuple):
     cluster: type[Cluster]
-    tuned: bool = False
-    workloads: Collection[str] = WORKLOADS
+    tuned: bool = False  # with shorter timeouts than its defaults
+    workloads: Collection[str] = WORKLOADS  # a tuned system runs only those that its timeouts affect
 
 
 SYSTEMS = {
@@ -53,48 +69,62 @@ def command(only: Sequence[str], system: Sequence[str], quick: bool, output: Pat
     """
     scratch.allow_descriptors()
     folder, plan = output.resolve() / "peers", QUICK if quick else Plan()
-    notes, samples = conditions(plan, len(os.sched_getaffinity(0))), dict[str, Samples]()
-    for name, (cluster, tuned, _) in SYSTEMS.items():
-        try:
-            if name in (system or SYSTEMS):
-                notes.append(f"**{TITLES[name]}:** {cluster(folder, tuned).conditions()}")
-                samples[name] = {}
-        except CannotRun as e:
-            if system:
-                raise
-            notes.append(_announce(f"**{TITLES[name]}** is left out: {e}."))
+    names, system_notes = _find_systems(system, folder)
+    workloads = [name for name in WORKLOADS if name in only or not only]
     scratch.start_empty(folder)
     try:
-        failures = _take_turns([name for name in WORKLOADS if name in (only or WORKLOADS)], folder, plan, samples)
+        samples, failures = _take_turns(workloads, names, folder, plan)
     except KeyboardInterrupt:
         shutil.rmtree(folder)
         raise
     if not failures:
         shutil.rmtree(folder)
-    results = Results(entries(measures_of(samples)), asdict(plan), notes + failures)
+    notes = [*conditions(plan, len(os.sched_getaffinity(0))), *system_notes, *failures]
+    results = Results(entries(measures_of(samples)), asdict(plan), notes)
     (output / "peers.md").write_text(f"{markdown(results)}\n")
     publish(results, output / "peers.json", markdown(results))
-    if any(any(found.get(name, ())) for found in samples.values() for name in ("lost", "duplicated")):
-        raise click.exceptions.Exit(1)
+    if any(map(_has_damaged_posts, samples.values())):
+        raise click.exceptions.Exit(DAMAGED)
     if failures:
         raise click.exceptions.Exit(COULD_NOT_RUN)
 
 
 def measures_of(samples: Mapping[str, Samples]) -> Iterator[Measure]:
+    """Yield a measure "SYSTEM/ROW" for each row that has samples. Numbers of posts are added up."""
     for system, found in samples.items():
-        for name, values in found.items():
+        for row, values in found.items():
             if values:
-                yield Measure(f"{system}/{name}", "", [sum(values)] if name in COUNTS else values)
+                yield Measure(f"{system}/{row}", "", [sum(values)] if row in COUNTS else values)
 
 
-def _take_turns(workloads: Sequence[str], folder: Path, plan: Plan, samples: Mapping[str, Samples]) -> list[str]:
-    """Add the samples of each workload to each system. Return a sentence for each failure; its logs stay."""
+def _find_systems(requested: Sequence[str], folder: Path) -> tuple[list[str], list[str]]:
+    """Return the systems that can run, and a note on each system. Raises CannotRun if a requested one cannot run."""
+    names, notes = [], []
+    for name, system in SYSTEMS.items():
+        if requested and name not in requested:
+            continue
+        try:
+            notes.append(f"**{TITLES[name]}:** {system.cluster(folder, system.tuned).conditions()}")
+            names.append(name)
+        except CannotRun as e:  # its server is missing or too old
+            if requested:
+                raise
+            notes.append(_announce(f"**{TITLES[name]}** is left out: {e}."))
+    return names, notes
+
+
+def _take_turns(
+    workloads: Sequence[str], names: Sequence[str], folder: Path, plan: Plan
+) -> tuple[dict[str, Samples], list[str]]:
+    """Run each workload on each of these systems. Return the samples by system, and a note for each failure."""
+    samples: dict[str, Samples] = {name: {} for name in names}
     began, failures = time.monotonic(), []
-    for workload, name in itertools.product(workloads, samples):
-        if workload not in SYSTEMS[name].workloads:
+    for workload, name in itertools.product(workloads, names):
+        system = SYSTEMS[name]
+        if workload not in system.workloads:
             continue
         click.echo(f"{time.monotonic() - began:4.0f} s  {workload}: {TITLES[name]}")
-        cluster = SYSTEMS[name].cluster(folder / f"{workload}-{name}", SYSTEMS[name].tuned)
+        cluster = system.cluster(folder / f"{workload}-{name}", system.tuned)
         cluster.folder.mkdir()
         try:
             with cluster.running():
@@ -106,9 +136,14 @@ def _take_turns(workloads: Sequence[str], folder: Path, plan: Plan, samples: Map
         shutil.rmtree(cluster.folder)
         for row, values in found.items():
             samples[name].setdefault(row, []).extend(values)
-    return failures
+    return samples, failures
+
+
+def _has_damaged_posts(samples: Samples) -> bool:
+    return any(samples.get("lost", ())) or any(samples.get("duplicated", ()))
 
 
 def _announce(sentence: str) -> str:
+    """Print a note at once, without its Markdown, and return it."""
     click.echo(sentence.replace("**", ""))
     return sentence

@@ -1,8 +1,20 @@
-"""The two measurements: what readers serve under a full load, and what a post costs each role."""
+"""The two measurements: what readers serve under a full load, and what a post costs each role.
+
+Terms. A *reader* is a master without a vote. A *load* keeps all readers busy with one kind of work: deliveries, each
+of one post to one timeline, or pages. A *quota* limits a master to a share of a core, as if it had a slow host.
+
+Invariant. During a load, every timeline is on a reader, and no client is connecting.
+
+Steps of `reads`.
+
+1. Start the cluster with the most readers, and open all timelines.
+2. Kill readers until the next number of the plan remains, and wait until the invariant holds.
+3. Warm up, and run each load under the quotas. Continue with step 2.
+"""
 
 import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import partial
@@ -38,6 +50,13 @@ class Plan:
 QUICK = Plan(clients=60, users=500, seconds=2.0, readers=(2, 1), many_readers=2)
 
 
+@dataclass(frozen=True, slots=True)
+class _Load:
+    name: str
+    run: Callable[[], list[float]]  # returns the seconds of each call
+    served_per_call: int  # deliveries or pages
+
+
 def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
     """Yield what each number of readers serves, as "deliveries/READERS" and "pages/READERS". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
@@ -55,21 +74,31 @@ def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iter
                 local.kill_host(name)
             leader = _settle(cluster, crowd, readers, plan.clients)
             pids = {name: local.master_pid(name) for name in (*local.voters, *readers)}
-            loads: dict[str, tuple[Callable[[], list[float]], int]] = {
-                "deliveries": (partial(_deliver, audience, plan.seconds), plan.clients),
-                "pages": (partial(crowd.call, PagingCrowd.read_pages, _CALLERS_PER_READER * count, plan.seconds), 1),
-            }
-            audience.next_post_seconds()  # to warm up
-            crowd.call(PagingCrowd.read_pages, _CALLERS_PER_READER * count, plan.seconds / 10)
-            for load, (run, each) in loads.items():
-                limits = quotas.limiting(pids.values(), plan.cores) if quotas else nullcontext()
-                with limits, accounting.watching(pids) as span:
-                    waits = run()
-                cpu_ms = span.cpu_ms_per(each * len(waits))
-                per_second = each * len(waits) / span.seconds if quotas else 1000 * plan.cores / max(cpu_ms.values())
-                of_readers = sum(cpu_ms[name] for name in readers)
-                parts = {"p99 s": summarise(waits).p99, "readers ms": of_readers, "leader ms": cpu_ms[leader]}
-                yield single(f"{load}/{count}", per_second, "1/s", parts)
+            callers = _CALLERS_PER_READER * count
+            loads = (
+                _Load("deliveries", partial(_deliver, audience, plan.seconds), plan.clients),
+                _Load("pages", partial(crowd.call, PagingCrowd.read_pages, callers, plan.seconds), 1),
+            )
+            audience.next_post_seconds()  # this call and the next warm up
+            crowd.call(PagingCrowd.read_pages, callers, plan.seconds / 10)
+            for load in loads:
+                yield _measure(load, plan, quotas, pids, leader, readers)
+
+
+def _measure(
+    load: _Load, plan: Plan, quotas: Quotas | None, pids: Mapping[str, int], leader: str, readers: Sequence[str]
+) -> Measure:
+    """Run a load, and return its rate. `pids`: of all masters, by host."""
+    limits = quotas.limiting(pids.values(), plan.cores) if quotas else nullcontext()
+    with limits, accounting.watching(pids) as span:
+        waits = load.run()
+    served = load.served_per_call * len(waits)
+    cpu_ms = span.cpu_ms_per(served)
+    # Without quotas, compute the rate at which the busiest master would use up its share.
+    per_second = served / span.seconds if quotas else 1000 * plan.cores / max(cpu_ms.values())
+    of_readers = sum(cpu_ms[name] for name in readers)
+    parts = {"p99 s": summarise(waits).p99, "readers ms": of_readers, "leader ms": cpu_ms[leader]}
+    return single(f"{load.name}/{len(readers)}", per_second, "1/s", parts)
 
 
 def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> Measure:
@@ -105,9 +134,9 @@ def _settle(cluster: CrowdCluster, crowd: Helper[PagingCrowd], readers: list[str
         statuses = {name: complete(cluster.local.master_status(name)) for name in (*cluster.local.voters, *readers)}
         timelines = {name: status.open_streams for name, status in statuses.items() if status}
         leader = next((name for name, status in statuses.items() if status and status.leader == status.node), "")
-        without_spare = crowd.call(PagingCrowd.count_without_spare)
-        if sum(timelines.get(name, 0) for name in readers) != clients or without_spare or not leader:
-            raise NotYet(f"the timelines are at {timelines}, and {without_spare} clients lack a link")
+        connecting = crowd.call(PagingCrowd.count_connecting)
+        if sum(timelines.get(name, 0) for name in readers) != clients or connecting or not leader:
+            raise NotYet(f"the timelines are at {timelines}, and {connecting} clients lack a link")
         return leader
 
     try:
