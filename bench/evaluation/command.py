@@ -1,10 +1,10 @@
-"""Runs the whole evaluation, and writes it to docs/. `make evaluation` calls it."""
+"""Runs the whole evaluation, and writes it to build/evaluation. `make evaluation` calls it."""
 
 from pathlib import Path
 
 import click
 
-from bench.cluster.baselines import floor_echo, floor_fsync
+from bench.cluster.baselines import baseline_echo, baseline_fsync
 from bench.cluster.context import BenchContext, Effort
 from bench.cluster.course_streams import course_streams
 from bench.cluster.kills import run_kills
@@ -26,14 +26,14 @@ _WINDOW_SECONDS = 4.0
 @inventory_option
 @local_option
 @click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
-@output_option("docs", "Write the page to this folder.", file_okay=False)
+@output_option(str(RECORDS), "Write the page, its picture and its measures to this folder.", file_okay=False)
 def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     """Evaluate a running cluster as the assignment asks, and write evaluation.md."""
     output.mkdir(parents=True, exist_ok=True)
     effort, sink = Effort(kills=kills, posting_seconds=5.0), Sink(click.echo)
     with take_cluster(read_playground() if local else read_inventory(inventory)) as cluster:
         session = BenchContext(cluster, effort, RECORDS, sink)
-        for baseline in (floor_echo, floor_fsync):
+        for baseline in (baseline_echo, baseline_fsync):
             baseline(effort, sink, RECORDS)
         for bench in (single_posts, course_streams, posts_per_second):
             bench(session)
