@@ -116,13 +116,13 @@ def test_the_client_commands_work_without_the_servers(system: str, client: Path,
     def sns(*arguments: str, typed: str = "") -> str:
         return run(*program, *arguments, typed=typed, SNS_CONFIG=str(playground.folder / "h1/client.toml"))
 
-    author, reader = f"{system}_author", f"{system}_reader"
+    author, follower = f"{system}_author", f"{system}_follower"
     sns("login", author)
-    sns("login", reader)
-    sns("follow", reader, author)
+    sns("login", follower)
+    sns("follow", follower, author)
     sns("post", author, "-", typed="from a pipe\n")
-    assert f"{author}: from a pipe" in sns("timeline", reader, "--limit", "1")
-    assert author in sns("shell", reader, typed="LIST\n")
+    assert f"{author}: from a pipe" in sns("timeline", follower, "--limit", "1")
+    assert author in sns("shell", follower, typed="LIST\n")
     assert "h3" in sns("status")
 
 

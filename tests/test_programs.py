@@ -44,8 +44,8 @@ def test_the_imports_of_test_programs_exist(path: Path) -> None:
     ids=("sns", "sns-chaos", "lab"),
 )
 def test_a_closed_pipe_is_no_error(words: tuple[str, ...]) -> None:
-    reader, writer = os.pipe()
-    os.close(reader)
+    read_end, writer = os.pipe()
+    os.close(read_end)
     try:
         done = subprocess.run((sys.executable, *words), stdout=writer, stderr=subprocess.PIPE, text=True, timeout=250)
     finally:

@@ -48,12 +48,12 @@ def test_every_line_of_standard_input_is_a_post(service: Service, sns: Sns) -> N
 
 def test_standard_input_from_a_pipe_is_posted_as_it_comes(service: Service, sns: Sns) -> None:
     service.write(*FRIENDS)
-    with piped("timeline", "bob", "--follow", "--json") as reader, piped("post", "ada", "-") as poster:
+    with piped("timeline", "bob", "--follow", "--json") as follower, piped("post", "ada", "-") as poster:
         for text in ("one", "two"):
             poster.stdin.write(f"{text}\n")
-            assert json.loads(reader.stdout.readline())["text"] == text
+            assert json.loads(follower.stdout.readline())["text"] == text
         assert poster.communicate()[0] == "posted 2 lines\n"
-        reader.terminate()
+        follower.terminate()
 
 
 def test_limit_ends_a_followed_timeline(service: Service, sns: Sns) -> None:

@@ -52,8 +52,8 @@ async def test_a_short_line_arrives_at_once_if_the_loop_cannot_watch_the_pipe(mo
         raise NotImplementedError
 
     monkeypatch.setattr(lines, "readable", as_on_windows)
-    reader, writer = os.pipe()
-    with os.fdopen(reader, "rb") as pipe:
+    read_end, writer = os.pipe()
+    with os.fdopen(read_end, "rb") as pipe:
         batches = lines.lines(pipe)
         os.write(writer, b"a\r")
         assert [line.text() for line in await asyncio.wait_for(anext(batches), 60)] == ["a"]

@@ -164,7 +164,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.streams = 0
         self.timelines = 0  # that were opened
         self.shared_timelines = 0  # that are open
-        self.sent = 0  # posts to readers
+        self.sent = 0  # posts to timelines
         self.refusing = ""
         self.full = False  # of timelines
         self.turned_away = 0  # because of that

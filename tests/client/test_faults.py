@@ -9,7 +9,7 @@ from tests.client.double import Cluster
 from tinysns.client import Client, Limits, Session
 from tinysns.domain.writes import Follow, Login, Outcome, Post
 
-AUTHORS, READERS = ("ada", "bob"), ("reader", "other")
+AUTHORS, FOLLOWERS = ("ada", "bob"), ("follower", "other")
 POSTS_EACH = 600
 PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so many problems, and no write may fail
 
@@ -18,11 +18,11 @@ PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so man
 async def test_all_posts_arrive_once_and_in_order_despite_faults(seed: int) -> None:
     chance = random.Random(seed)
     async with Cluster(seed, routers=2) as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
-        cluster.write(*map(Login, AUTHORS + READERS), *(Follow(r, author) for r in READERS for author in AUTHORS))
+        cluster.write(*map(Login, AUTHORS + FOLLOWERS), *(Follow(r, author) for r in FOLLOWERS for author in AUTHORS))
         cluster.unruly = True
         cluster.faults = {"lose the command": 0.01, "lose the answer": 0.01, "refuse": 0.01, "be late": 0.01}
         problems = asyncio.create_task(_problem(cluster, chance))
-        reading = [asyncio.create_task(_read(client, reader)) for reader in READERS]
+        reading = [asyncio.create_task(_read(client, follower)) for follower in FOLLOWERS]
         try:
             await asyncio.gather(
                 *(_write(client.session(window=chance.choice((1, 8, 64))), a, chance) for a in AUTHORS)
@@ -51,9 +51,9 @@ async def _write(session: Session, author: str, chance: random.Random) -> None:
     assert {(await a).outcome for a in answers} == {Outcome.DONE}
 
 
-async def _read(client: Client, reader: str) -> list[str]:
+async def _read(client: Client, follower: str) -> list[str]:
     texts: list[str] = []
-    async for post in client.timeline(reader):
+    async for post in client.timeline(follower):
         texts.append(post.text)
         if len(texts) == len(AUTHORS) * POSTS_EACH:
             break

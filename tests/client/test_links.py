@@ -25,7 +25,7 @@ def broken_relations(limits: Limits) -> list[str]:
         "the longest try of a write ends before its deadline": (
             timing.MAX_TIMEOUT_FACTOR * limits.try_seconds < limits.deadline_seconds
         ),
-        "a reader leaves a silent master before it would be told of a wait": (
+        "a timeline leaves a silent master before its client reports a wait": (
             2 * pace.MASTER_HEARTBEAT_SECONDS + limits.try_seconds < limits.notice_seconds
         ),
         "a new client can ask a slow router twice": limits.connect_seconds >= 3 * timing.ROUTER_ANSWER_SECONDS,
@@ -137,7 +137,7 @@ async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: C
         assert [await anext(batches) for _ in range(5)] == [[]] * 5
 
 
-async def test_a_silent_reader_leaves_a_master_that_hangs(cluster: Cluster, client: Client) -> None:
+async def test_an_idle_timeline_leaves_a_master_that_hangs(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"), Post("ada", ("before",)))
     async with aclosing(client.timeline("bob")) as posts:
         assert (await anext(posts)).text == "before"

@@ -42,8 +42,8 @@ async def test_each_user_keeps_its_token_on_servers_that_take_tokens_only_as_met
 @patient
 async def test_all_sessions_continue_after_a_kill_of_their_master(cluster: Cluster, client: Client) -> None:
     session, users = client.session(), [f"user{n}" for n in range(SESSIONS)]
-    await asyncio.gather(*map(session.login, ["reader", *users]))
-    await asyncio.gather(*(session.follow("reader", user) for user in users))
+    await asyncio.gather(*map(session.login, ["follower", *users]))
+    await asyncio.gather(*(session.follow("follower", user) for user in users))
     first = cluster.leader
 
     async def post(user: str) -> None:
@@ -54,6 +54,6 @@ async def test_all_sessions_continue_after_a_kill_of_their_master(cluster: Clust
                 await first.kill()
 
     await asyncio.gather(*map(post, users))
-    history = await client.history("reader")
+    history = await client.history("follower")
     for user in users:
         assert [post.text for post in history if post.author == user] == [str(number) for number in range(POSTS)]

@@ -162,7 +162,7 @@ async def test_a_cursor_ahead_of_the_service_is_an_error_of_its_own(client: Clie
     assert [p.text for p in await client.history("bob", last)] == []
 
 
-async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
+async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
@@ -179,7 +179,7 @@ async def test_a_slow_reader_stops_the_service_instead_of_filling_its_memory(
     assert positions == [post.position for post in cluster.model.posts]
 
 
-async def test_readers_get_an_error_when_the_client_closes(cluster: Cluster) -> None:
+async def test_timelines_get_an_error_when_the_client_closes(cluster: Cluster) -> None:
     async with Client(cluster.router_addresses) as client:
         session = client.session()
         await _pair(session)

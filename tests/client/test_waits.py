@@ -44,7 +44,7 @@ async def test_a_failover_causes_no_notice() -> None:
         assert not told
 
 
-async def test_idle_timelines_sessions_and_readers_cause_no_notice() -> None:
+async def test_idle_timelines_sessions_and_consumers_cause_no_notice() -> None:
     told: list[Wait] = []
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=LIMITS, on_wait=told.append) as client:
         session = client.session()
@@ -52,7 +52,7 @@ async def test_idle_timelines_sessions_and_readers_cause_no_notice() -> None:
         async with aclosing(client.timeline_batches("ada", heartbeat_ms=50)) as batches:
             await anext(batches)
             told.clear()  # a busy machine may have been slow until here
-            await asyncio.sleep(1.2 * LIMITS.notice_seconds)  # the reader thinks
+            await asyncio.sleep(1.2 * LIMITS.notice_seconds)  # the consumer thinks
             longest_seconds = 0.0
             for _ in range(25):  # and then waits for longer than that in all
                 begun = time.monotonic()

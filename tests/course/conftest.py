@@ -61,6 +61,6 @@ async def port(request: pytest.FixtureRequest, master: Member, settings: dict[st
 
 @pytest.fixture
 async def friends(master: Member) -> None:
-    """The users ann, bob and reader. The reader follows ann."""
-    await master.login("ann", "bob", "reader")
-    await master.follow("reader", "ann")
+    """The users ann, bob and follower. The follower follows ann."""
+    await master.login("ann", "bob", "follower")
+    await master.follow("follower", "ann")

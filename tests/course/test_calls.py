@@ -44,7 +44,7 @@ async def test_each_call_has_the_reply_of_its_dialect(
 @pytest.mark.parametrize("settings", [{"dialect": name} for name in DIALECTS])
 async def test_unfollow_in_another_spelling_has_its_own_replies(port: Port, friends: None) -> None:
     for target, reply in (("ann", "unfollowed"), ("ann", "unfollow not followed"), ("cem", "unfollow unknown")):
-        assert await port.ask("Unfollow", "reader", target) == UNFOLLOW[reply]
+        assert await port.ask("Unfollow", "follower", target) == UNFOLLOW[reply]
 
 
 async def test_every_method_of_the_proto_files_is_served(port: Port) -> None:
@@ -167,7 +167,7 @@ async def test_a_list_that_fits_into_no_message_has_as_many_names_as_fit(
     await master.login(*users)
     for user in users[1:]:
         await master.follow(user, "a")
-    monkeypatch.setattr("tinysns.storage.reader.MAX_PAGE_USERS", 2)
+    monkeypatch.setattr("tinysns.storage.lookups.MAX_PAGE_USERS", 2)
     for max_bytes in (*range(6, 80), 200, 271, 272):
         for module in (queries, course_backend):
             monkeypatch.setattr(module, "MAX_MESSAGE_BYTES", max_bytes)
@@ -191,5 +191,5 @@ async def test_cancelled_calls_do_not_harm_the_others(master: Member, port: Port
     assert (await port.call("List", "u0")).all_users == users, "a cancelled call took effect all the same"
     assert await port.ask("Follow", "u0", "u1") == "Follow Successful"
     await master.post("u1", "later")
-    async with port.timeline("u0") as reader:
-        assert await reader.read(1) == ["later"]
+    async with port.timeline("u0") as follower:
+        assert await follower.read(1) == ["later"]

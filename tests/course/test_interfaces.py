@@ -3,7 +3,7 @@
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import SPRING2019
 from tinysns.service.batches import Batch
-from tinysns.storage.reader import StoredPost
+from tinysns.storage.lookups import StoredPost
 
 BY_NAME = {interface.service: interface for interface in interfaces(SPRING2019)}
 SNS_SERVICE, MESSENGER_SERVER = BY_NAME["csce438.SNSService"], BY_NAME["hw2.MessengerServer"]

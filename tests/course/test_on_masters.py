@@ -49,7 +49,7 @@ async def test_a_call_without_a_deadline_ends_after_the_hold_time(master: Member
 
 @pytest.mark.parametrize("settings", [{"hold_seconds": 3.0}])  # even a busy machine opens a timeline within that
 async def test_the_hold_time_ends_an_opening_but_no_open_timeline_or_post(master: Member, friends: None) -> None:
-    async with master.course.timeline("ann") as ann, master.course.timeline("reader") as reader:
+    async with master.course.timeline("ann") as ann, master.course.timeline("follower") as follower:
         master.submitter.stop_applying()
         await ann.say("held\n")
         await until(lambda: master.submitter.waits)
@@ -58,7 +58,7 @@ async def test_the_hold_time_ends_an_opening_but_no_open_timeline_or_post(master
         await fails(late.call, "UNAVAILABLE", "not done within")  # the others have waited even longer
         master.submitter.go_on()
         await ann.say("live\n")
-        assert await reader.read(2) == ["held\n", "live\n"]
+        assert await follower.read(2) == ["held\n", "live\n"]
 
 
 async def test_an_overload_fails_one_call_definitely_and_no_other(master: Member) -> None:
@@ -77,22 +77,22 @@ async def test_an_overload_fails_one_call_definitely_and_no_other(master: Member
 
 async def test_a_post_waits_for_the_end_of_an_overload(master: Member, friends: None) -> None:
     master.submitter.overload = "too much waits"
-    async with master.course.timeline("ann") as ann, master.course.timeline("reader") as reader:
+    async with master.course.timeline("ann") as ann, master.course.timeline("follower") as follower:
         await ann.say("x")
         await until(lambda: Port(master).held_bytes)
         master.submitter.overload = ""
-        assert await reader.read(1) == ["x"]
+        assert await follower.read(1) == ["x"]
 
 
 @pytest.mark.parametrize("method", ["Timeline", CHAT])
-async def test_a_slow_reader_is_bounded_and_catches_up(
+async def test_a_slow_client_is_bounded_and_catches_up(
     master: Member, monkeypatch: pytest.MonkeyPatch, friends: None, method: str
 ) -> None:
     limit = 64 * 1024
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
-    async with master.course.timeline("reader", method) as slow:
-        (subscription,) = master.hub._by_user["reader"]
+    async with master.course.timeline("follower", method) as slow:
+        (subscription,) = master.hub._by_user["follower"]
         most = 0
         for i in range(100):  # 12 MB: more than gRPC takes on its way
             await writer.post("ann", [f"{i}.{j} ".ljust(4000, "x") for j in range(30)])

@@ -29,9 +29,9 @@ def try_seconds() -> float:
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    """Three masters, of which the first leads. The user `reader` follows `ann`."""
+    """Three masters, of which the first leads. The user `follower` follows `ann`."""
     async with Cluster() as cluster:
-        cluster.write(Login("ann"), Login("reader"), Follow("reader", "ann"))
+        cluster.write(Login("ann"), Login("follower"), Follow("follower", "ann"))
         yield cluster
 
 
@@ -226,11 +226,11 @@ async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_
     cluster: Cluster, client: CourseClient, seed: int
 ) -> None:
     cluster.random.seed(seed)
-    async with client.timeline("ann") as ann, client.timeline("reader") as reader:
+    async with client.timeline("ann") as ann, client.timeline("follower") as follower:
         cluster.unruly = True
         cluster.faults = {"lose the command": 0.02, "lose the answer": 0.05, "refuse": 0.05, "be late": 0.05}
         texts = [f"{n}\n" for n in range(300)]
-        reading = asyncio.create_task(reader.read(len(texts)))
+        reading = asyncio.create_task(follower.read(len(texts)))
         async with kills(cluster):
             for text in texts:
                 await ann.say(text)
@@ -242,13 +242,13 @@ async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_
 async def test_a_timeline_resumes_after_its_backlog_if_nothing_was_read_since(
     cluster: Cluster, client: CourseClient
 ) -> None:
-    cluster.write(Login("left"), Follow("reader", "left"), Post("ann", ("old\n",)))
-    cluster.write(Post("left", ("unfollowed later\n",)), Unfollow("reader", "left"))
-    async with client.timeline("reader") as reader:
-        assert await reader.read(2) == ["unfollowed later\n", "old\n"]
+    cluster.write(Login("left"), Follow("follower", "left"), Post("ann", ("old\n",)))
+    cluster.write(Post("left", ("unfollowed later\n",)), Unfollow("follower", "left"))
+    async with client.timeline("follower") as follower:
+        assert await follower.read(2) == ["unfollowed later\n", "old\n"]
         await cluster.masters[0].kill()
         cluster.write(Post("ann", ("new\n",)))
-        assert await reader.read(1) == ["new\n"]
+        assert await follower.read(1) == ["new\n"]
 
 
 async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_message(
@@ -275,7 +275,7 @@ async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stre
 
 
 async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: Cluster, client: CourseClient) -> None:
-    async with client.timeline("reader") as slow, client.timeline("reader") as other:
+    async with client.timeline("follower") as slow, client.timeline("follower") as other:
         texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]
         for text in texts:
             cluster.write(Post("ann", (text,)))
@@ -294,10 +294,10 @@ async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: C
 async def test_a_long_backlog_does_not_close_its_timeline(cluster: Cluster, client: CourseClient) -> None:
     texts = [f"{n}".ljust(60 * KIB, "x") for n in range(20)]
     cluster.write(Post("ann", tuple(texts)))
-    async with client.timeline("reader") as reader:
-        assert await reader.read(len(texts)) == texts[::-1]
+    async with client.timeline("follower") as follower:
+        assert await follower.read(len(texts)) == texts[::-1]
         cluster.write(Post("ann", ("live",)))
-        assert await reader.read(1) == ["live"]
+        assert await follower.read(1) == ["live"]
     assert [master.timelines for master in cluster.masters] == [1, 0, 0]
 
 
@@ -307,13 +307,13 @@ async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
     cluster.write(Post("ann", ("one",)))
     for master in cluster.masters:
         master.full = True
-    reader = client.timeline("reader")
-    opening = asyncio.create_task(reader.__aenter__())
+    follower = client.timeline("follower")
+    opening = asyncio.create_task(follower.__aenter__())
     await until(lambda: all(master.turned_away for master in cluster.masters))
     for master in cluster.masters:
         master.full = False
     async with await asyncio.wait_for(opening, 20):
-        assert await reader.read(1) == ["one"]
+        assert await follower.read(1) == ["one"]
 
 
 @impatient
@@ -374,20 +374,20 @@ async def test_an_expired_session_loses_no_post(cluster: Cluster, client: Course
     assert cluster.posted == [f"{n}\n" for n in range(6)]
 
 
-async def test_the_readers_of_a_lost_master_spread_over_the_others(
+async def test_the_timelines_of_a_lost_master_spread_over_the_others(
     cluster: Cluster, router: Router, client: CourseClient
 ) -> None:
     report(router.routing, 1, streams=100)
     await until(lambda: router.proxy._masters.route.spread)
     async with contextlib.AsyncExitStack() as stack:
-        readers = [await stack.enter_async_context(client.timeline("reader")) for _ in range(6)]
+        followers = [await stack.enter_async_context(client.timeline("follower")) for _ in range(6)]
         await cluster.leader.kill()
         cluster.write(Post("ann", ("after",)))
-        assert [await reader.read(1) for reader in readers] == [["after"]] * 6
+        assert [await follower.read(1) for follower in followers] == [["after"]] * 6
     assert [master.timelines for master in cluster.masters] == [2, 3, 3]
 
 
 @pytest.mark.parametrize("settings", [{"policy": "balanced"}])
 async def test_under_balanced_the_first_timelines_spread(cluster: Cluster, client: CourseClient) -> None:
-    async with client.timeline("reader"), client.timeline("reader"), client.timeline("reader"):
+    async with client.timeline("follower"), client.timeline("follower"), client.timeline("follower"):
         assert [master.timelines for master in cluster.masters] == [1, 1, 1]

@@ -41,14 +41,14 @@ async def refusal(master: Member, port: Port, user: str, method: str, code: str,
 async def test_the_backlog_has_the_newest_20_posts_of_the_timeline(
     master: Member, port: Port, method: str, end: str
 ) -> None:
-    await master.follow("reader", "bob")
+    await master.follow("follower", "bob")
     await master.post("ann", *(f"p{i}\n" for i in range(25)))
     await master.post("bob", "p-bob\n")
-    await master.unfollow("reader", "bob")
+    await master.unfollow("follower", "bob")
     await master.post("bob", "after the unfollow\n")
     await master.follow("bob", "ann")
     await master.post("ann", "p25\n", "p26\n")
-    async with port.timeline("reader", method) as early, port.timeline("bob", method) as late:
+    async with port.timeline("follower", method) as early, port.timeline("bob", method) as late:
         await master.post("ann", "p27\n", "p28\n")
         assert await early.read(22) == [f"p{i}{end}" for i in (26, 25, "-bob", *range(24, 7, -1), 27, 28)]
         assert await late.read(4) == [f"p{i}{end}" for i in (26, 25, 27, 28)]
@@ -64,27 +64,27 @@ async def test_the_backlog_has_the_newest_20_posts_of_the_timeline(
 async def test_a_post_arrives_unchanged_with_author_and_time(
     master: Member, port: Port, method: str, texts: list[str]
 ) -> None:
-    async with port.timeline("ann", method) as ann, port.timeline("reader", method) as reader:
+    async with port.timeline("ann", method) as ann, port.timeline("follower", method) as follower:
         for text in texts:
             await ann.say(text)
-            message = await asyncio.wait_for(reader.call.read(), 60)
-            (post,) = master.reader.newest("reader", 1).posts
+            message = await asyncio.wait_for(follower.call.read(), 60)
+            (post,) = master.lookups.newest("follower", 1).posts
             assert (message.username, message.msg) == ("ann", text)
             assert message.timestamp.ToNanoseconds() == post.time_unix_ns >= START_NS
-    async with port.timeline("reader", method) as later:
+    async with port.timeline("follower", method) as later:
         assert await later.read(len(texts)) == texts[::-1]
 
 
 async def test_users_of_all_interfaces_see_each_other(master: Member, port: Port) -> None:
-    for user, target in (("ann", "bob"), ("bob", "ann"), ("reader", "bob")):
+    for user, target in (("ann", "bob"), ("bob", "ann"), ("follower", "bob")):
         await master.follow(user, target)
     async with port.timeline("ann", CHAT) as old, port.timeline("bob") as new:
         await old.say("from 2017", "")
         assert await new.read(2) == ["from 2017\n", "\n"]
         await new.say("from 2019\n", "no line end")
         assert await old.read(2) == ["from 2019", "no line end"]
-    async with port.timeline("reader", CHAT) as reader, NativeTimeline(master, "reader") as native:
-        assert await reader.read(4) == ["no line end", "from 2019", "", "from 2017"]
+    async with port.timeline("follower", CHAT) as follower, NativeTimeline(master, "follower") as native:
+        assert await follower.read(4) == ["no line end", "from 2019", "", "from 2017"]
         assert await native.read(4) == ["from 2017\n", "\n", "from 2019\n", "no line end"]
 
 
@@ -102,36 +102,36 @@ async def test_ten_users_see_each_other_live_in_one_order_and_never_themselves(m
     for stream, texts in zip(streams[1:], seen[1:], strict=True):
         assert await stream.read(1) == ["last\n"]
         assert not [text for text in texts if text.startswith(stream.user + " ")]
-        # Two readers agree on the order of what both see.
+        # Two followers agree on the order of what both see.
         own, first = f"{stream.user} ", "u0 "
         assert [t for t in texts if not t.startswith(first)] == [t for t in seen[0] if not t.startswith(own)]
 
 
 async def test_follow_and_unfollow_count_for_an_open_stream(master: Member, port: Port) -> None:
-    async with port.timeline("reader") as reader:
+    async with port.timeline("follower") as follower:
         await master.post("bob", "before\n")
-        await master.follow("reader", "bob")
+        await master.follow("follower", "bob")
         await master.post("bob", "while\n")
-        await master.unfollow("reader", "bob")
+        await master.unfollow("follower", "bob")
         await master.post("bob", "after\n")
         await master.post("ann", "end\n")
-        assert await reader.read(2) == ["while\n", "end\n"]
+        assert await follower.read(2) == ["while\n", "end\n"]
 
 
 async def test_the_first_message_opens_the_timeline_and_is_never_a_post(port: Port) -> None:
-    async with port.timeline("reader") as reader:
+    async with port.timeline("follower") as follower:
         for greeting in ("Set Stream", "Set Stream\n", "INIT", "conn-establish", "First_time_timeline", ""):
             ann = port.timeline("ann")
             await ann.say(greeting)
             await ann.call.initial_metadata()
             await ann.say("a post\n")
-            assert await reader.read(1) == ["a post\n"]
+            assert await follower.read(1) == ["a post\n"]
 
 
 async def test_a_timeline_without_a_first_message_is_refused(port: Port) -> None:
     call = port.timeline("ann").call
     await call.done_writing()
-    assert await fails(call, "INVALID_ARGUMENT", "username of its reader") == ("NO_FIRST_MESSAGE", True)
+    assert await fails(call, "INVALID_ARGUMENT", "send the username first") == ("NO_FIRST_MESSAGE", True)
 
 
 @pytest.mark.parametrize("method", ["Timeline", CHAT])
@@ -182,25 +182,25 @@ async def test_a_client_that_ends_its_side_before_the_timeline_opens_loses_nothi
 ) -> None:
     await master.post("ann", *(f"p{i}\n" for i in range(25)))
     async with port.outage():
-        reader = port.timeline("reader", method)
-        await reader.say("Set Stream", f"one{end}", f"two{end}")
-        await reader.call.done_writing()
+        follower = port.timeline("follower", method)
+        await follower.say("Set Stream", f"one{end}", f"two{end}")
+        await follower.call.done_writing()
         await round_trips(port.channel)
-        assert not reader.call.done()
-    assert await reader.read(20) == [f"p{i}{end}" for i in range(24, 4, -1)]
+        assert not follower.call.done()
+    assert await follower.read(20) == [f"p{i}{end}" for i in range(24, 4, -1)]
     await until(lambda: stored(master)[25:] == ["one\n", "two\n"])
     await master.post("ann", "live\n")
-    assert await reader.read(1) == [f"live{end}"]
+    assert await follower.read(1) == [f"live{end}"]
 
 
 @both_kinds
 async def test_a_client_that_ends_its_side_without_a_post_reads_on(
     master: Member, port: Port, method: str, end: str
 ) -> None:
-    async with port.timeline("reader", method) as reader:
-        await reader.call.done_writing()
+    async with port.timeline("follower", method) as follower:
+        await follower.call.done_writing()
         await master.post("ann", *(f"{i}\n" for i in range(1000)))
-        assert await reader.read(1000) == [f"{i}{end}" for i in range(1000)]
+        assert await follower.read(1000) == [f"{i}{end}" for i in range(1000)]
 
 
 async def test_a_client_that_types_more_than_is_held_waits(master: Member, port: Port) -> None:
@@ -218,9 +218,9 @@ async def test_a_client_that_types_more_than_is_held_waits(master: Member, port:
 
 async def test_streams_continue_after_their_master_has_refused_for_a_while(master: Member, port: Port) -> None:
     await master.post("ann", "old\n")
-    async with port.timeline("reader") as reader, port.timeline("ann") as ann:
+    async with port.timeline("follower") as follower, port.timeline("ann") as ann:
         await until(lambda: master.counters.open_streams == 2)
-        assert await reader.read(1) == ["old\n"]
+        assert await follower.read(1) == ["old\n"]
         for n in range(3):
             await until(lambda: not port.held_bytes)
             master.submitter.stop_applying()
@@ -231,7 +231,7 @@ async def test_streams_continue_after_their_master_has_refused_for_a_while(maste
             await ann.say(f"{n} held\n")
             await until(lambda n=n: port.held_bytes == len(f"{n} in doubt\n{n} held\n"))
             master.submitter.refuse("")
-            assert await reader.read(2) == [f"{n} in doubt\n", f"{n} held\n"]
+            assert await follower.read(2) == [f"{n} in doubt\n", f"{n} held\n"]
     await until(lambda: master.counters.open_streams == 0)
     assert master.hub.subscriptions == 0
 
@@ -247,7 +247,7 @@ async def test_posts_of_a_client_that_hangs_up_are_stored(master: Member, port: 
 
 
 async def test_an_orderly_stop_first_stores_the_received_posts(master: Member, port: Port) -> None:
-    async with port.timeline("ann") as ann, port.timeline("reader") as reader:
+    async with port.timeline("ann") as ann, port.timeline("follower") as follower:
         async with port.outage():
             await ann.say("one\n", "two\n")
             await until(lambda: port.held_bytes == len("one\ntwo\n"))
@@ -257,7 +257,7 @@ async def test_an_orderly_stop_first_stores_the_received_posts(master: Member, p
         await closing
         assert stored(master) == ["one\n", "two\n"]
         assert await fails(ann.call, "UNAVAILABLE", "this server is stopping") == ("STOPPING", False)
-        assert await fails(reader.call, "UNAVAILABLE", "this server is stopping") == ("STOPPING", True)
+        assert await fails(follower.call, "UNAVAILABLE", "this server is stopping") == ("STOPPING", True)
 
 
 async def test_a_stopping_server_opens_no_timeline(master: Member, port: Port) -> None:
@@ -266,7 +266,7 @@ async def test_a_stopping_server_opens_no_timeline(master: Member, port: Port) -
 
 
 async def test_a_stream_ends_at_its_deadline(port: Port) -> None:
-    opening = Message(username="reader", msg="Set Stream").SerializeToString()  # a later write could be too late
+    opening = Message(username="follower", msg="Set Stream").SerializeToString()  # a later write could be too late
     await fails(port.channel.unary_stream("/csce438.SNSService/Timeline")(opening, timeout=0.2), "DEADLINE_EXCEEDED")
 
 
@@ -274,7 +274,7 @@ async def test_a_stream_ends_at_its_deadline(port: Port) -> None:
 async def test_a_post_after_the_opening_is_live_however_slow_the_disk(master: Member, port: Port, method: str) -> None:
     await master.post("ann", "1", "2")
     posted = delay_backlogs(master)
-    async with port.timeline("reader", method) as reader:
+    async with port.timeline("follower", method) as follower:
         await master.post("ann", "3")
         posted.set()
-        assert await reader.read(3) == ["2", "1", "3"]
+        assert await follower.read(3) == ["2", "1", "3"]

@@ -110,7 +110,7 @@ async def refusals(interface: Interface, address: str, prefix: str) -> None:
     async with users(interface, address, prefix + "ann", prefix + "bob") as (ann, bob):
         stream = ann.stream()
         await stream.call.done_writing()
-        await _ends(stream.failure(), grpc.StatusCode.INVALID_ARGUMENT, "username of its reader")
+        await _ends(stream.failure(), grpc.StatusCode.INVALID_ARGUMENT, "send the username first")
         for name in (prefix + "nobody", "no name!", ""):
             nobody = User(interface, address, name)
             stream = nobody.stream()
@@ -118,36 +118,36 @@ async def refusals(interface: Interface, address: str, prefix: str) -> None:
             await _ends(stream.failure(), grpc.StatusCode.NOT_FOUND, repr(name), "log in")
             await nobody.close()
         await bob.follow(ann.name)
-        async with ann.timeline() as stream, bob.timeline() as reader:
+        async with ann.timeline() as stream, bob.timeline() as follower:
             await stream.type("before")
             await stream.write("as somebody else", bob.name)
             await _ends(stream.failure(), grpc.StatusCode.INVALID_ARGUMENT, ann.name, bob.name)
             await ann.post("after", seen_by=bob)
-            assert await reader.read(2) == [(ann.name, "before"), (ann.name, "after")]
+            assert await follower.read(2) == [(ann.name, "before"), (ann.name, "after")]
 
 
 async def set_stream_as_a_post(address: str, prefix: str) -> None:
     """A user who types Set Stream in a timeline sends it with a newline, so it is a post."""
     async with users(SNS, address, prefix + "ann", prefix + "bob") as (ann, bob):
         await bob.follow(ann.name)
-        async with ann.timeline() as stream, bob.timeline() as reader:
+        async with ann.timeline() as stream, bob.timeline() as follower:
             await stream.write("Set Stream\n")
-            assert await reader.read(1) == [(ann.name, "Set Stream")]
+            assert await follower.read(1) == [(ann.name, "Set Stream")]
 
 
 async def limits(interface: Interface, address: str, prefix: str) -> None:
     """Names and texts up to their limits, and one more."""
     longest = prefix.ljust(64, "x")
-    async with users(interface, address, longest, prefix + "A_b-9.z") as (author, reader):
+    async with users(interface, address, longest, prefix + "A_b-9.z") as (author, follower):
         assert await author.login() == f"Welcome Back {longest}"
-        await reader.follow(longest)
+        await follower.follow(longest)
         room = 65_536 - len(interface.line_end)
-        async with author.timeline() as stream, reader.timeline() as seen:
+        async with author.timeline() as stream, follower.timeline() as seen:
             await stream.type("x" * room, "ä" * (room // 2))
             assert await seen.read(2) == [(longest, "x" * room), (longest, "ä" * (room // 2))]
             await stream.type("x" * 65_537)
             await _ends(stream.failure(), grpc.StatusCode.INVALID_ARGUMENT, "1 to 65536 bytes")
-            await author.post("goes on", seen_by=reader)
+            await author.post("goes on", seen_by=follower)
             assert await seen.read(1) == [(longest, "goes on")]
 
 

@@ -38,7 +38,7 @@ async def test_backup_routers_admit_new_clients_and_connected_ones_are_unaffecte
         await traffic.goes_on()
         service.kill("router")
         async with service.client() as newcomer:  # one that knows all routers
-            assert traffic.author in (await newcomer.list(traffic.reader)).following
+            assert traffic.author in (await newcomer.list(traffic.follower)).following
         for backup_router in service.backup_routers.values():  # and some that know only one
             async with Client([backup_router]) as newcomer:
                 assert newcomer.route.routers == service.routers

@@ -23,7 +23,7 @@ from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
 TIMELINES, FEWEST, MOST = 400, 50, 200
 RELAYED = 80
-READER = "reader"
+FOLLOWER = "follower"
 IDLE_HEARTBEAT_MS = 5000
 CLUSTER = {"settings": {"router": {"policy": "balanced"}}}
 
@@ -52,7 +52,7 @@ class RawClients:
         """Returns once the timeline is open."""
         call = sns_pb2_grpc.SNSServiceStub(await self.channel(master)).Timeline()
         self._timelines[master].append(call)
-        await call.write(sns_pb2.Message(username=READER, msg="Set Stream"))
+        await call.write(sns_pb2.Message(username=FOLLOWER, msg="Set Stream"))
         await call.initial_metadata()
 
     async def open_by(self, router: str) -> None:
@@ -90,7 +90,7 @@ async def raw_clients(service: LocalCluster) -> AsyncIterator[RawClients]:
     async with AsyncExitStack() as stack:
         clients = RawClients(service, stack)
         stub = sns_pb2_grpc.SNSServiceStub(await clients.channel(service.masters["h1"]))
-        await stub.Login(sns_pb2.Request(username=READER), timeout=60)
+        await stub.Login(sns_pb2.Request(username=FOLLOWER), timeout=60)
         yield clients
 
 
@@ -150,7 +150,7 @@ async def test_library_clients_that_arrive_at_once_are_balanced(
         await asyncio.gather(*(stack.enter_async_context(client) for client in ours))
 
         async def read(number: int) -> None:
-            async for _ in ours[number % clients].timeline_batches(READER, heartbeat_ms=IDLE_HEARTBEAT_MS):
+            async for _ in ours[number % clients].timeline_batches(FOLLOWER, heartbeat_ms=IDLE_HEARTBEAT_MS):
                 pass
 
         reading = [asyncio.create_task(read(number)) for number in range(TIMELINES)]
@@ -166,9 +166,9 @@ async def test_relayed_timelines_are_balanced(balanced: LocalCluster) -> None:
     """By one router: what four do that ask for themselves, the others show."""
     async with raw_clients(balanced), AsyncExitStack() as stack:
         for _ in range(RELAYED):
-            reader = User(SNS, balanced.router, READER)
-            stack.push_async_callback(reader.close)
-            stream = reader.stream()
+            follower = User(SNS, balanced.router, FOLLOWER)
+            stack.push_async_callback(follower.close)
+            stream = follower.stream()
             stack.callback(stream.call.cancel)
             await stream.write("Set Stream")
             await stream.call.initial_metadata()

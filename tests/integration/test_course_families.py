@@ -74,17 +74,17 @@ async def test_each_family_gets_from_its_routing_call_to_a_timeline(
     number = 1000 * (FAMILIES.index(family) + 1) + len(where)
     ann, bob = str(number), str(number + 1)  # some families have numbers for names
     words = REPLIES[family.dialect]
-    async with users(family.interface, address, ann, bob) as (author, reader):
+    async with users(family.interface, address, ann, bob) as (author, follower):
         assert await author.login() == words["known"].format(ann)
-        assert await reader.follow(ann) == words["followed"]
-        assert {ann, bob} <= set((await reader.list())[0])
-        async with author.timeline() as writing, reader.timeline() as reading:
+        assert await follower.follow(ann) == words["followed"]
+        assert {ann, bob} <= set((await follower.list())[0])
+        async with author.timeline() as writing, follower.timeline() as reading:
             await writing.type("one", "two")
             assert await reading.read(2) == [(ann, "one"), (ann, "two")]
         if family.interface.unfollow == "Unfollow":
             words = UNFOLLOW
-        assert await reader.unfollow(ann) == words["unfollowed"]
-        assert await reader.unfollow(ann) == words["unfollow not followed"]
+        assert await follower.unfollow(ann) == words["unfollowed"]
+        assert await follower.unfollow(ann) == words["unfollow not followed"]
 
 
 async def test_timelines_of_all_families_survive_the_death_of_the_leader(service: LocalCluster) -> None:
@@ -93,10 +93,10 @@ async def test_timelines_of_all_families_survive_the_death_of_the_leader(service
         for number, family in enumerate(FAMILIES):
             ann, bob = str(90_000 + 2 * number), str(90_001 + 2 * number)
             address = await routed(family, service.router)
-            author, reader = await stack.enter_async_context(users(family.interface, address, ann, bob))
-            await reader.follow(ann)
+            author, follower = await stack.enter_async_context(users(family.interface, address, ann, bob))
+            await follower.follow(ann)
             writing = await stack.enter_async_context(author.timeline())
-            reading = await stack.enter_async_context(reader.timeline())
+            reading = await stack.enter_async_context(follower.timeline())
             open_timelines.append((ann, writing, reading))
         os.kill(service.master_pid(await service.leader()), signal.SIGKILL)
         for _, writing, _ in open_timelines:
@@ -116,9 +116,9 @@ async def test_users_of_all_families_see_each_other(service: LocalCluster) -> No
     async with users(SNS, service.router, "author") as (author,), AsyncExitStack() as stack:
         readings = []
         for number, family in enumerate(FAMILIES):
-            (reader,) = await stack.enter_async_context(users(family.interface, service.router, f"reader{number}"))
-            await reader.follow(author.name)
-            readings.append(await stack.enter_async_context(reader.timeline()))
+            (follower,) = await stack.enter_async_context(users(family.interface, service.router, f"follower{number}"))
+            await follower.follow(author.name)
+            readings.append(await stack.enter_async_context(follower.timeline()))
         writing = await stack.enter_async_context(author.timeline())
         await writing.type("to all")
         for reading in readings:

@@ -126,7 +126,7 @@ async def test_the_edition_of_2026_gets_its_replies(address: str) -> None:
         assert (await ask(channel, "/csce_dsc.SNSService/Heartbeat")).ByteSize() == 0
 
 
-async def test_a_client_that_ends_its_side_keeps_all_lines_and_a_late_reader_gets_them(address: str) -> None:
+async def test_a_client_that_ends_its_side_keeps_all_lines_and_a_late_follower_gets_them(address: str) -> None:
     async with friends(address) as (ann, bob), bob.timeline() as reading, ann.timeline() as writing:
         await writing.type_blindly(*LINES)
         await writing.call.done_writing()

@@ -14,17 +14,17 @@ from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 CLUSTER = {"hosts": 3}
 
 
-async def posted(client: Client, author: str, reader: str) -> int:
-    """Let the reader get the posts a, b and c. Return the position of b."""
+async def posted(client: Client, author: str, follower: str) -> int:
+    """Let the follower get the posts a, b and c. Return the position of b."""
     session = client.session()
-    for user in (author, reader):
+    for user in (author, follower):
         await session.login(user)
-    await session.follow(reader, author)
+    await session.follow(follower, author)
     return await session.post(author, ["a", "b", "c"]) + 1
 
 
-async def texts(client: Client, reader: str, master: str = "") -> list[str]:
-    return [post.text for post in await client.history(reader, only=[master] if master else ())]
+async def texts(client: Client, follower: str, master: str = "") -> list[str]:
+    return [post.text for post in await client.history(follower, only=[master] if master else ())]
 
 
 async def test_a_deleted_post_is_gone_on_all_masters_even_after_a_restart(service: LocalCluster, tag: str) -> None:

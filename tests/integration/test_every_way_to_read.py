@@ -1,7 +1,7 @@
 """G3 and G4: every way to read a timeline agrees with a plain model, from empty data on, through kills and hangs.
 
-Each round opens readers with all kinds of start, and then writes at random while one master is killed or hangs. It ends
-with a post of BELL, whom all users follow. So a reader that misses a post fails at once, and not by a timeout.
+Each round opens subscribers with all kinds of start, and then writes at random while one master is killed or hangs.
+It ends with a post of BELL, whom all users follow. So a subscriber that misses a post fails at once, not by a timeout.
 READ_SEEDS=20 runs twenty clusters instead of one.
 """
 
@@ -16,14 +16,22 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 import pytest
 
 from tests.integration.forgiving_slave import FORGIVING
-from tests.integration.readers import SECONDS, CourseReader, GrpcReader, LibraryReader, Model, Reader, plain
+from tests.integration.subscribers import (
+    SECONDS,
+    CourseSubscriber,
+    GrpcSubscriber,
+    LibrarySubscriber,
+    Model,
+    Subscriber,
+    plain,
+)
 from tinysns.client import Client, Definite
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
 BELL = "bell"
 ROUND_WRITES = 25
 MAX_BATCH_POSTS = 4
-KEEP_POSTS = ROUND_WRITES * MAX_BATCH_POSTS + 1  # no post expires in its own round, before a live reader has it
+KEEP_POSTS = ROUND_WRITES * MAX_BATCH_POSTS + 1  # no post expires in its own round, before a live subscriber has it
 FAULTS = list(itertools.product((signal.SIGKILL, signal.SIGSTOP), ("leader", "standby", "reader")))
 
 
@@ -34,11 +42,11 @@ async def at_once(coroutines) -> None:
 
 
 class Run:
-    """One cluster, its model, and the readers that are open."""
+    """One cluster, its model, and the subscribers that are open."""
 
     def __init__(self, service: LocalCluster, stack: AsyncExitStack, seed: int) -> None:
         self.service, self.stack, self.random = service, stack, random.Random(seed)
-        self.model, self.readers = Model(), list[Reader]()
+        self.model, self.subscribers = Model(), list[Subscriber]()
         self.healthy = list(service.names)
         self._clients: dict[str, Client] = {}  # by token
 
@@ -100,11 +108,11 @@ class Run:
             return
         with pytest.raises(Definite, match="registered"):
             await earlier.history(name)
-        for reader in [reader for reader in self.readers if reader.user == name]:
-            if isinstance(reader, LibraryReader):
+        for subscriber in [subscriber for subscriber in self.subscribers if subscriber.user == name]:
+            if isinstance(subscriber, LibrarySubscriber):
                 with pytest.raises(Definite, match="registered"):
-                    await asyncio.wait_for(reader.task, SECONDS)
-            self.readers.remove(reader)
+                    await asyncio.wait_for(subscriber.task, SECONDS)
+            self.subscribers.remove(subscriber)
 
     @asynccontextmanager
     async def fault(self, number: signal.Signals, role: str) -> AsyncIterator[None]:
@@ -125,33 +133,33 @@ class Run:
 
     # -- reads ---------------------------------------------------------------------------------------------------------
 
-    async def open_readers(self, name: str) -> None:
-        """Open one reader of each kind for each kind of start."""
+    async def open_subscribers(self, name: str) -> None:
+        """Open one subscriber of each kind for each kind of start."""
 
         def choose() -> str:
             return self.random.choice(self.healthy)
 
         openings = []
         for after, newest in ((0, 0), (self.cursor(), 0), (0, 1), (0, 7), (self.cursor(), 30)):
-            library = LibraryReader(self.model, name, after, newest)
+            library = LibrarySubscriber(self.model, name, after, newest)
             openings.append((library, library.open(await self.client_of(name))))
             for quiet, backlog in ((False, False), (True, False), (self.random.random() < 0.5, True)):
                 if newest or not backlog:
-                    raw = GrpcReader(self.model, name, after, newest)
+                    raw = GrpcSubscriber(self.model, name, after, newest)
                     openings.append((raw, raw.open(self.service, choose, quiet=quiet, backlog=backlog)))
         if not self.model.tokens[name]:  # a course client has no token
-            course = CourseReader(self.model, name)
+            course = CourseSubscriber(self.model, name)
             openings.append((course, course.open(self.service.router)))
-        for reader, _ in openings:
-            self.readers.append(reader)
-            self.stack.push_async_callback(reader.close)
+        for subscriber, _ in openings:
+            self.subscribers.append(subscriber)
+            self.stack.push_async_callback(subscriber.close)
         await at_once(opening for _, opening in openings)
 
-    async def check_live_readers(self) -> None:
-        await at_once(reader.check() for reader in self.readers)
-        for reader in [reader for reader in self.readers if isinstance(reader, GrpcReader)]:
-            if self.random.random() < 0.7:  # each check of such a reader costs a TLS handshake
-                self.readers.remove(reader)
+    async def check_live_subscribers(self) -> None:
+        await at_once(subscriber.check() for subscriber in self.subscribers)
+        for subscriber in [subscriber for subscriber in self.subscribers if isinstance(subscriber, GrpcSubscriber)]:
+            if self.random.random() < 0.7:  # each check of such a subscriber costs a TLS handshake
+                self.subscribers.remove(subscriber)
 
     async def learn_retention(self) -> None:
         """Let the model drop the posts before the oldest one of the service, which must obey the documented limits."""
@@ -185,11 +193,11 @@ class Run:
         return posts
 
     async def check_course_client_of_a_master(self, name: str) -> None:
-        reader = CourseReader(self.model, name)
-        await reader.open(self.service.masters[self.random.choice(self.healthy)])
-        self.stack.push_async_callback(reader.close)
+        subscriber = CourseSubscriber(self.model, name)
+        await subscriber.open(self.service.masters[self.random.choice(self.healthy)])
+        self.stack.push_async_callback(subscriber.close)
         await self.post(BELL, 1)
-        await reader.check()
+        await subscriber.check()
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("READ_SEEDS", "1"))))
@@ -204,17 +212,17 @@ async def test_every_way_to_read_agrees_with_a_model(make_service: Callable[...,
         for number, fault in enumerate(run.random.sample(FAULTS, len(FAULTS))):
             await run.add_user(newcomer := f"user{number}")
             for name in (newcomer, run.random.choice(run.users)):
-                await run.open_readers(name)
+                await run.open_subscribers(name)
             async with run.fault(*fault):
                 for _ in range(ROUND_WRITES):
                     await run.write()
                 await run.post(BELL, 1)
-                await run.check_live_readers()
+                await run.check_live_subscribers()
                 await run.learn_retention()
                 await run.delete_posts()
             await run.change_token(run.random.choice(run.users))
             await run.check_course_client_of_a_master([name for name in run.users if not run.model.tokens[name]][-1])
-            await run.check_live_readers()
+            await run.check_live_subscribers()
             await run.learn_retention()
             await at_once(map(run.check_stored_posts, run.users))
         assert run.model.first_kept > run.model.posts[KEEP_POSTS][0].position, "posts have expired"

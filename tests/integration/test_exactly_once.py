@@ -70,13 +70,13 @@ async def test_writes_take_effect_once_when_the_leader_dies_with_a_full_pipeline
 
 def pipeline(tag: str, kind: type[Write]) -> tuple[list[Write], Write]:
     """Many writes of all kinds, hardly any two of which may change places; and the one of `kind` in their middle."""
-    reader, author = f"{tag}reader", f"{tag}author"
-    writes: list[Write] = [Login(reader), Login(author), Follow(reader, author)]
+    follower, author = f"{tag}follower", f"{tag}author"
+    writes: list[Write] = [Login(follower), Login(author), Follow(follower, author)]
     for i in range(ROUNDS):
         fan = f"{tag}fan{i}"
         writes += [Login(fan), Follow(fan, author), Post(author, (f"{tag} {i} first", f"{tag} {i} second"))]
-        writes += [Unfollow(fan, author), Unfollow(reader, author)]
-        writes += [Post(author, (f"{tag} {i} while the reader did not follow",)), Follow(reader, author)]
+        writes += [Unfollow(fan, author), Unfollow(follower, author)]
+        writes += [Post(author, (f"{tag} {i} while the follower did not follow",)), Follow(follower, author)]
         if i == ROUNDS // 2:
             marked = next(write for write in writes[-7:] if type(write) is kind)
     return writes, marked

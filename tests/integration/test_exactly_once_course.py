@@ -94,12 +94,12 @@ async def whole_life(address: str, name: str, target: str) -> list[str]:
 async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
     service: LocalCluster, tag: str, through: str, point: str
 ) -> None:
-    leader, author, reader, lines = await ready_to_post(service, tag)
+    leader, author, fan, lines = await ready_to_post(service, tag)
     marked = Post(author, (f"{lines[POSTS // 2]}\n",))
     address = address_of(service, through, leader)
     async with (
         user_at(address, author) as user,
-        user_at(address, reader) as follower,
+        user_at(address, fan) as follower,
         PlannedCrash(service, leader, point, marked) as crash,
         user.timeline() as typing,
         follower.timeline() as reading,
@@ -107,19 +107,19 @@ async def test_a_timeline_stays_open_and_all_its_posts_are_stored(
         await type_slowly(typing, lines)
         assert await reading.read(POSTS) == [(author, line) for line in lines]
         await crash.wait()
-    await check_masters(service, model_of(*setting(author, reader), *posts(author, lines)), tag)
+    await check_masters(service, model_of(*setting(author, fan), *posts(author, lines)), tag)
 
 
 async def ready_to_post(service: LocalCluster, tag: str) -> tuple[str, str, str, list[str]]:
-    """The leader, an author, its only reader, and what it will post."""
-    author, reader = f"{tag}author", f"{tag}reader"
+    """The leader, an author, its only follower, and what it will post."""
+    author, fan = f"{tag}author", f"{tag}fan"
     async with service.client() as client:
         session = client.session()
-        for write in setting(author, reader):
+        for write in setting(author, fan):
             await session.room()
             session.submit(write)
         await session.drain()
-    return await service.leader(), author, reader, [f"{tag} {n}" for n in range(POSTS)]
+    return await service.leader(), author, fan, [f"{tag} {n}" for n in range(POSTS)]
 
 
 async def type_slowly(stream: Stream, lines: list[str]) -> None:
@@ -128,8 +128,8 @@ async def type_slowly(stream: Stream, lines: list[str]) -> None:
         await asyncio.sleep(TYPING_SECONDS)
 
 
-def setting(author: str, reader: str) -> list[Write]:
-    return [Login(author), Login(reader), Follow(reader, author)]
+def setting(author: str, fan: str) -> list[Write]:
+    return [Login(author), Login(fan), Follow(fan, author)]
 
 
 def posts(author: str, lines: list[str]) -> list[Write]:

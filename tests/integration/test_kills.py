@@ -96,7 +96,7 @@ async def test_the_death_of_the_router_is_not_noticed_by_connected_clients(servi
         service.revive("router")
         await traffic.goes_on()
         async with service.client() as newcomer:
-            assert traffic.author in (await newcomer.list(traffic.reader)).following
+            assert traffic.author in (await newcomer.list(traffic.follower)).following
 
 
 @pytest.mark.parametrize("of", ["the leader", "a standby"])

@@ -36,11 +36,14 @@ async def user(interface: Interface, address: str, name: str) -> AsyncIterator[U
 
 
 @asynccontextmanager
-async def author_and_reader(author_at: str, reader_at: str, tag: str) -> AsyncIterator[tuple[User, User]]:
+async def author_and_follower(author_at: str, follower_at: str, tag: str) -> AsyncIterator[tuple[User, User]]:
     """One follows the other."""
-    async with user(SNS, author_at, f"{tag}author") as author, user(MESSENGER, reader_at, f"{tag}reader") as reader:
-        await reader.follow(author.name)
-        yield author, reader
+    async with (
+        user(SNS, author_at, f"{tag}author") as author,
+        user(MESSENGER, follower_at, f"{tag}follower") as follower,
+    ):
+        await follower.follow(author.name)
+        yield author, follower
 
 
 async def kill(service: LocalCluster, what: str, spared: str) -> None:
@@ -70,10 +73,10 @@ async def test_users_see_each_line_once_and_in_order_through_any_kill(
 ) -> None:
     spared = "" if where == "router" else "h2"
     address = service.router if where == "router" else service.backup_routers["h2"]
-    async with author_and_reader(address, address, tag) as (author, reader):
+    async with author_and_follower(address, address, tag) as (author, follower):
         early = [f"{tag}early {n}" for n in range(25)]
-        await author.post(*early, seen_by=reader)
-        async with author.timeline() as typing, reader.timeline() as reading:
+        await author.post(*early, seen_by=follower)
+        async with author.timeline() as typing, follower.timeline() as reading:
             assert await reading.read(20) == [(author.name, line) for line in reversed(early[5:])]
             lines = [f"{tag}{n}" for n in range(LINES)]
             blindly = asyncio.create_task(typing.type_blindly(*lines, pause_seconds=TYPING_SECONDS))
@@ -88,8 +91,8 @@ async def test_users_see_each_line_once_and_in_order_through_any_kill(
 
 async def test_a_burst_of_posts_is_stored_once_and_in_order_through_two_kills(service: LocalCluster, tag: str) -> None:
     lines = [f"{tag}{n}" for n in range(BURST)]
-    async with author_and_reader(service.router, service.backup_routers["h2"], tag) as (author, reader):
-        async with author.timeline() as typing, reader.timeline() as reading:
+    async with author_and_follower(service.router, service.backup_routers["h2"], tag) as (author, follower):
+        async with author.timeline() as typing, follower.timeline() as reading:
             for half in (lines[: BURST // 2], lines[BURST // 2 :]):
                 blindly = asyncio.create_task(typing.type_blindly(*half))
                 await all_of(reading, author, half[:1])  # the others are on their way
@@ -100,17 +103,17 @@ async def test_a_burst_of_posts_is_stored_once_and_in_order_through_two_kills(se
                     await typing.call.done_writing()
                 await seen
         async with service.client() as client:
-            assert [post.text for post in await client.history(reader.name)] == [f"{line}\n" for line in lines]
+            assert [post.text for post in await client.history(follower.name)] == [f"{line}\n" for line in lines]
 
 
 async def test_a_client_that_has_ended_its_side_reads_on_through_a_kill(service: LocalCluster, tag: str) -> None:
-    async with author_and_reader(service.router, service.router, tag) as (author, reader):
-        await author.follow(reader.name)
-        await author.post("one", "two", seen_by=reader)
-        async with author.timeline() as typing, reader.timeline() as reading:
+    async with author_and_follower(service.router, service.router, tag) as (author, follower):
+        await author.follow(follower.name)
+        await author.post("one", "two", seen_by=follower)
+        async with author.timeline() as typing, follower.timeline() as reading:
             await reading.type("my last one")
             await reading.call.done_writing()
-            assert await typing.read(1) == [(reader.name, "my last one")]
+            assert await typing.read(1) == [(follower.name, "my last one")]
             assert await reading.read(2) == [(author.name, "two"), (author.name, "one")]
             await kill(service, "available", "")
             await typing.type_blindly("three")
@@ -173,9 +176,9 @@ async def test_unary_calls_take_effect_once_through_kills_of_the_leader(service:
 async def test_unary_calls_and_timelines_continue_when_the_leader_hangs(service: LocalCluster, tag: str) -> None:
     async with (
         Writers(service, tag) as writers,
-        author_and_reader(service.router, service.router, tag) as (author, reader),
+        author_and_follower(service.router, service.router, tag) as (author, follower),
         author.timeline() as typing,
-        reader.timeline() as reading,
+        follower.timeline() as reading,
     ):
         await writers.goes_on()
         os.kill(service.master_pid(await service.leader()), signal.SIGSTOP)

@@ -77,7 +77,7 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
 
 async def test_the_stream_of_a_long_token_ends_with_its_last_timeline(service: LocalCluster, tag: str) -> None:
     async with service.client() as client:
-        author, user = client.user(f"{tag}author"), client.user(f"{tag}reader")
+        author, user = client.user(f"{tag}author"), client.user(f"{tag}follower")
         await author.login()
         await user.register("long" * 200)
         await user.follow(author.name)

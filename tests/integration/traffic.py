@@ -15,13 +15,13 @@ _traffic = itertools.count(1)
 
 
 class Traffic:
-    """An author posts, a reader follows her. Use as a context; afterwards everything acknowledged was received once, in
-    order. Their names are new ones each time."""
+    """An author posts, a follower follows her. Use as a context; afterwards everything acknowledged was received once,
+    in order. Their names are new ones each time."""
 
     def __init__(self, service: LocalCluster) -> None:
         self._service = service
         number = next(_traffic)
-        self.author, self.reader = f"ann{number}", f"bob{number}"
+        self.author, self.follower = f"ann{number}", f"bob{number}"
         self.acknowledged: list[str] = []
         self.received: list[str] = []
         self._goal = 0
@@ -33,8 +33,8 @@ class Traffic:
         await self._client.__aenter__()
         self._session = self._client.session()
         await self._session.login(self.author)
-        await self._session.login(self.reader)
-        await self._session.follow(self.reader, self.author)
+        await self._session.login(self.follower)
+        await self._session.follow(self.follower, self.author)
         self._tasks = [asyncio.ensure_future(self._write()), asyncio.ensure_future(self._read())]
         return self
 
@@ -47,7 +47,7 @@ class Traffic:
             await asyncio.sleep(PAUSE_SECONDS if number < self._goal + FAST_POSTS else SLOW_PAUSE_SECONDS)
 
     async def _read(self) -> None:
-        async for post in self._client.timeline(self.reader):
+        async for post in self._client.timeline(self.follower):
             self.received.append(post.text)
 
     async def goes_on(self, posts: int = 50) -> None:
@@ -80,6 +80,6 @@ class Traffic:
     async def _every_master_has_all(self) -> None:
         await self._service.leader()
         for address in self._service.client_masters.values():
-            found = await self._client.history(self.reader, only=[address])
+            found = await self._client.history(self.follower, only=[address])
             assert [post.text for post in found] == self.acknowledged
         await digests_agree(self._service)

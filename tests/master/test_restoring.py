@@ -20,7 +20,7 @@ from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups, disk, layout
 from tinysns.storage.backups import Contents
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 from tinysns.storage.schema import StateError
 from tinysns.storage.state import StateMachine
@@ -74,9 +74,9 @@ def posts(host: MasterSettings) -> list[str]:
     state = StateMachine.open(host.data / "state", NEW)
     try:
         assert (state.applied_index, state.installed_index) == (BEGIN, BEGIN)
-        reader = Reader(state)
-        found = [post.text for post in reader.timeline("bob", 0, 10).posts]
-        reader.close()
+        lookups = Lookups(state)
+        found = [post.text for post in lookups.timeline("bob", 0, 10).posts]
+        lookups.close()
         return found
     finally:
         state.close()

@@ -16,7 +16,7 @@ from tests.master.test_founding import settings
 from tests.waiting import until
 from tinysns.master import snapshot_sender
 from tinysns.master.master_service import MIN_LEADING_SECONDS, MasterService
-from tinysns.master.snapshot_sender import MAX_READERS
+from tinysns.master.snapshot_sender import MAX_TRANSFERS
 from tinysns.replication.replica import View
 from tinysns.service.counters import Counters
 from tinysns.storage.state import StateMachine
@@ -70,8 +70,8 @@ class Context:
 def service(
     folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
 ) -> MasterService:
-    reader, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
-    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, reader, Counters(), nobody)
+    lookups, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
+    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody)
 
 
 @pytest.fixture
@@ -84,7 +84,7 @@ def state(tmp_path: Path) -> StateMachine:
 REQUEST = pb.FetchStateRequest(cluster_id="c1", at_least_index=7)
 
 
-async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
+async def test_concurrent_receivers_share_one_snapshot_that_leaves_no_file(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     copy = HeldCopy(state, monkeypatch)
@@ -92,13 +92,13 @@ async def test_concurrent_readers_share_one_snapshot_that_leaves_no_file(
     monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", 4096)
     master, folder = service(tmp_path, state, Standing()), settings(tmp_path).data / "state"
     before = set(folder.rglob("*"))
-    slow = [Context(takes=1) for _ in range(MAX_READERS)]
+    slow = [Context(takes=1) for _ in range(MAX_TRANSFERS)]
     reading = [asyncio.create_task(master.FetchState(REQUEST, context)) for context in slow]
     for context in slow:
         await context.stands_still.wait()
     assert len(copy.made) == 1
     assert set(folder.rglob("*")) == before, "a crash now would leave nothing"
-    with pytest.raises(Ended, match="readers are already fetching a snapshot; try another master"):
+    with pytest.raises(Ended, match="masters are already fetching a snapshot; try another master"):
         await master.FetchState(REQUEST, Context())
     for context in slow:
         context.goes_on.set()
@@ -135,23 +135,23 @@ class HeldCopy:
         return [file for file in files if str(self.made[0].parent) in file]
 
 
-async def test_readers_that_leave_early_leave_one_copy_for_the_next_reader(
+async def test_receivers_that_leave_early_leave_one_copy_for_the_next(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    copy, reader = HeldCopy(state, monkeypatch), Context()
+    copy, receiver = HeldCopy(state, monkeypatch), Context()
     master = service(tmp_path, state, Standing())
     for _ in range(3):
         await copy.read_and_leave(master)
-    last = asyncio.create_task(master.FetchState(REQUEST, reader))
+    last = asyncio.create_task(master.FetchState(REQUEST, receiver))
     await asyncio.sleep(0)
     copy.goes_on.set()
     await last
-    assert max(chunk.applied_index for chunk in reader.chunks) == 7
+    assert max(chunk.applied_index for chunk in receiver.chunks) == 7
     assert len(copy.made) == 1
     assert not master._copies.is_there
 
 
-async def test_a_copy_without_readers_is_closed_once_it_is_made(
+async def test_a_copy_without_receivers_is_closed_once_it_is_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     copy = HeldCopy(state, monkeypatch)
@@ -163,7 +163,7 @@ async def test_a_copy_without_readers_is_closed_once_it_is_made(
     assert not copy.open_files()
 
 
-async def test_a_reader_that_stands_still_is_dropped(
+async def test_a_receiver_that_stands_still_is_dropped(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "STILL_SECONDS", 0.05)
@@ -171,36 +171,36 @@ async def test_a_reader_that_stands_still_is_dropped(
     master = service(tmp_path, state, Standing())
     with pytest.raises(Ended, match="the snapshot was not read"):
         await master.FetchState(REQUEST, Context(takes=0))
-    assert master._copies.is_there, "the reader may resume"
+    assert master._copies.is_there, "the receiver may resume"
     await until(lambda: not master._copies.is_there)
 
 
-async def test_a_reader_gets_keepalives_while_a_large_snapshot_is_made(
+async def test_a_receiver_gets_keepalives_while_a_large_snapshot_is_made(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)
-    copy, reader = HeldCopy(state, monkeypatch), Context()
-    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, reader))
-    await until(lambda: reader.chunks)
+    copy, receiver = HeldCopy(state, monkeypatch), Context()
+    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, receiver))
+    await until(lambda: receiver.chunks)
     copy.goes_on.set()
     await reading
-    assert reader.chunks[0] == pb.StateChunk()
-    assert max(chunk.applied_index for chunk in reader.chunks) == 7
+    assert receiver.chunks[0] == pb.StateChunk()
+    assert max(chunk.applied_index for chunk in receiver.chunks) == 7
 
 
-async def test_a_reader_gets_a_keepalive_each_time_the_snapshot_has_grown(
+async def test_a_receiver_gets_a_keepalive_each_time_the_snapshot_has_grown(
     tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.001)
-    copy, reader = HeldCopy(state, monkeypatch), Context()
-    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, reader))
+    copy, receiver = HeldCopy(state, monkeypatch), Context()
+    reading = asyncio.create_task(service(tmp_path, state, Standing()).FetchState(REQUEST, receiver))
     try:
-        await until(lambda: copy.made and reader.chunks)
+        await until(lambda: copy.made and receiver.chunks)
         for size_bytes in (1, 2, 3):
             copy.made[0].write_bytes(bytes(size_bytes))
-            await until(lambda: len(reader.chunks) > size_bytes)  # noqa: B023
+            await until(lambda: len(receiver.chunks) > size_bytes)  # noqa: B023
         await asyncio.sleep(0.05)  # the fault: the file does not grow
-        assert reader.chunks == [pb.StateChunk()] * 4
+        assert receiver.chunks == [pb.StateChunk()] * 4
         copy.made[0].unlink()
     finally:
         copy.goes_on.set()

@@ -176,13 +176,13 @@ class Cluster:
 
     async def equal(self) -> str:
         """Returns the digest once all that are up stand at one position with one digest."""
-        from tinysns.storage.reader import Reader
+        from tinysns.storage.lookups import Lookups
 
         found: set[tuple[int, str]] = set()
 
         def at_one_position() -> bool:
             nonlocal found
-            found = {Reader(m.state).digest() for m in self.alive}
+            found = {Lookups(m.state).digest() for m in self.alive}
             return len({index for index, _ in found}) == 1
 
         await until(at_one_position, "one position")

@@ -1,4 +1,4 @@
-"""A small world that is kept under faults: sessions write, readers read, and a seed says what breaks when.
+"""A small world that is kept under faults: sessions write, timelines are read, and a seed says what breaks when.
 
 The members are the real thing (cluster.py), so a seed fixes the plan and not the interleaving. What is checked holds in
 every interleaving: G1 to G4 of ARCHITECTURE.md. `python -m tests.replication.soak SEED COUNT` tries many seeds.
@@ -27,7 +27,7 @@ from tinysns.service.fanout import Hub
 from tinysns.service.feed import Timelines
 from tinysns.service.queries import Queries
 from tinysns.service.timeline import Delivery, Ended
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 log = logging.getLogger(__name__)
@@ -158,7 +158,7 @@ async def read(world: World) -> None:
         state, answered, seen = member.state, world.answered, world.seen_index
         try:
             await asyncio.wait_for(replica.read_barrier(), TRY_SECONDS)
-            page = await asyncio.to_thread(Reader(state).timeline, AUDIENCE, 0, 1_000_000)
+            page = await asyncio.to_thread(Lookups(state).timeline, AUDIENCE, 0, 1_000_000)
         except (NotServing, TimeoutError):
             continue
         except sqlite3.Error:
@@ -192,7 +192,7 @@ class Follower:
             await asyncio.sleep(0.005)
 
     async def follow(self, member: Member, replica: Replica) -> None:
-        reads = Queries(Reader(member.state), replica, Counters())
+        reads = Queries(Lookups(member.state), replica, Counters())
         timelines = Timelines(self.world.hub(replica), reads, Counters())
         try:
             with timelines.feed(600.0) as feed:
@@ -251,7 +251,7 @@ async def _judge(world: World, sessions: list[Session], followers: list[Follower
         await session.check()
     await world.cluster.equal()
     expected = sorted(itertools.chain.from_iterable(session.expected_posts() for session in sessions))
-    stored = Reader(world.cluster.alive[0].state).timeline(AUDIENCE, 0, 1_000_000)
+    stored = Lookups(world.cluster.alive[0].state).timeline(AUDIENCE, 0, 1_000_000)
     assert [(post.position, post.text) for post in stored.posts] == expected
     for applied_index, posts in world.views:
         assert posts == sum(position <= end_of(applied_index) for position, _ in expected)

@@ -31,10 +31,10 @@ async def test_a_write_that_was_answered_is_seen_by_a_read_at_any_other_member(t
     async with running(tmp_path) as cluster:
         await cluster.settled()
         for number in range(1, 20):
-            writer, reader = cluster.members[number % 3 + 1], cluster.members[(number + 1) % 3 + 1]
+            writer, queried = cluster.members[number % 3 + 1], cluster.members[(number + 1) % 3 + 1]
             answer = await writer.write(9, number, Login(f"user{number}"))
-            await asyncio.wait_for(reader.replica.read_barrier(), 60)
-            assert reader.replica.applied_index >= answer.position >> 16
+            await asyncio.wait_for(queried.replica.read_barrier(), 60)
+            assert queried.replica.applied_index >= answer.position >> 16
 
 
 @pytest.mark.parametrize("size", [3, 4])
@@ -177,7 +177,7 @@ async def test_the_largest_batch_is_accepted_and_a_larger_one_is_refused_at_once
 async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
-    for module in ("sessions", "reader"):  # the latter leaves expired ones out of what members compare
+    for module in ("sessions", "lookups"):  # the latter leaves expired ones out of what members compare
         monkeypatch.setattr(f"tinysns.storage.{module}.{limit}", value, raising=False)
     async with running(tmp_path, with_network=True) as cluster:
         leader = await cluster.lead(1)

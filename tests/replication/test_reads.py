@@ -20,33 +20,33 @@ class Tickets:
 
 
 async def waiting(reads: Reads, count: int = 1) -> list[asyncio.Task[None]]:
-    """Readers of one turn of the loop, once their ticket was asked for."""
-    readers = [asyncio.ensure_future(reads.wait()) for _ in range(count)]
+    """Callers of one turn of the loop, once their ticket was asked for."""
+    callers = [asyncio.ensure_future(reads.wait()) for _ in range(count)]
     await asyncio.sleep(0)
     await asyncio.sleep(0)
-    return readers
+    return callers
 
 
-async def answered(*readers: asyncio.Task[None]) -> int:
+async def answered(*callers: asyncio.Task[None]) -> int:
     """How many of them are."""
     await asyncio.sleep(0)
     await asyncio.sleep(0)
-    return sum(reader.done() and reader.exception() is None for reader in readers)
+    return sum(caller.done() and caller.exception() is None for caller in callers)
 
 
-async def test_one_ticket_serves_all_readers_of_a_turn() -> None:
+async def test_one_ticket_serves_all_callers_of_a_turn() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
-    readers = await waiting(reads, 3)
+    callers = await waiting(reads, 3)
     assert tickets.last == 1
     reads.confirmed([1], 10)
     reads.reached(9)
-    assert await answered(*readers) == 0
+    assert await answered(*callers) == 0
     reads.reached(10)
-    assert await answered(*readers) == 3
+    assert await answered(*callers) == 3
 
 
-async def test_a_reader_that_comes_later_has_a_ticket_of_its_own() -> None:
+async def test_a_caller_that_comes_later_has_a_ticket_of_its_own() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
     (first,) = await waiting(reads)
@@ -63,26 +63,26 @@ async def test_a_reader_that_comes_later_has_a_ticket_of_its_own() -> None:
 async def test_unknown_tickets_are_ignored() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
-    (reader,) = await waiting(reads)
+    (caller,) = await waiting(reads)
     reads.confirmed([7], 1)
     reads.reached(1)
-    assert await answered(reader) == 0
+    assert await answered(caller) == 0
     reads.confirmed([7, 1], 1)
     reads.reached(1)
-    assert await answered(reader) == 1
+    assert await answered(caller) == 1
 
 
-async def test_a_cancelled_reader_does_not_affect_the_others() -> None:
+async def test_a_cancelled_caller_does_not_affect_the_others() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
-    gone, reader = await waiting(reads, 2)
+    gone, caller = await waiting(reads, 2)
     gone.cancel()
     reads.confirmed([1], 1)
     reads.reached(1)
-    assert await answered(reader) == 1
+    assert await answered(caller) == 1
 
 
-async def test_failed_readers_get_the_reason() -> None:
+async def test_failed_callers_get_the_reason() -> None:
     tickets = Tickets()
     reads = Reads(tickets.ask)
     (ripening,) = await waiting(reads)
@@ -92,6 +92,6 @@ async def test_failed_readers_get_the_reason() -> None:
     new = asyncio.ensure_future(reads.wait())
     await asyncio.sleep(0)
     reads.fail(NotServing("the disk of h1 is stalled"))
-    for reader in (ripening, asked, new):
+    for caller in (ripening, asked, new):
         with pytest.raises(NotServing, match="stalled"):
-            await reader
+            await caller

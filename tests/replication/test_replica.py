@@ -10,7 +10,7 @@ import pytest
 from tests.replication.cluster import running, until
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post
 from tinysns.replication.interface import Overloaded
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import connect
 
 
@@ -28,7 +28,7 @@ async def test_commands_of_one_turn_are_proposed_together_and_in_order(tmp_path:
         assert after.fsyncs - before.fsyncs <= 2
 
 
-async def test_an_answered_write_reaches_the_file_without_a_reader_or_checkpoint(tmp_path: Path) -> None:
+async def test_an_answered_write_reaches_the_file_without_a_query_or_checkpoint(tmp_path: Path) -> None:
     async with running(tmp_path) as cluster:
         leader = await cluster.settled()
         await leader.tasks.stop()  # no more checkpoints
@@ -96,9 +96,9 @@ async def test_the_settings_decide_how_many_posts_are_kept(tmp_path: Path) -> No
         writes = (Login("ann"), Login("bob"), Follow("bob", "ann"), *(Post("ann", (text,)) for text in "abcde"))
         for number, write in enumerate(writes, 1):
             await member.write(5, number, write)
-        reader = Reader(member.state)
-        assert [post.text for post in reader.timeline("bob", 0, 10).posts] == ["c", "d", "e"]
-        reader.close()
+        lookups = Lookups(member.state)
+        assert [post.text for post in lookups.timeline("bob", 0, 10).posts] == ["c", "d", "e"]
+        lookups.close()
 
 
 async def test_a_blocked_event_loop_causes_no_false_problem(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from tinysns.replication import survey
 from tinysns.replication.retention_limit import RetentionLimit
 from tinysns.runtime.settings import Consensus
 from tinysns.storage.entries import LevelRise
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 
 pytestmark = pytest.mark.parametrize("level", [levels.REMOVALS, levels.NEWEST])
@@ -34,13 +34,13 @@ async def post(member: Member, count: int) -> None:
 
 
 def kept(member: Member) -> int:
-    reader = Reader(member.state)
+    lookups = Lookups(member.state)
     try:
-        with reader.view() as view:
+        with lookups.view() as view:
             query = "SELECT count(*) FROM posts WHERE position > ?"
             return view.database.execute(query, (view.gone_position(),)).fetchone()[0]
     finally:
-        reader.close()
+        lookups.close()
 
 
 async def restart(cluster: Cluster, node: int, limit: int) -> Member:

@@ -19,7 +19,7 @@ from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import applier, disk_space, survey
 from tinysns.replication.disk_space import DiskSpace
 from tinysns.replication.interface import NotServing
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 MIB = 1 << 20
@@ -42,11 +42,11 @@ def everywhere(cluster: Cluster, condition: Callable) -> Callable[[], bool]:
 
 
 def texts(state: StateMachine) -> list[str]:
-    reader = Reader(state)
+    lookups = Lookups(state)
     try:
-        return [post.text[:2].strip() for post in reader.newest("bob", 100).posts]
+        return [post.text[:2].strip() for post in lookups.newest("bob", 100).posts]
     finally:
-        reader.close()
+        lookups.close()
 
 
 async def with_posts(cluster: Cluster, count: int) -> None:

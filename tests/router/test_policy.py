@@ -59,7 +59,7 @@ def test_balanced_does_not_send_a_client_away_from_where_it_is() -> None:
     assert balanced(masters(9, 1, 2, unwell=(1,)), NONE, Random(1), stay="h1") == ("h2", "h3", "h1")
 
 
-async def test_a_slow_reader_gets_the_newest_route_and_none_in_between() -> None:
+async def test_a_slow_client_gets_the_newest_route_and_none_in_between() -> None:
     routing = new_routing(3)
     async with contextlib.aclosing(routing.routes()) as routes:
         first = asyncio.create_task(anext(routes))

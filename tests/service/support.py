@@ -1,4 +1,4 @@
-"""Masters without consensus: one log in memory, real state machines, readers, hubs and gRPC servers behind it.
+"""Masters without consensus: one log in memory, real databases, hubs and gRPC servers behind it.
 
 The log stands in for raft only, which has its own tests. Members apply it late and in random pieces (seeded), so that
 SQLite is ahead of what the hub has heard, and one member ahead of another, as in life.
@@ -27,7 +27,7 @@ from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.opening import read_opening
 from tinysns.service.services import Services
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
 
@@ -211,12 +211,12 @@ class Member(Process):
         super().__init__(free_address())
         self._rng = random.Random(seed)
         self.state = StateMachine.create(folder, CLUSTER_ID)
-        self.reader = Reader(self.state)
+        self.lookups = Lookups(self.state)
         self.submitter = LocalSubmitter(log, self.state, self._rng)
         self._crashes: list[BaseException] = []
         self._tasks, self._handlers = Tasks(self._crashes.append), Handlers()
         self._tasks.start("apply", self.submitter.run())
-        self.services = Services(self._handlers, self.submitter, self.reader, self._tasks, settings)
+        self.services = Services(self._handlers, self.submitter, self.lookups, self._tasks, settings)
         self.hub, self.counters = self.services.hub, self.services.counters
         self.channel = open_channel(self.address)
         self.sns, self.course = sns_pb2_grpc.SnsStub(self.channel), CourseClient(self.channel)
@@ -231,7 +231,7 @@ class Member(Process):
         async with self.submitter.applying:  # a thread that writes cannot be cancelled, and the state is closed next
             await self._tasks.stop()
         self.services.reads.close()
-        self.reader.close()
+        self.lookups.close()
         self.state.close()
         assert not self._crashes
 
@@ -267,7 +267,7 @@ async def members(folder: Path, count: int = 1, seed: int = 0, **changes: Any) -
 
 
 class NativeTimeline:
-    """A reader of tinysns.v1 from a cursor."""
+    """An open call of tinysns.v1.Sns.Timeline, from a cursor."""
 
     def __init__(
         self, member: Member, user: str, after_position: int = 0, heartbeat_ms: int = 0, **request: object

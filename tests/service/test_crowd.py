@@ -1,4 +1,4 @@
-"""Many readers cost a master little while they are silent, and cannot overload it when they all open at once."""
+"""Many clients cost a master little while they are silent, and cannot overload it when they all open at once."""
 
 import asyncio
 import gc
@@ -23,7 +23,7 @@ from tinysns.service.shared_stream import SharedStream
 from tinysns.service.timeline import Timeline
 from tinysns.wire.v1 import sns_pb2
 
-READERS = 24
+CLIENTS = 24
 
 
 class Openings:
@@ -48,16 +48,16 @@ class Openings:
 
 
 @pytest.mark.parametrize("seconds", [0.0, 1.5])
-async def test_after_a_kill_the_openings_are_at_most_twice_the_readers(
+async def test_after_a_kill_the_openings_are_at_most_twice_the_clients(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seconds: float
 ) -> None:
-    monkeypatch.setattr(read_queue, "MAX_WAITING", 8)  # some readers must return later
+    monkeypatch.setattr(read_queue, "MAX_WAITING", 8)  # some clients must return later
     limits = Limits(connect_seconds=60.0)
     async with members(tmp_path, 3) as masters, AsyncExitStack() as stack:
         signpost = await stack.enter_async_context(Signpost([master.address for master in masters]))
-        await masters[0].login("star", *(f"u{n}" for n in range(READERS)))
+        await masters[0].login("star", *(f"u{n}" for n in range(CLIENTS)))
         timelines = []
-        for n in range(READERS):
+        for n in range(CLIENTS):
             await masters[0].follow(f"u{n}", "star")
             client = await stack.enter_async_context(Client([signpost.address], limits=limits))
             await until(lambda client=client: len(client.connected) == 2)
@@ -69,24 +69,24 @@ async def test_after_a_kill_the_openings_are_at_most_twice_the_readers(
         await masters[0].kill()
         await masters[1].post("star", "after")
         assert {post.text for post in await asyncio.gather(*map(anext, timelines))} == {"after"}
-        assert openings.count <= 2 * READERS
+        assert openings.count <= 2 * CLIENTS
 
 
-async def test_a_full_queue_gives_each_further_reader_its_own_time_to_return(
+async def test_a_full_queue_gives_each_further_client_its_own_time_to_return(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(read_queue, "MAX_WAITING", 2)
-    await master.login("reader")
+    await master.login("follower")
     openings = Openings(master)
     openings.running.clear()
     queue = master.services.timelines.queue
     queue._query_seconds = 16.0  # two seconds apart
-    admitted = [NativeTimeline(master, "reader") for _ in range(read_queue.MAX_RUNNING + 2)]
+    admitted = [NativeTimeline(master, "follower") for _ in range(read_queue.MAX_RUNNING + 2)]
     await until(lambda: queue._admitted == len(admitted))
     return_at = []
     for _ in range(3):
         with pytest.raises(grpc.aio.AioRpcError) as refused:
-            await NativeTimeline(master, "reader").read(1)
+            await NativeTimeline(master, "follower").read(1)
         assert info(refused.value) == ("OVERLOADED", True)
         assert retry_seconds(refused.value) > 0
         return_at.append(queue._last_return_at)
@@ -97,11 +97,11 @@ async def test_a_full_queue_gives_each_further_reader_its_own_time_to_return(
     assert openings.count == len(admitted)
 
 
-async def test_a_master_does_no_work_for_readers_that_left_while_they_waited(master: Member) -> None:
-    await master.login("reader")
+async def test_a_master_does_no_work_for_clients_that_left_while_they_waited(master: Member) -> None:
+    await master.login("follower")
     openings = Openings(master)
     openings.running.clear()
-    timelines = [NativeTimeline(master, "reader") for _ in range(50)]
+    timelines = [NativeTimeline(master, "follower") for _ in range(50)]
     await until(lambda: master.services.timelines.queue._admitted == 50)
     waiting = master.counters.open_streams
     for timeline in reversed(timelines):
@@ -112,8 +112,8 @@ async def test_a_master_does_no_work_for_readers_that_left_while_they_waited(mas
 
 
 async def test_the_heartbeats_of_all_streams_share_one_budget(master: Member) -> None:
-    await master.login("reader")
-    request = sns_pb2.TimelineRequest(user="reader", quiet=True, heartbeat_ms=20).SerializeToString()
+    await master.login("follower")
+    request = sns_pb2.TimelineRequest(user="follower", quiet=True, heartbeat_ms=20).SerializeToString()
     streams, announced_ms = [master.sns.Timelines(timeout=120) for _ in range(100)], []
     for stream in streams:
         await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request, heartbeats=True))
@@ -125,14 +125,14 @@ async def test_the_heartbeats_of_all_streams_share_one_budget(master: Member) ->
 
 
 async def test_a_stream_that_asks_for_no_heartbeats_gets_those_of_its_timelines(master: Member) -> None:
-    await master.login("reader")
+    await master.login("follower")
     stream = master.sns.Timelines(timeout=60)
-    request = sns_pb2.TimelineRequest(user="reader", heartbeat_ms=100).SerializeToString()
+    request = sns_pb2.TimelineRequest(user="follower", heartbeat_ms=100).SerializeToString()
     await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request))
     assert [await stream.read() for _ in range(4)] == [sns_pb2.TimelineNews(timeline=1)] * 4
 
 
-async def test_other_work_runs_between_the_readers_of_one_post() -> None:
+async def test_other_work_runs_between_the_timelines_of_one_post() -> None:
     waker, events = Waker(), [asyncio.Event() for _ in range(10 * WAKES_PER_TURN)]
     for event in events:
         waker.wake(event)
@@ -142,10 +142,10 @@ async def test_other_work_runs_between_the_readers_of_one_post() -> None:
 
 
 async def test_a_closed_stream_is_freed_without_the_garbage_collector(master: Member) -> None:
-    await master.login("reader")
+    await master.login("follower")
     before = weakref.WeakSet(found for found in gc.get_objects() if type(found) in (SharedStream, Timeline))
     stream = master.sns.Timelines(timeout=60)
-    request = sns_pb2.TimelineRequest(user="reader", quiet=True).SerializeToString()
+    request = sns_pb2.TimelineRequest(user="follower", quiet=True).SerializeToString()
     await stream.write(sns_pb2.TimelineOrder(timeline=1, open=request, heartbeats=True))
     await stream.read()
     await until(lambda: master.hub.subscriptions)
@@ -161,10 +161,10 @@ async def test_a_closed_stream_is_freed_without_the_garbage_collector(master: Me
 
 @pytest.mark.parametrize("texts", [(), ("one", "two")])
 async def test_a_quiet_timeline_catches_up_in_one_message(master: Member, texts: tuple[str, ...]) -> None:
-    await master.login("ann", "reader")
-    await master.follow("reader", "ann")
+    await master.login("ann", "follower")
+    await master.follow("follower", "ann")
     await master.post("ann", *texts)
-    async with NativeTimeline(master, "reader", heartbeat_ms=20, quiet=True) as timeline:
+    async with NativeTimeline(master, "follower", heartbeat_ms=20, quiet=True) as timeline:
         first = await timeline.call.read()
         assert (tuple(post.text for post in first.posts), first.caught_up) == (texts, True)
         await asyncio.sleep(0.1)  # time for heartbeats that must not come

@@ -20,7 +20,7 @@ from tinysns.service.feed import Timelines
 from tinysns.service.opening import read_opening
 from tinysns.service.queries import Queries
 from tinysns.service.timeline import Delivery, Ended
-from tinysns.storage.reader import Page, Reader
+from tinysns.storage.lookups import Lookups, Page
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 
 class NoWait:
-    """A Submitter for readers: this member is always up to date."""
+    """A Submitter for queries: this member is always up to date."""
 
     async def read_barrier(self) -> None:
         return
@@ -37,21 +37,21 @@ class NoWait:
 class GatedReads(Queries):
     """Queries that can be kept from coming back, with what they saw."""
 
-    def __init__(self, reader: Reader) -> None:
-        super().__init__(reader, NoWait(), Counters())  # type: ignore[arg-type]
+    def __init__(self, lookups: Lookups) -> None:
+        super().__init__(lookups, NoWait(), Counters())  # type: ignore[arg-type]
         self.open = asyncio.Event()
         self.open.set()
         self.held_back = 0
         self.under_way = 0
         self.stale: list[Page] = []  # are answered first
-        self.gated = {read_opening, Reader.timeline}
+        self.gated = {read_opening, Lookups.timeline}
         self.asked: list[object] = []
         self.authors_read = 0
 
     async def run(self, query: Callable[..., T], *arguments: object) -> T:
         self.asked.append(query)
         self.authors_read += query is read_opening and arguments[-1]
-        if query is Reader.timeline and self.stale:
+        if query is Lookups.timeline and self.stale:
             return self.stale.pop(0)
         read = super().run(query, *arguments)
         if query not in self.gated:
@@ -70,9 +70,9 @@ class World:
 
     def __init__(self, folder: Path) -> None:
         self.state = StateMachine.create(folder, CLUSTER_ID)
-        self.reader = Reader(self.state)
+        self.lookups = Lookups(self.state)
         self.hub = Hub()
-        self.reads = GatedReads(self.reader)
+        self.reads = GatedReads(self.lookups)
         self.timelines = Timelines(self.hub, self.reads, Counters())
         self.number = 0
         self.unheard: list[Effect] = []
@@ -97,12 +97,12 @@ class World:
 
     def close(self) -> None:
         self.reads.close()
-        self.reader.close()
+        self.lookups.close()
         self.state.close()
 
 
 @pytest.fixture(autouse=True, params=[0, audience.MAX_INDEXED], ids=["follows thousands", "follows few"])
-def _reader(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+def _both_ways_to_find_followers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Posts come to both by different ways."""
     monkeypatch.setattr(audience, "MAX_INDEXED", request.param)
 
@@ -110,7 +110,7 @@ def _reader(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> 
 @pytest_asyncio.fixture
 async def world(tmp_path: Path) -> AsyncIterator[World]:
     world = World(tmp_path / "state")
-    world.do(*map(Login, ("ann", "bob", "reader")), Follow("reader", "ann"))
+    world.do(*map(Login, ("ann", "bob", "follower")), Follow("follower", "ann"))
     yield world
     world.close()
 
@@ -124,7 +124,7 @@ class Shown:
         self._feed = self._closing.enter_context(world.timelines.feed(60.0))
 
     def start(self) -> None:
-        self._feed.open(1, TimelineRequest(user="reader"), b"")
+        self._feed.open(1, TimelineRequest(user="follower"), b"")
         self._task = asyncio.create_task(self._read())
 
     async def _read(self) -> None:
@@ -156,12 +156,12 @@ async def shown(world: World) -> AsyncIterator[Shown]:
 
 async def live(world: World) -> None:
     """Returns when the only timeline is live."""
-    (subscription,) = world.hub._by_user["reader"]
+    (subscription,) = world.hub._by_user["follower"]
     await until(lambda: subscription.collecting and not world.reads.under_way)
 
 
 async def test_a_post_from_before_a_follow_is_not_shown_despite_a_newer_view(world: World, shown: Shown) -> None:
-    world.apply(Post("bob", ("before",)), Follow("reader", "bob"))
+    world.apply(Post("bob", ("before",)), Follow("follower", "bob"))
     shown.start()
     await live(world)
     world.notify()
@@ -170,7 +170,9 @@ async def test_a_post_from_before_a_follow_is_not_shown_despite_a_newer_view(wor
 
 
 async def test_a_post_from_before_an_unfollow_is_shown_once_despite_a_newer_view(world: World, shown: Shown) -> None:
-    world.apply(Post("ann", ("before",)), Unfollow("reader", "ann"), Post("ann", ("after",)), Follow("reader", "bob"))
+    world.apply(
+        Post("ann", ("before",)), Unfollow("follower", "ann"), Post("ann", ("after",)), Follow("follower", "bob")
+    )
     shown.start()
     await shown.ends_with("before")
     world.notify()
@@ -182,7 +184,7 @@ async def test_follows_that_change_during_the_opening_count(world: World, shown:
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
-    world.do(Follow("reader", "bob"), Unfollow("reader", "ann"))
+    world.do(Follow("follower", "bob"), Unfollow("follower", "ann"))
     world.reads.open.set()
     await live(world)
     world.do(Post("ann", ("no",)), Post("bob", ("yes",)))
@@ -193,7 +195,7 @@ async def test_a_view_from_before_the_state_was_replaced_does_not_count(world: W
     world.reads.open.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
-    world.apply(Follow("reader", "bob"), Unfollow("reader", "ann"), Post("bob", ("in between",)))
+    world.apply(Follow("follower", "bob"), Unfollow("follower", "ann"), Post("bob", ("in between",)))
     world.unheard.clear()
     world.hub.installed(world.state.applied_index)
     world.reads.open.set()
@@ -203,7 +205,7 @@ async def test_a_view_from_before_the_state_was_replaced_does_not_count(world: W
 
 
 def register(world: World, by: str) -> None:
-    world.apply(Register("reader", b"\1" * 32))
+    world.apply(Register("follower", b"\1" * 32))
     if by == "the log":
         world.notify()
     else:
@@ -251,7 +253,7 @@ async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(worl
         ([], 1, []),
         ([Post("bob", ("not followed",)), Follow("bob", "ann")], 1, []),
         ([Post("ann", ("followed",))], 2, ["followed"]),
-        ([Follow("reader", "bob"), Post("bob", ("briefly",)), Unfollow("reader", "bob")], 2, ["briefly"]),
+        ([Follow("follower", "bob"), Post("bob", ("briefly",)), Unfollow("follower", "bob")], 2, ["briefly"]),
     ],
 )
 async def test_an_opening_queries_again_only_if_a_concurrent_write_affects_it(
@@ -272,9 +274,9 @@ async def test_an_opening_queries_again_only_if_a_concurrent_write_affects_it(
 async def test_a_retried_follow_does_not_follow_again(world: World, shown: Shown) -> None:
     shown.start()
     await live(world)
-    world.do(Follow("reader", "bob"))
-    follow = Command(1, world.number, Follow("reader", "bob"))
-    world.do(Unfollow("reader", "bob"))
+    world.do(Follow("follower", "bob"))
+    follow = Command(1, world.number, Follow("follower", "bob"))
+    world.do(Unfollow("follower", "bob"))
     world.apply_command(follow)
     world.notify()
     world.do(Post("bob", ("no",)), Post("ann", ("end",)))
@@ -314,8 +316,8 @@ async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
 async def test_posts_without_followers_cost_nothing(world: World, shown: Shown) -> None:
     shown.start()
     await live(world)
-    (subscription,) = world.hub._by_user["reader"]
-    world.do(Post("bob", ("x",)), Post("reader", ("y",)))
+    (subscription,) = world.hub._by_user["follower"]
+    world.do(Post("bob", ("x",)), Post("follower", ("y",)))
     assert subscription.queued_bytes == 0
 
 
@@ -324,7 +326,7 @@ async def test_timelines_of_one_user_share_the_follow_set_and_each_shows_all_pos
     await live(world)
     other = Shown(world)
     other.start()
-    world.do(Follow("reader", "bob"), Post("bob", ("to both",)))
+    world.do(Follow("follower", "bob"), Post("bob", ("to both",)))
     assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
     await other.stop()
     assert world.reads.authors_read == 1
@@ -340,23 +342,27 @@ def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pyt
             raise AssertionError("all that are followed are gone through")
 
     monkeypatch.setattr(audience, "MAX_INDEXED", 2_000)
-    readers, reader = audience.Audience(), audience.Following("reader", 0)
-    readers.learn(reader, 1, Many(f"u{n}" for n in range(2_001)))
-    assert list(readers.of("u7")) == [reader]
+    everyone, following = audience.Audience(), audience.Following("follower", 0)
+    everyone.learn(following, 1, Many(f"u{n}" for n in range(2_001)))
+    assert list(everyone.of("u7")) == [following]
     for kind in (Unfollow, Follow):
-        readers.apply_follow(reader, Effect(2, Command(1, 1, kind("reader", "u7")), Answer(Outcome.DONE), True, 0))
-        assert list(readers.of("u7")) == [reader] * (kind is Follow)
-    readers.forget(reader)
-    assert list(readers.of("u7")) == []
+        everyone.apply_follow(
+            following, Effect(2, Command(1, 1, kind("follower", "u7")), Answer(Outcome.DONE), True, 0)
+        )
+        assert list(everyone.of("u7")) == [following] * (kind is Follow)
+    everyone.forget(following)
+    assert list(everyone.of("u7")) == []
 
 
-def test_a_reader_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_user_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audience, "MAX_INDEXED", 3)
-    readers, reader = audience.Audience(), audience.Following("reader", 0)
-    readers.learn(reader, 1, {"u1", "u2"})
+    everyone, following = audience.Audience(), audience.Following("follower", 0)
+    everyone.learn(following, 1, {"u1", "u2"})
     for n in range(3, 6):
-        readers.apply_follow(reader, Effect(n, Command(1, n, Follow("reader", f"u{n}")), Answer(Outcome.DONE), True, 0))
-        assert [list(readers.of(f"u{i}")) for i in range(1, 7)] == [[reader]] * n + [[]] * (6 - n)
-    readers.forget(reader)
-    assert not readers._by_author
-    assert not readers._not_indexed
+        everyone.apply_follow(
+            following, Effect(n, Command(1, n, Follow("follower", f"u{n}")), Answer(Outcome.DONE), True, 0)
+        )
+        assert [list(everyone.of(f"u{i}")) for i in range(1, 7)] == [[following]] * n + [[]] * (6 - n)
+    everyone.forget(following)
+    assert not everyone._by_author
+    assert not everyone._not_indexed

@@ -14,8 +14,8 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 @pytest.fixture
 async def master(master: Member) -> Member:
-    await master.login("ann", "reader")
-    await master.follow("reader", "ann")
+    await master.login("ann", "follower")
+    await master.follow("follower", "ann")
     return master
 
 
@@ -34,7 +34,7 @@ async def test_a_timeline_continues_if_its_queue_is_dropped_before_its_opening_i
     master: Member, monkeypatch: pytest.MonkeyPatch, cause: str
 ) -> None:
     with master.services.timelines.feed(None) as feed:
-        feed.open(1, TimelineRequest(user="reader", quiet=True), b"")
+        feed.open(1, TimelineRequest(user="follower", quiet=True), b"")
         await until(lambda: has_caught_up(feed))
         if cause == "overflow":
             monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", 0)
@@ -49,7 +49,7 @@ async def test_a_timeline_continues_if_its_queue_is_dropped_before_its_opening_i
 async def test_heartbeats_that_fill_a_stream_take_turns_with_posts(master: Member) -> None:
     idle = range(1, 4)
     with master.services.timelines.feed(None) as feed:
-        feed.open(0, TimelineRequest(user="reader"), b"")
+        feed.open(0, TimelineRequest(user="follower"), b"")
         for number in idle:
             feed.open(number, TimelineRequest(user="ann", heartbeat_ms=1), b"")
         await until(lambda: has_caught_up(feed))

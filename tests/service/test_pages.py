@@ -83,7 +83,7 @@ async def test_a_page_takes_one_transaction_and_no_report_to_routers(master: Mem
     await master.post("bob", "hello")
     statements, reports = [], []
     master.counters.on_streams = lambda: reports.append(1)
-    with master.reader.view() as view:
+    with master.lookups.view() as view:
         view.database.set_trace_callback(statements.append)
     assert len((await master.sns.GetPosts(PostsRequest(timeline_of="ann"))).posts) == 1
     assert (await master.sns.GetUsers(UsersRequest(followed_by="ann"))).users == ["bob"]

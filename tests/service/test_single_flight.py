@@ -12,7 +12,7 @@ from tests.waiting import until
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service import course_backend, queries, v1
 from tinysns.service.queries import in_pieces
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 
 
@@ -51,13 +51,13 @@ async def test_a_failure_reaches_all_callers_and_later_ones_are_served() -> None
 
 
 async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    read, users = list[int](), Reader.users
+    read, users = list[int](), Lookups.users
 
-    def counted(self: Reader, max_bytes: int) -> tuple[str, ...] | None:
+    def counted(self: Lookups, max_bytes: int) -> tuple[str, ...] | None:
         read.append(max_bytes)
         return users(self, max_bytes)
 
-    monkeypatch.setattr(Reader, "users", counted)
+    monkeypatch.setattr(Lookups, "users", counted)
     await master.login("ann", "bob")
     replies = await asyncio.gather(*(master.course.call("List", "ann") for _ in range(40)))
     assert all(list(reply.all_users) == ["ann", "bob"] for reply in replies)

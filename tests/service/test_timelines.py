@@ -24,27 +24,27 @@ from tinysns.wire.v1.sns_pb2 import Follow, Post, Unfollow
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 
-async def readers(master: Member) -> None:
-    await master.login("ann", "bob", "cem", "reader")
-    await master.follow("reader", "ann", "bob")
+async def create_users(master: Member) -> None:
+    await master.login("ann", "bob", "cem", "follower")
+    await master.follow("follower", "ann", "bob")
 
 
 @pytest.fixture
 async def master(master: Member) -> Member:
-    await readers(master)
+    await create_users(master)
     return master
 
 
 async def test_a_timeline_sends_its_history_and_then_live_posts(master: Member) -> None:
     await master.post("ann", "1", "2")
     await master.post("bob", "3")
-    async with NativeTimeline(master, "reader") as timeline:
+    async with NativeTimeline(master, "follower") as timeline:
         await master.post("cem", "not followed")
-        await master.post("reader", "no echo")
+        await master.post("follower", "no echo")
         await master.post("ann", "4")
         assert await timeline.read(4) == ["1", "2", "3", "4"]
         assert [p.author for p in timeline.posts] == ["ann", "ann", "bob", "ann"]
-    async with NativeTimeline(master, "reader", timeline.posts[1].position) as later:
+    async with NativeTimeline(master, "follower", timeline.posts[1].position) as later:
         assert await later.read(2) == ["3", "4"]
 
 
@@ -58,7 +58,7 @@ async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
 
     posting = asyncio.create_task(post_for_ever())
     try:
-        async with NativeTimeline(master, "reader", until_now=True) as history:
+        async with NativeTimeline(master, "follower", until_now=True) as history:
             texts = await history.rest()
     finally:
         posting.cancel()
@@ -72,15 +72,15 @@ async def test_until_now_ends_though_posts_keep_coming(master: Member) -> None:
 async def test_a_backlog_has_the_end_of_the_timeline_and_the_newest_cursor(master: Member) -> None:
     await master.post("ann", *(f"p{i}" for i in range(5)))
     await master.post("bob", "before the unfollow")
-    await master.unfollow("reader", "bob")
+    await master.unfollow("follower", "bob")
     await master.post("bob", "after the unfollow")
-    async with NativeTimeline(master, "reader", newest=3, backlog=True) as timeline:
+    async with NativeTimeline(master, "follower", newest=3, backlog=True) as timeline:
         first = await asyncio.wait_for(timeline.call.read(), 60)
         assert [post.text for post in first.posts] == ["p3", "p4", "before the unfollow"]
         assert first.cursor > first.posts[-1].position
         await master.post("ann", "live")
         assert await timeline.read(1) == ["live"]
-    async with NativeTimeline(master, "reader", first.cursor) as again:
+    async with NativeTimeline(master, "follower", first.cursor) as again:
         assert await again.read(1) == ["live"]
     async with NativeTimeline(master, "ann", newest=3, backlog=True) as nothing:
         empty = await asyncio.wait_for(nothing.call.read(), 60)
@@ -88,7 +88,7 @@ async def test_a_backlog_has_the_end_of_the_timeline_and_the_newest_cursor(maste
 
 
 async def test_a_backlog_that_no_message_could_hold_is_refused_and_not_read(master: Member) -> None:
-    request = sns_pb2.TimelineRequest(user="reader", newest=MAX_BACKLOG_POSTS + 1, backlog=True)
+    request = sns_pb2.TimelineRequest(user="follower", newest=MAX_BACKLOG_POSTS + 1, backlog=True)
     assert await fails(master.sns.Timeline(request, timeout=60), "INVALID_ARGUMENT") == ("LONG_BACKLOG", True)
     assert MAX_BACKLOG_POSTS * (MAX_TEXT_BYTES + MAX_NAME_CHARACTERS + 32) < MAX_MESSAGE_BYTES
 
@@ -98,11 +98,11 @@ async def test_newest_begins_with_the_last_posts_of_those_followed(master: Membe
     await master.post("bob", "b0", "b1")
     await master.post("ann", "a30")
     for count, expected in ((1, ["a30"]), (3, ["b0", "b1", "a30"]), (4, ["a29", "b0", "b1", "a30"])):
-        async with NativeTimeline(master, "reader", newest=count, until_now=True) as timeline:
+        async with NativeTimeline(master, "follower", newest=count, until_now=True) as timeline:
             assert await timeline.rest() == expected
-    async with NativeTimeline(master, "reader", newest=1000, until_now=True) as timeline:
+    async with NativeTimeline(master, "follower", newest=1000, until_now=True) as timeline:
         assert len(await timeline.rest()) == 33
-    async with NativeTimeline(master, "reader", timeline.posts[-2].position, newest=5, until_now=True) as later:
+    async with NativeTimeline(master, "follower", timeline.posts[-2].position, newest=5, until_now=True) as later:
         assert await later.rest() == ["a30"]  # a cursor is never moved back
     async with NativeTimeline(master, "cem", newest=5) as live:
         await master.follow("cem", "ann")
@@ -115,11 +115,11 @@ async def test_newest_begins_with_the_last_posts_of_those_followed(master: Membe
 async def test_a_start_at_the_newest_posts_always_gives_a_cursor(master: Member, quiet: bool, stored: list) -> None:
     for text in stored:
         await master.post("ann", text)
-    async with NativeTimeline(master, "reader", newest=1, quiet=quiet) as timeline:
+    async with NativeTimeline(master, "follower", newest=1, quiet=quiet) as timeline:
         first = await asyncio.wait_for(timeline.call.read(), 60)
     assert ([post.text for post in first.posts], first.caught_up) == (stored, quiet)
     await master.post("ann", "1", "2")
-    async with NativeTimeline(master, "reader", first.cursor, until_now=True) as resumed:
+    async with NativeTimeline(master, "follower", first.cursor, until_now=True) as resumed:
         assert first.cursor
         assert await resumed.rest() == ["1", "2"]
 
@@ -128,50 +128,50 @@ async def test_an_unfollow_leaves_the_newest_posts_in_the_timeline(master: Membe
     await master.post("ann", "a0", "a1")
     await master.post("bob", "b0")
     await master.post("ann", "a2")
-    await master.unfollow("reader", "bob")
-    async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
+    await master.unfollow("follower", "bob")
+    async with NativeTimeline(master, "follower", newest=2, until_now=True) as timeline:
         assert await timeline.rest() == ["b0", "a2"]
-    await master.unfollow("reader", "ann")
-    async with NativeTimeline(master, "reader", newest=2, until_now=True) as timeline:
+    await master.unfollow("follower", "ann")
+    async with NativeTimeline(master, "follower", newest=2, until_now=True) as timeline:
         assert await timeline.rest() == ["b0", "a2"]
 
 
 async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Member) -> None:
     writer = Writer(master, 7)
-    async with NativeTimeline(master, "reader") as live:
+    async with NativeTimeline(master, "follower") as live:
         for i in range(30):  # pipelined: most share an entry with their neighbours
             await writer.post("cem", [f"before {i}"])
-            await writer.send(writer.command(follow=Follow(user="reader", target="cem")))
+            await writer.send(writer.command(follow=Follow(user="follower", target="cem")))
             await writer.post("cem", [f"while {i}"])
-            await writer.send(writer.command(unfollow=Unfollow(user="reader", target="cem")))
+            await writer.send(writer.command(unfollow=Unfollow(user="follower", target="cem")))
             await writer.post("cem", [f"after {i}"])
         await writer.post("ann", ["end"])
         expected = [*(f"while {i}" for i in range(30)), "end"]
         await writer.answers(30 * 5 + 1)
         assert await live.read(31) == expected
-    async with NativeTimeline(master, "reader") as history:
+    async with NativeTimeline(master, "follower") as history:
         assert await history.read(31) == expected
 
 
 @pytest.mark.parametrize("seed", range(6))
 async def test_random_reconnects_on_random_members_while_posting_and_following(tmp_path: Path, seed: int) -> None:
-    """The reader sees exactly what the log says: posts of those followed at that moment, in order."""
+    """The follower sees exactly what the log says: posts of those followed at that moment, in order."""
     rng = random.Random(seed)
     async with members(tmp_path, 3, seed) as all_members:
-        await readers(all_members[0])
+        await create_users(all_members[0])
         expected: list[str] = []
         followed = {"ann", "bob"}
         writer = Writer(all_members[0], 7)
         commands = []
         for i in range(250):
-            author = rng.choice(("ann", "bob", "cem", "reader"))
+            author = rng.choice(("ann", "bob", "cem", "follower"))
             if rng.random() < 0.15:
                 change, kind = (
-                    ({"unfollow": Unfollow(user="reader", target=author)}, followed.discard)
+                    ({"unfollow": Unfollow(user="follower", target=author)}, followed.discard)
                     if author in followed
-                    else ({"follow": Follow(user="reader", target=author)}, followed.add)
+                    else ({"follow": Follow(user="follower", target=author)}, followed.add)
                 )
-                if author != "reader":
+                if author != "follower":
                     kind(author)
                 commands.append(writer.command(**change))
             texts = [f"{i}.{j}" for j in range(rng.randint(1, 5))]
@@ -191,7 +191,7 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
         seen: list[sns_pb2.TimelinePost] = []
         while len(seen) < len(expected):
             cursor = seen[-1].position if seen else 0
-            async with NativeTimeline(rng.choice(all_members), "reader", cursor) as timeline:
+            async with NativeTimeline(rng.choice(all_members), "follower", cursor) as timeline:
                 wanted = min(rng.randint(1, 120), len(expected) - len(seen))
                 await timeline.read(wanted)
                 # Of what was received, some may have been lost on the way: resume from any cursor.
@@ -201,12 +201,12 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
         await asyncio.gather(*work)
 
 
-async def test_a_slow_reader_is_bounded_and_catches_up(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_slow_client_is_bounded_and_catches_up(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     limit = 64 * 1024
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
-    async with NativeTimeline(master, "reader") as slow:
-        (subscription,) = master.hub._by_user["reader"]
+    async with NativeTimeline(master, "follower") as slow:
+        (subscription,) = master.hub._by_user["follower"]
         most = 0
         for i in range(200):  # 12 MB: more than gRPC takes on its way
             await writer.post("ann", [f"{i}.{j} ".ljust(2000, "x") for j in range(30)])
@@ -222,14 +222,14 @@ async def test_a_slow_reader_is_bounded_and_catches_up(master: Member, monkeypat
 
 async def test_state_is_replaced_under_open_streams(tmp_path: Path) -> None:
     async with members(tmp_path, 2) as (source, master):
-        await readers(source)
+        await create_users(source)
         await source.post("ann", "1")
-        async with NativeTimeline(master, "reader") as timeline, NativeTimeline(master, "reader") as other:
+        async with NativeTimeline(master, "follower") as timeline, NativeTimeline(master, "follower") as other:
             await timeline.read(1)
             master.submitter.stop_applying()
             await source.post("ann", "2", "3")
-            await source.unfollow("reader", "ann")
-            await source.follow("reader", "cem")
+            await source.unfollow("follower", "ann")
+            await source.follow("follower", "cem")
             await source.post("ann", "not followed any more")
             await source.post("cem", "4")
             await master.submitter.install(source.state, tmp_path / "copy")
@@ -244,9 +244,9 @@ async def test_state_is_replaced_under_open_streams(tmp_path: Path) -> None:
 async def test_state_is_replaced_while_posts_come(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)
     async with members(tmp_path, 2, seed) as (source, master):
-        await readers(source)
+        await create_users(source)
         writer = Writer(source, 7)
-        async with NativeTimeline(master, "reader") as timeline:
+        async with NativeTimeline(master, "follower") as timeline:
             for i in range(60):
                 await writer.post(rng.choice(("ann", "bob")), [str(i)])
                 if i % 20 == 10:
@@ -257,14 +257,14 @@ async def test_state_is_replaced_while_posts_come(tmp_path: Path, seed: int) -> 
 
 async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path: Path) -> None:
     async with members(tmp_path, 2) as (one, two):
-        await readers(one)
+        await create_users(one)
         await one.post("ann", "1", "2", "3")
         await until(lambda: two.submitter.applied_index == one.submitter.applied_index)
         two.submitter.stop_applying()
         await one.post("ann", "4", "5")
-        async with NativeTimeline(one, "reader") as fresh:
+        async with NativeTimeline(one, "follower") as fresh:
             await fresh.read(5)
-        stale = NativeTimeline(two, "reader", fresh.cursor)
+        stale = NativeTimeline(two, "follower", fresh.cursor)
         await until(lambda: two.submitter.waiting_reads)
         two.submitter.go_on()
         async with stale:
@@ -276,21 +276,21 @@ async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path
 async def test_a_cursor_ahead_of_the_cluster_is_refused_and_0_begins_again(master: Member, ahead: int) -> None:
     await master.post("ann", "1")
     end = (master.submitter.applied_index << 16) + 0xFFFF
-    refused = NativeTimeline(master, "reader", min(end + ahead, 2**64 - 1))
+    refused = NativeTimeline(master, "follower", min(end + ahead, 2**64 - 1))
     assert await fails(refused.call, "OUT_OF_RANGE", "begin again from 0") == ("CURSOR_AHEAD", True)
-    async with NativeTimeline(master, "reader") as timeline:
+    async with NativeTimeline(master, "follower") as timeline:
         assert await timeline.read(1) == ["1"]
 
 
 async def test_a_cursor_within_the_last_entry_is_not_ahead(master: Member) -> None:
     end = (master.submitter.applied_index << 16) + 0xFFFF
-    async with NativeTimeline(master, "reader", end) as timeline:
+    async with NativeTimeline(master, "follower", end) as timeline:
         await master.post("ann", "next")
         assert await timeline.read(1) == ["next"]
 
 
 async def test_an_idle_timeline_gets_heartbeats(master: Member) -> None:
-    async with NativeTimeline(master, "reader", heartbeat_ms=10) as timeline:
+    async with NativeTimeline(master, "follower", heartbeat_ms=10) as timeline:
         for _ in range(3):
             message = await asyncio.wait_for(timeline.call.read(), 60)
             assert list(message.posts) == []
@@ -304,7 +304,7 @@ async def test_large_history_comes_in_messages_of_bounded_size(master: Member) -
         await writer.post("ann", [f"{i}.{j} ".ljust(60_000) for j in range(16)])
         await writer.answers(1)
     sizes = []
-    call = master.sns.Timeline(sns_pb2.TimelineRequest(user="reader"), timeout=60)
+    call = master.sns.Timeline(sns_pb2.TimelineRequest(user="follower"), timeout=60)
     seen = 0
     while seen < 320:
         message = await call.read()
@@ -318,8 +318,8 @@ async def test_an_unknown_user_is_not_found(master: Member) -> None:
     await fails(NativeTimeline(master, "nobody").call, "NOT_FOUND", "nobody")
 
 
-async def test_a_reader_that_disconnects_leaves_nothing_behind(master: Member) -> None:
-    async with NativeTimeline(master, "reader") as timeline:
+async def test_a_client_that_disconnects_leaves_nothing_behind(master: Member) -> None:
+    async with NativeTimeline(master, "follower") as timeline:
         assert master.hub.subscriptions == 1
     timeline.call.cancel()
     await until(lambda: master.hub.subscriptions == 0)
@@ -329,25 +329,28 @@ async def test_a_reader_that_disconnects_leaves_nothing_behind(master: Member) -
 
 async def test_one_timeline_too_many_is_refused(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(feed, "MAX_TIMELINES", 1)
-    async with NativeTimeline(master, "reader"):
-        assert await fails(NativeTimeline(master, "reader").call, "RESOURCE_EXHAUSTED") == ("TOO_MANY_TIMELINES", True)
+    async with NativeTimeline(master, "follower"):
+        assert await fails(NativeTimeline(master, "follower").call, "RESOURCE_EXHAUSTED") == (
+            "TOO_MANY_TIMELINES",
+            True,
+        )
 
 
 @pytest.mark.parametrize("backlog", [True, False])
 async def test_a_post_after_the_opening_is_live_however_slow_the_disk(master: Member, backlog: bool) -> None:
     await master.post("ann", "1", "2")
     posted = delay_backlogs(master)
-    async with NativeTimeline(master, "reader", newest=1, backlog=backlog) as reader:
+    async with NativeTimeline(master, "follower", newest=1, backlog=backlog) as follower:
         await master.post("ann", "3")
         posted.set()
-        assert await reader.read(2) == ["2", "3"]
+        assert await follower.read(2) == ["2", "3"]
 
 
 LONG_TEXTS = [f"{n}".ljust(32 * 1024, "x") for n in range(60)]  # far more than a small window lets through
 
 
 def opening(number: int) -> sns_pb2.TimelineOrder:
-    return sns_pb2.TimelineOrder(timeline=number, open=sns_pb2.TimelineRequest(user="reader").SerializeToString())
+    return sns_pb2.TimelineOrder(timeline=number, open=sns_pb2.TimelineRequest(user="follower").SerializeToString())
 
 
 async def test_a_shared_timeline_cannot_be_opened_over_one_that_is_open(master: Member) -> None:
@@ -406,7 +409,7 @@ async def test_a_stream_that_is_not_read_stops_the_queries_of_its_timelines(mast
         for number in range(1, 201):
             await stream.write(opening(number))
         await until(lambda: master.counters.local_reads == 200)
-        async with NativeTimeline(master, "reader") as other:  # its queries come after all that the stream may make
+        async with NativeTimeline(master, "follower") as other:  # its queries come after all that the stream may make
             assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
         assert 0 < master.services.timelines.queue._held_bytes < read_queue.MAX_RUNNING * 2 * PAGE_CHARACTERS
 
@@ -418,9 +421,11 @@ async def test_streams_that_are_not_read_make_pages_shorter_and_stop_no_other(
     monkeypatch.setattr(read_queue, "MAX_HELD_BYTES", limit)
     await master.post("ann", *LONG_TEXTS)
     async with open_channel(master.address, SMALL_WINDOWS) as channel:
-        calls = [SnsStub(channel).Timeline(sns_pb2.TimelineRequest(user="reader"), timeout=60) for _ in range(streams)]
+        calls = [
+            SnsStub(channel).Timeline(sns_pb2.TimelineRequest(user="follower"), timeout=60) for _ in range(streams)
+        ]
         await asyncio.gather(*(call.initial_metadata() for call in calls))
-        async with NativeTimeline(master, "reader") as other:
+        async with NativeTimeline(master, "follower") as other:
             assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
         assert master.services.timelines.queue._held_bytes < limit + streams * 33 * 1024, "one more post for each"
 
@@ -444,7 +449,7 @@ async def test_a_history_ends_for_a_program_that_reads_slower_than_others_post(m
     tasks = Tasks(crashes.append)
     masters = Masters(tasks, 60.0)
     masters.set_route(Route((master.address,)))
-    request = sns_pb2.TimelineRequest(user="reader", until_now=True)
+    request = sns_pb2.TimelineRequest(user="follower", until_now=True)
     try:
         async for batch in batches_of(masters, Waits(None, 60.0).waiting("a history"), request):
             texts += [post.text for post in batch]

@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from tests.storage.logs import CLUSTER, Log
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 
@@ -21,7 +21,7 @@ def log(machine: StateMachine) -> Log:
 
 
 @pytest.fixture
-def reader(machine: StateMachine) -> Iterator[Reader]:
-    reader = Reader(machine)
-    yield reader
-    reader.close()
+def lookups(machine: StateMachine) -> Iterator[Lookups]:
+    lookups = Lookups(machine)
+    yield lookups
+    lookups.close()

@@ -10,7 +10,7 @@ from tinysns.domain import levels
 from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
 from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.layout import database_in_force
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
@@ -103,11 +103,11 @@ def outcomes(machine: StateMachine, entries: Sequence[Entry]) -> list[Outcome]:
 
 
 def digest(machine: StateMachine) -> tuple[int, str]:
-    reader = Reader(machine)
+    lookups = Lookups(machine)
     try:
-        return reader.digest()
+        return lookups.digest()
     finally:
-        reader.close()
+        lookups.close()
 
 
 def stage(receiver: StateMachine, copy: Path, applied_index: int) -> Staged:

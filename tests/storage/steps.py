@@ -1,14 +1,14 @@
 """Measure the cost of queries without a clock."""
 
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 
 
 class Steps:
-    """Counts what SQLite does for a reader, in hundreds of steps of its machine."""
+    """Counts what SQLite does for queries, in hundreds of steps of its machine."""
 
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, lookups: Lookups) -> None:
         self._count = 0
-        with reader.view() as view:
+        with lookups.view() as view:
             view.database.set_progress_handler(self._step, 100)
 
     def _step(self) -> int:

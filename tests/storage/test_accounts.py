@@ -7,7 +7,7 @@ import pytest
 
 from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post, Register, Unfollow, Write
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 OLD, NEW = b"\1" * 32, b"\2" * 32
@@ -57,11 +57,11 @@ def test_a_registered_name_cannot_be_taken_but_its_owner_can_retry(owned: StateM
     assert outcome_of(owned, Register("ann", OLD)) is Outcome.DONE  # as it was
 
 
-def test_a_revoked_name_needs_no_token(owned: StateMachine, reader: Reader) -> None:
-    assert reader.token_of("ann")[1] == OLD
+def test_a_revoked_name_needs_no_token(owned: StateMachine, lookups: Lookups) -> None:
+    assert lookups.token_of("ann")[1] == OLD
     assert outcome_of(owned, Register("ann", b""), OLD) is Outcome.DONE
     assert outcome_of(owned, _ANN_POSTS) is Outcome.DONE
-    assert reader.token_of("ann")[1] == b""
+    assert lookups.token_of("ann")[1] == b""
 
 
 def test_a_session_belongs_to_the_token_of_its_first_write(owned: StateMachine) -> None:

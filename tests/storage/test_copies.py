@@ -10,7 +10,7 @@ import pytest
 from tests.storage.applier import ENTRIES, long_log
 from tests.storage.logs import CLUSTER, Log, digest, entry, stage
 from tinysns.domain.writes import Command, Login, Outcome
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.snapshots import BadCopy
 from tinysns.storage.state import StateMachine
 
@@ -56,37 +56,37 @@ def test_an_installed_snapshot_has_the_same_state_also_after_a_restart(
     reopened.close()
 
 
-def test_readers_follow_to_the_installed_state(source: StateMachine, receiver: StateMachine, tmp_path: Path) -> None:
-    reader = Reader(receiver)
-    assert reader.users(99) == ("old",)
+def test_queries_follow_to_the_installed_state(source: StateMachine, receiver: StateMachine, tmp_path: Path) -> None:
+    lookups = Lookups(receiver)
+    assert lookups.users(99) == ("old",)
     source.copy_to(tmp_path / "copy")
     staged = stage(receiver, tmp_path / "copy", 5)
-    with reader._views.view() as before:
+    with lookups._views.view() as before:
         receiver.install(staged)
         assert before.database.execute("SELECT name FROM users").fetchall() == [("old",)]  # a view is one to its end
-        assert [post.text for post in reader.timeline("ann", 0, 9).posts] == ["x", "\0", "in the write-ahead log"]
-    assert reader.users(99) == ("ann", "bob")
-    reader.close()
+        assert [post.text for post in lookups.timeline("ann", 0, 9).posts] == ["x", "\0", "in the write-ahead log"]
+    assert lookups.users(99) == ("ann", "bob")
+    lookups.close()
 
 
-def test_a_replaced_state_is_deleted_after_its_last_reader(
+def test_a_replaced_state_is_deleted_after_its_last_query(
     source: StateMachine, receiver: StateMachine, tmp_path: Path
 ) -> None:
-    reader = Reader(receiver)
+    lookups = Lookups(receiver)
     source.copy_to(tmp_path / "copy")
     staged = stage(receiver, tmp_path / "copy", 5)
-    last = reader._views.view()
+    last = lookups._views.view()
     last.__enter__()
     receiver.install(staged)
-    with reader._views.view():
+    with lookups._views.view():
         last.__exit__(None, None, None)
     in_use = [line for line in Path("/proc/self/maps").read_text().splitlines() if str(tmp_path) in line]
     assert in_use, "SQLite maps a file beside each database"
     assert not [line for line in in_use if line.endswith("(deleted)")]
-    reader.close()
+    lookups.close()
 
 
-def test_a_reader_never_answers_from_a_replaced_file(source: StateMachine, receiver: StateMachine) -> None:
+def test_a_query_never_answers_from_a_replaced_file(source: StateMachine, receiver: StateMachine) -> None:
     """The file may be half removed by then, and without its write-ahead log it shows an old state."""
 
     class Exchanged:
@@ -99,9 +99,9 @@ def test_a_reader_never_answers_from_a_replaced_file(source: StateMachine, recei
             self.asked += 1
             return (receiver if self.asked == 1 else source).database()
 
-    reader = Reader(Exchanged())
-    assert reader.following("ann")[0] == source.applied_index
-    reader.close()
+    lookups = Lookups(Exchanged())
+    assert lookups.following("ann")[0] == source.applied_index
+    lookups.close()
 
 
 def test_a_copy_made_while_entries_are_applied_is_one_state_of_the_log(

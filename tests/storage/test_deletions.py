@@ -8,7 +8,7 @@ from tests.storage.logs import Log, digest, entry, item_entry
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Deletion, Login, Post
 from tinysns.storage import backups
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 
@@ -25,9 +25,9 @@ def test_only_an_earlier_post_is_deleted(tmp_path: Path, position: int, kept: in
     for one in log:
         one_by_one.apply([one], one[0])
     assert digest(at_once) == digest(one_by_one)
-    reader = Reader(at_once)
-    assert sum(reader.has_post("ann", position_at(index, 0)) for index in (2, 4)) == kept
-    for opened in (reader, at_once, one_by_one):
+    lookups = Lookups(at_once)
+    assert sum(lookups.has_post("ann", position_at(index, 0)) for index in (2, 4)) == kept
+    for opened in (lookups, at_once, one_by_one):
         opened.close()
 
 

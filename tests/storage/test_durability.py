@@ -1,4 +1,4 @@
-"""The state survives kills, power cuts and long readers. A foreign or damaged state is refused."""
+"""The state survives kills, power cuts and long queries. A foreign or damaged state is refused."""
 
 import shutil
 import sqlite3
@@ -11,7 +11,7 @@ import pytest
 from tests.storage.applier import ENTRIES, long_log
 from tests.storage.logs import CLUSTER, Log, digest, lose_first_page
 from tinysns.storage import disk, state
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import ForeignState, StateError, UnknownSchema
 from tinysns.storage.state import StateMachine
 
@@ -38,7 +38,7 @@ def test_a_replay_after_a_kill_at_any_moment_gives_the_same_state(tmp_path: Path
     killed.close()
 
 
-def test_a_checkpoint_is_synced_even_if_a_reader_holds_the_file(
+def test_a_checkpoint_is_synced_even_if_a_query_holds_the_file(
     tmp_path: Path, machine: StateMachine, log: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A power cut keeps what was synced: here the database as it was made, and the write-ahead log at its sync."""
@@ -51,13 +51,13 @@ def test_a_checkpoint_is_synced_even_if_a_reader_holds_the_file(
 
     monkeypatch.setattr(state, "sync_file", sync_and_keep)
     log.login("ann")
-    reader = Reader(machine)
-    with reader._views.view():
+    lookups = Lookups(machine)
+    with lookups._views.view():
         log.login("bob", "cid")
         promised = machine.checkpoint()
         promised_digest = digest(machine)
         log.login("dan")
-    reader.close()
+    lookups.close()
     assert promised == 3
     survivor = StateMachine.open(cut, CLUSTER)
     assert digest(survivor) == promised_digest
@@ -70,8 +70,8 @@ def test_the_write_ahead_log_does_not_grow_for_ever(
     monkeypatch.setattr(state, "WAL_LIMIT_BYTES", 100_000)
     write_ahead_log = machine._opened.write_ahead_log
     log.login("ann", "bob")
-    reader = Reader(machine)
-    with reader._views.view():
+    lookups = Lookups(machine)
+    with lookups._views.view():
         log.post("bob", *("x" * 1000,) * 200)
         assert machine.checkpoint() == machine.applied_index  # cannot empty it now, and does not wait for it either
         assert write_ahead_log.stat().st_size > 100_000
@@ -80,8 +80,8 @@ def test_the_write_ahead_log_does_not_grow_for_ever(
     assert write_ahead_log.stat().st_size == 0
     log.follow("ann", "bob")
     log.post("bob", "last")
-    assert [post.text for post in reader.timeline("ann", 0, 9).posts] == ["last"]
-    reader.close()
+    assert [post.text for post in lookups.timeline("ann", 0, 9).posts] == ["last"]
+    lookups.close()
 
 
 def test_no_checkpoint_runs_on_a_fully_copied_write_ahead_log(

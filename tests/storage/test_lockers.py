@@ -79,7 +79,7 @@ async def test_a_master_reports_a_locked_state_and_continues_afterwards(tmp_path
         assert (await leader.write(5, 2, Login("bob"), seconds=60)).outcome is Outcome.DONE
 
 
-def test_a_reader_that_keeps_the_write_ahead_log_from_ending_is_named(
+def test_a_process_that_keeps_the_write_ahead_log_from_ending_is_named(
     machine: StateMachine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(state, "WAL_LIMIT_BYTES", 100_000)

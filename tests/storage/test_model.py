@@ -23,7 +23,7 @@ from tinysns.domain.writes import (
     Unfollow,
     Write,
 )
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 USERS = ("ann", "bob", "cid")
@@ -81,9 +81,9 @@ class Model:
         elif not set(names) <= set(self.users):
             return Outcome.UNKNOWN_USER
         elif isinstance(write, Post):
-            for reader in self.users:
-                if (reader, write.author) in self.following:
-                    self.timelines[reader] += [(position + i, write.author, x) for i, x in enumerate(write.texts)]
+            for follower in self.users:
+                if (follower, write.author) in self.following:
+                    self.timelines[follower] += [(position + i, write.author, x) for i, x in enumerate(write.texts)]
         elif isinstance(write, Follow):
             if write.user == write.target or (write.user, write.target) in self.following:
                 return Outcome.ALREADY_FOLLOWING
@@ -132,19 +132,19 @@ def test_every_log_has_the_answers_and_the_timelines_of_the_model(drawn: Drawn) 
     with empty_state() as machine:
         effects = [effect for index, data in entries for effect in machine.apply([(index, data)], index)]
         assert [effect.answer for effect in effects] == answers
-        reader = Reader(machine)
+        lookups = Lookups(machine)
         for user in USERS:
-            page = reader.timeline(user, 0, 1000)
+            page = lookups.timeline(user, 0, 1000)
             assert [(p.position, p.author, p.text) for p in page.posts] == model.timelines[user]
             following = {target for follower, target in model.following if follower == user}
-            assert reader.following(user)[1] == following
-            lists = reader.lists(user, 99)
+            assert lookups.following(user)[1] == following
+            lists = lookups.lists(user, 99)
             assert lists is not None
-            assert (reader.token_of(user)[1] is not None) == (user in model.users)
-            assert reader.users(99) == tuple(sorted(model.users))
+            assert (lookups.token_of(user)[1] is not None) == (user in model.users)
+            assert lookups.users(99) == tuple(sorted(model.users))
             if user in model.users:
                 assert set(lists.followers) == {f for f, target in model.following if target == user} | {user}
-        reader.close()
+        lookups.close()
 
 
 @settings(max_examples=60, deadline=None)

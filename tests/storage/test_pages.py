@@ -10,8 +10,8 @@ from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow
 from tinysns.storage import pages
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.pages import Names
-from tinysns.storage.reader import Reader
 from tinysns.storage.state import StateMachine
 
 USERS = ("-", "A", "a", "a-", "a.b", "ab", "b", "z" * 64)
@@ -66,10 +66,10 @@ def check_walk(read, cursor, cursor_of, expected, rng):
 
 @pytest.mark.parametrize("keep_posts", [0, 60])
 @pytest.mark.parametrize("seed", range(6))
-def test_pages_of_posts_agree_with_the_model_in_both_directions(machine, reader: Reader, seed, keep_posts) -> None:
+def test_pages_of_posts_agree_with_the_model_in_both_directions(machine, lookups: Lookups, seed, keep_posts) -> None:
     rng = random.Random(seed)
     model = Model(machine, rng, keep_posts)
-    with reader.view() as view:
+    with lookups.view() as view:
         assert bool(view.gone_position()) == bool(keep_posts)
         for query, posts_of in ((pages.timeline, model.timelines), (pages.by_author, model.posts)):
             for user, posts in posts_of.items():
@@ -83,10 +83,10 @@ def test_pages_of_posts_agree_with_the_model_in_both_directions(machine, reader:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_pages_and_counts_of_names_agree_with_the_model(machine, reader: Reader, seed) -> None:
+def test_pages_and_counts_of_names_agree_with_the_model(machine, lookups: Lookups, seed) -> None:
     rng = random.Random(seed)
     model = Model(machine, rng, 0)
-    with reader.view() as view:
+    with lookups.view() as view:
         for of in Names:
             for user in USERS:
                 for prefix in ("", "a", "a-", "A", "_", "z", "z" * 64):
@@ -97,24 +97,24 @@ def test_pages_and_counts_of_names_agree_with_the_model(machine, reader: Reader,
                         check_walk(partial(pages.names, view, of, user, prefix), cursor, str, later, rng)
 
 
-def test_a_page_that_ends_early_leaves_no_transaction_open(log: Log, reader: Reader) -> None:
+def test_a_page_that_ends_early_leaves_no_transaction_open(log: Log, lookups: Lookups) -> None:
     log.login("ann")
     log.post("ann", *("x" * MAX_TEXT_BYTES,) * 15)
-    with reader.view() as view:
+    with lookups.view() as view:
         posts, more = pages.by_author(view, "ann", 0, 15, forwards=False)
     assert (len(posts), more) == (5, True)
     log.post("ann", "new")
-    with reader.view() as view:
+    with lookups.view() as view:
         assert pages.by_author(view, "ann", 0, 1, forwards=False)[0][0][3] == "new"
 
 
-def test_a_page_of_names_costs_the_same_among_thousands(machine, reader: Reader) -> None:
+def test_a_page_of_names_costs_the_same_among_thousands(machine, lookups: Lookups) -> None:
     fans = [f"fan{number:04}" for number in range(3000)]
     apply(machine, map(Login, ("star", *fans)))
     apply(machine, [write for fan in fans for write in (Follow(fan, "star"), Follow("star", fan))])
     apply(machine, [write for fan in fans[:1500] for write in (Unfollow(fan, "star"), Unfollow("star", fan))])
-    steps = Steps(reader)
-    with reader.view() as view:
+    steps = Steps(lookups)
+    with lookups.view() as view:
         for of in Names:
             for prefix, cursor in (("", ""), ("fan2", ""), ("", "fan2900"), ("fan", "fan2900"), ("fan150", "")):
                 assert len(pages.names(view, of, "star", prefix, cursor, 10)[0]) == 10
@@ -122,25 +122,25 @@ def test_a_page_of_names_costs_the_same_among_thousands(machine, reader: Reader)
 
 
 @pytest.mark.parametrize("forwards", [True, False])
-def test_a_page_of_posts_costs_the_same_among_thousands(log: Log, reader: Reader, forwards: bool) -> None:
+def test_a_page_of_posts_costs_the_same_among_thousands(log: Log, lookups: Lookups, forwards: bool) -> None:
     log.login("ann", "bob", "cid")
     log.follow("ann", "bob")
     log.follow("ann", "cid")
     _, middle, _ = (log.post(author, *"x" * 4000) for author in ("bob", "cid", "bob"))
     log.unfollow("ann", "bob")
-    steps = Steps(reader)
-    with reader.view() as view:
+    steps = Steps(lookups)
+    with lookups.view() as view:
         for query, user in ((pages.timeline, "ann"), (pages.by_author, "bob")):
             for cursor in (0, middle):
                 assert len(query(view, user, cursor, 10, forwards=forwards)[0]) == 10
                 assert steps.taken() < 15
 
 
-def test_the_newest_page_does_not_read_follows_that_ended_long_ago(machine, reader: Reader) -> None:
+def test_the_newest_page_does_not_read_follows_that_ended_long_ago(machine, lookups: Lookups) -> None:
     apply(machine, map(Login, ("ann", "bob")))
     for number in range(1000):
         apply(machine, [Follow("ann", "bob"), Post("bob", (str(number),)), Unfollow("ann", "bob")])
-    steps = Steps(reader)
-    with reader.view() as view:
+    steps = Steps(lookups)
+    with lookups.view() as view:
         assert [post[3] for post in pages.timeline(view, "ann", 0, 3, forwards=False)[0]] == ["999", "998", "997"]
     assert steps.taken() < 15

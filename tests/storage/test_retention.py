@@ -12,7 +12,7 @@ from tests.storage.logs import CLUSTER, Log, digest, entry, item_entry, state_at
 from tinysns.domain.levels import NEWEST, OLDEST, ONE_LIMIT, REMOVALS
 from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage.entries import Item, LevelRise
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 from tinysns.storage.state import StateMachine
 
@@ -33,11 +33,11 @@ def begin(machine: StateMachine, limit: int = 0) -> None:
 
 def seen(machine: StateMachine) -> list[str]:
     """Return the texts of eve's whole timeline."""
-    reader = Reader(machine)
+    lookups = Lookups(machine)
     try:
-        return [post.text for post in reader.timeline("eve", 0, 10_000).posts]
+        return [post.text for post in lookups.timeline("eve", 0, 10_000).posts]
     finally:
-        reader.close()
+        lookups.close()
 
 
 def rows(machine: StateMachine) -> int:

@@ -21,7 +21,7 @@ from tinysns.domain.writes import (
     Unfollow,
     Write,
 )
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import connect, read_applied_index
 from tinysns.storage.state import StateMachine
 
@@ -87,7 +87,7 @@ def test_positions_count_texts_and_every_other_executed_command_as_one(machine: 
     assert [effect.fresh for effect in effects] == [True, False, True, False, True, True]
 
 
-def test_a_gap_is_not_executed_and_says_what_comes_next(machine: StateMachine, reader: Reader) -> None:
+def test_a_gap_is_not_executed_and_says_what_comes_next(machine: StateMachine, lookups: Lookups) -> None:
     (_, gap, filled) = machine.apply(
         [entry(1, Command(5, 1, Login("ann")), post(5, 3, "ann", "early"), post(5, 2, "ann", "x"))], 1
     )
@@ -224,16 +224,16 @@ def test_the_applied_index_advances_over_entries_without_commands(machine: State
     reopened.close()
 
 
-@pytest.mark.parametrize("by_a_reader", [False, True])
-def test_after_a_failed_write_nothing_more_is_applied(machine: StateMachine, by_a_reader: bool) -> None:
+@pytest.mark.parametrize("by_a_query", [False, True])
+def test_after_a_failed_write_nothing_more_is_applied(machine: StateMachine, by_a_query: bool) -> None:
     machine.apply([entry(1, Command(5, 1, Login("ann")))], 1)
     broken = machine._opened.writer
     broken.execute("CREATE TRIGGER full_disk BEFORE INSERT ON posts BEGIN SELECT RAISE(ABORT, 'full'); END")
     write = partial(machine.apply, [entry(2, post(5, 2, "ann", "x"))], 2)
-    if by_a_reader:
+    if by_a_query:
         write(commit=False)
     with pytest.raises(sqlite3.Error, match="full") as first:
-        digest(machine) if by_a_reader else write()
+        digest(machine) if by_a_query else write()
     broken.execute("DROP TRIGGER full_disk")
     with pytest.raises(sqlite3.Error) as later:
         machine.apply([entry(3, post(5, 3, "ann", "x"))], 3)

@@ -52,7 +52,7 @@ class _Commands(click.Group):
             sys.exit(running.EXIT_INTERRUPTED)
         except ImportError as e:
             running.fail_to_import(f"sns {ctx.invoked_subcommand}", e)
-        except BrokenPipeError:  # the reader of the output has left, which is not an error
+        except BrokenPipeError:  # the output was closed, which is not an error
             stdio.discard_output()
             sys.exit()
         except OSError as e:  # the command may have taken effect before its output failed

@@ -75,7 +75,7 @@ def of_file(problem: str) -> Cause:
 
 def of_removal(master: MasterState, others: Sequence[MasterState]) -> Iterator[Cause]:
     """Yield a cause if the log of this master, or of another one, shows that it was removed."""
-    if any(witness.has_removed(master) for witness in (master, *others)):
+    if any(one.has_removed(master) for one in (master, *others)):
         problem = health.of_removed(master, others)
         yield Cause(problem.sentence, problem.next_step)
 

@@ -84,7 +84,7 @@ def play(
         playground.run(setup, None if no_page else port or 0, _program(), found_by_sns=not other)
     except (CannotStart, TimeoutError, SnsError) as e:
         running.fail(str(e), EXIT_CANNOT_START)
-    except BrokenPipeError:  # the reader of the output has left
+    except BrokenPipeError:  # the output was closed
         raise
     except OSError as e:
         running.fail(f"{e.filename or 'cannot start a cluster'}: {e.strerror or e}", EXIT_CANNOT_START)

@@ -121,7 +121,7 @@ async def _user_in_first_message(interface: Interface, context: Context) -> str:
     """Read the greeting that opens the timeline. Its text is never a post. Raise CallFailed if there is none."""
     raw = await receive_first(context)
     if raw is None:
-        sentence = "the timeline ended without a message; send the username of its reader first, or in the metadata"
+        sentence = "the timeline ended without a message; send the username first, or in the metadata"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_FIRST_MESSAGE", sentence)
     return interface.parse_message(raw).username
 

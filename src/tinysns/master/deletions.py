@@ -20,7 +20,7 @@ from tinysns.service.admission import check_token, proof_of
 from tinysns.service.call_limits import errors_answered, time_limit
 from tinysns.service.queries import Queries
 from tinysns.service.v1 import SERVICE
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import DeletePostReply, DeletePostRequest
 
 
@@ -43,7 +43,7 @@ class Deletions:
             request = parse(DeletePostRequest, raw)
             deletion = Deletion(request.author, request.position)
             await self._check_caller(deletion.author, context)
-            if not await self._reads.run(Reader.has_post, deletion.author, deletion.position):
+            if not await self._reads.run(Lookups.has_post, deletion.author, deletion.position):
                 return DeletePostReply(found=False).SerializeToString()
             await self._levels.require(REMOVALS, "delete posts")
             self._replica.propose(deletion)
@@ -54,7 +54,7 @@ class Deletions:
     async def _check_caller(self, author: str, context: Context) -> None:
         check_name(author)
         await self._reads.barrier()
-        _, token = await self._reads.run(Reader.token_of, author)
+        _, token = await self._reads.run(Lookups.token_of, author)
         if holder(context)[1] != OPERATOR:
             check_token(author, token, proof_of(context))
         elif token is None:
@@ -64,7 +64,7 @@ class Deletions:
         changed = asyncio.Event()
         self._waiting.add(changed)
         try:
-            while await self._reads.run(Reader.has_post, deletion.author, deletion.position):
+            while await self._reads.run(Lookups.has_post, deletion.author, deletion.position):
                 await changed.wait()
                 changed.clear()
                 await self._reads.barrier()  # raises if this master has stopped serving

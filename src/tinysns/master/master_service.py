@@ -15,7 +15,7 @@ from tinysns.master import snapshot_sender
 from tinysns.master.levels import Levels
 from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
-from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
+from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
@@ -24,7 +24,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc
@@ -48,7 +48,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         members: Members,
         levels: Levels,
         state: StateMachine,
-        reader: Reader,
+        lookups: Lookups,
         counters: Counters,
         router_links: RouterLinks,
     ) -> None:
@@ -56,7 +56,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
-        self._digest = SingleFlight(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
+        self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
@@ -79,7 +79,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
         try:
             await self._copies.send(request, context.write)
-        except TooManyReaders as e:
+        except TooManyTransfers as e:
             sentence = f"{name}: {e}; try another master, or try again later"
             raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence) from None
         except TimeoutError:
@@ -214,6 +214,8 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes taken here and not committed yet")
     yield Figure("tinysns_master_reads_total", status.local_reads, "Lists and openings of timelines answered here")
     yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines that are open here")
-    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted for each reader")
+    yield Figure(
+        "tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted for each timeline"
+    )
     yield Figure("tinysns_master_users", status.users, "Users that there are")
     yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Copies of the state it took")

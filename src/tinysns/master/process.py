@@ -29,7 +29,7 @@ from tinysns.runtime.process import Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.services import Services
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc, router_pb2
@@ -99,8 +99,8 @@ class Master:
         members, levels = Members(node, replica), Levels(replica, state)
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
-        reader = Reader(state, on_bad_disk=self._crash)
-        services = self._services = Services(server.handlers, replica, reader, self._tasks, settings)
+        lookups = Lookups(state, on_bad_disk=self._crash)
+        services = self._services = Services(server.handlers, replica, lookups, self._tasks, settings)
         services.timelines.cluster_clients = self._router_links.clients
         service = MasterService(
             settings,
@@ -110,7 +110,7 @@ class Master:
             members,
             levels,
             state,
-            reader,
+            lookups,
             services.counters,
             self._router_links,
         )

@@ -1,8 +1,8 @@
 """Make snapshots of the state, and stream them to members that are too far behind (Master.FetchState).
 
-A *reader* here is any member that fetches a snapshot. All readers share one, and the last reader closes it. After a
-broken transfer, the snapshot is kept for a while, so that its reader can resume. If all readers leave while it is being
-made, it is kept until it is complete, and a new reader can use it.
+A *receiver* is a member that fetches a snapshot. All receivers share one, and the last receiver closes it. After a
+broken transfer, the snapshot is kept for a while, so that its receiver can resume. If all receivers leave while it is
+being made, it is kept until it is complete, and a new receiver can use it.
 
 The file of a snapshot is unlinked before it is read, so a crash leaves nothing behind. The next start removes an
 unfinished one (storage/layout.py).
@@ -20,9 +20,9 @@ from pathlib import Path
 from tinysns.wire.v1 import master_pb2 as pb
 
 CHUNK_BYTES = 1024 * 1024
-MAX_READERS = 4
-STILL_SECONDS = 10.0  # a reader that accepts no chunk for this time is dropped
-KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a new snapshot grows; without them, readers ask another master
+MAX_TRANSFERS = 4
+STILL_SECONDS = 10.0  # a receiver that accepts no chunk for this time is dropped
+KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot grows; without them, receivers ask another master
 RESUME_SECONDS = 30.0  # a snapshot is kept for so long after a broken transfer
 
 
@@ -36,16 +36,16 @@ class Copy:
     size_bytes: int
 
     async def read(self, offset: int) -> bytes:
-        """Return the chunk at this offset. Several readers can call this at the same time."""
+        """Return the chunk at this offset. Several receivers can call this at the same time."""
         return await asyncio.to_thread(os.pread, self.descriptor, CHUNK_BYTES, offset)
 
 
-class TooManyReaders(Exception):
-    """The reader must wait for others; the message says why."""
+class TooManyTransfers(Exception):
+    """The receiver must wait for others; the message says why."""
 
 
 class SnapshotSender:
-    """The current snapshot and its readers.
+    """The current snapshot and its receivers.
 
     `copy_to(path)`: writes a snapshot, and returns its applied index. `folder`: the folder of the state.
     """
@@ -54,18 +54,18 @@ class SnapshotSender:
         self._copy_to, self._folder = copy_to, folder
         self._copy: asyncio.Future[Copy] | None = None
         self._unfinished: Path | None = None  # the file of the snapshot that is being made
-        self._readers = 0
-        self._kept: asyncio.TimerHandle | None = None  # runs while the reader of a broken transfer may return
+        self._receivers = 0
+        self._kept: asyncio.TimerHandle | None = None  # runs while the receiver of a broken transfer may return
 
     @property
     def is_there(self) -> bool:
-        """Whether there is a snapshot, so that another reader needs no more disk space."""
+        """Whether there is a snapshot, so that another receiver needs no more disk space."""
         return self._copy is not None
 
     async def send(self, request: pb.FetchStateRequest, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
         """Send a snapshot that includes the requested log index, or the rest of the one that the request names.
 
-        Raise TooManyReaders, sqlite3.Error, OSError, or TimeoutError if the reader accepts no data.
+        Raise TooManyTransfers, sqlite3.Error, OSError, or TimeoutError if the receiver accepts no data.
         """
         self._drop_if_older(request.at_least_index)
         async with self._shared() as made:
@@ -76,7 +76,7 @@ class SnapshotSender:
                     await write(pb.StateChunk())
             copy = made.result()
             if copy.applied_index < request.at_least_index:
-                raise TooManyReaders(f"an older snapshot (index {copy.applied_index}) is still being sent")
+                raise TooManyTransfers(f"an older snapshot (index {copy.applied_index}) is still being sent")
             resumes = request.copy_id == copy.id and request.offset_bytes < copy.size_bytes
             try:
                 await _stream(copy, request.offset_bytes if resumes else 0, write)
@@ -94,13 +94,13 @@ class SnapshotSender:
             return 0
 
     def _drop_if_older(self, index: int) -> None:
-        """Close a kept snapshot that is of no use to a new reader."""
-        if self._kept and self._copy and not self._readers and self._copy.result().applied_index < index:
+        """Close a kept snapshot that is of no use to a new receiver."""
+        if self._kept and self._copy and not self._receivers and self._copy.result().applied_index < index:
             self._drop(self._copy)
 
     def _drop(self, copy: asyncio.Future[Copy]) -> None:
         self._stop_keeping()
-        self._close_if_unread(copy)
+        self._close_if_unused(copy)
 
     def _stop_keeping(self) -> None:
         if self._kept is not None:
@@ -109,22 +109,22 @@ class SnapshotSender:
 
     @asynccontextmanager
     async def _shared(self) -> AsyncIterator[asyncio.Future[Copy]]:
-        if self._readers >= MAX_READERS:
-            raise TooManyReaders(f"{MAX_READERS} readers are already fetching a snapshot")
+        if self._receivers >= MAX_TRANSFERS:
+            raise TooManyTransfers(f"{MAX_TRANSFERS} masters are already fetching a snapshot")
         if self._copy is None:
             self._copy = asyncio.ensure_future(asyncio.to_thread(self._make))
-            self._copy.add_done_callback(self._close_if_unread)
+            self._copy.add_done_callback(self._close_if_unused)
         copy = self._copy
-        self._readers += 1
+        self._receivers += 1
         try:
             yield copy
         finally:
-            self._readers -= 1
-            self._close_if_unread(copy)
+            self._receivers -= 1
+            self._close_if_unused(copy)
 
-    def _close_if_unread(self, copy: asyncio.Future[Copy]) -> None:
+    def _close_if_unused(self, copy: asyncio.Future[Copy]) -> None:
         # The thread that makes a snapshot cannot be stopped. Until it ends, a second one would need more space.
-        if copy is not self._copy or self._readers or self._kept or not copy.done():
+        if copy is not self._copy or self._receivers or self._kept or not copy.done():
             return
         self._copy = None
         if not copy.cancelled() and copy.exception() is None:

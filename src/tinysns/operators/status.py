@@ -70,9 +70,9 @@ class ClusterStatus:
     @property
     def removed(self) -> tuple[MasterState, ...]:
         """The masters that still answer, although the log and the settings of the others have dropped them."""
-        witness = self._best_informed
-        others = (m for m in self.masters if m is not witness and m.node not in {one.node for one in witness.listed})
-        return tuple(filter(witness.has_removed, others))
+        informed = self._best_informed
+        others = (m for m in self.masters if m is not informed and m.node not in {one.node for one in informed.listed})
+        return tuple(filter(informed.has_removed, others))
 
     @property
     def voters(self) -> tuple[int, ...]:

@@ -133,7 +133,7 @@ class Reads:
         self._ask_for_all()  # include the reads of this turn; later reads start a new one
         for batch in (*self._asked.values(), *(batch for _, batch in self._confirmed)):
             batch.set_exception(error)
-            batch.exception()  # without this, asyncio logs an error if all readers were cancelled
+            batch.exception()  # without this, asyncio logs an error if all reads were cancelled
         self._asked.clear()
         self._confirmed.clear()
 

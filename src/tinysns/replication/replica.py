@@ -219,9 +219,9 @@ class Replica:
             self._change = self._loop.create_future()
         return asyncio.shield(self._change)
 
-    def watched(self, has_readers: bool) -> None:
+    def watched(self, has_timelines: bool) -> None:
         """Deliver committed entries at once while timelines are open here. Otherwise, batch them (LAZY_MS)."""
-        self._node.lazy(0.0 if has_readers else LAZY_MS)
+        self._node.lazy(0.0 if has_timelines else LAZY_MS)
 
     async def transfer_leadership(self, deadline_seconds: float) -> View:
         """Transfer leadership to the best other member. Return the new leadership.

@@ -133,7 +133,7 @@ class Routing:
         return CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence)
 
     async def routes(self, stay: str = "", heartbeats: bool = False) -> AsyncGenerator[pb.Route, None]:
-        """Yield the route, and a new one after each change. A slow reader skips all but the newest.
+        """Yield the route, and a new one after each change. A slow client skips all but the newest.
 
         While no master is connected, yield no route with masters: the last one is more useful to clients.
 

@@ -30,7 +30,7 @@ _OPTIONS = (
     ("grpc.http2.max_pings_without_data", 0),
 )
 
-# For processes that relay messages to slower readers. At most 64 KiB are on the way in each stream. By default, gRPC
+# For processes that relay messages to slower clients. At most 64 KiB are on the way in each stream. By default, gRPC
 # raises this limit with the throughput, to several MiB on a fast network.
 SMALL_WINDOWS: Options = (("grpc.http2.bdp_probe", 0),)
 # For channels that carry thousands of calls. Also turns off gRPC's retries: we do not use them, and they take 6 KiB for

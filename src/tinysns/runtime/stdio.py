@@ -1,4 +1,4 @@
-"""Handle standard streams that were closed from the start, or whose reader has left, like `head` or a pager."""
+"""Handle standard streams that were closed from the start, or later by a program like `head` or a pager."""
 
 import os
 import sys

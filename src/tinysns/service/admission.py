@@ -9,7 +9,7 @@ from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
 from tinysns.rpc.tls import came_over_tls
 from tinysns.service.queries import Queries
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 
 _BEARER = "Bearer "
 
@@ -39,14 +39,14 @@ def _token_in_metadata(context: Context) -> str:
 
 async def admit(reads: Queries, user: str, proof: bytes) -> None:
     """Read the user's token, and call `check_token`. Call Queries.barrier first."""
-    _, token = await reads.run(Reader.token_of, user)
+    _, token = await reads.run(Lookups.token_of, user)
     check_token(user, token, proof)
 
 
 def check_token(user: str, token: bytes | None, proof: bytes) -> None:
-    """Raise CallFailed unless `proof`, the hash of the reader's token, permits reading as `user`.
+    """Raise CallFailed unless `proof`, the hash of the client's token, permits reading as `user`.
 
-    `token`: as from Reader.token_of.
+    `token`: as from Lookups.token_of.
     """
     if token is None:
         raise unknown_user(user)

@@ -1,6 +1,6 @@
-"""The readers of each author: the followers who have a timeline open on this master.
+"""The audience of each author: the followers who have a timeline open on this master.
 
-All timelines of a user share one set of followed authors. An index finds the readers of an author. It changes when a
+All timelines of a user share one set of followed authors. An index finds the audience of an author. It changes when a
 user's first timeline opens, and when the last one closes. Each change takes a few microseconds for each followed
 author.
 
@@ -37,7 +37,7 @@ class Audience:
         self._not_indexed: set[Following] = set()
 
     def of(self, author: str) -> Iterator[Following]:
-        """Yield the readers who get a post by this author."""
+        """Yield the followers who get a post by this author."""
         yield from self._by_author.get(author, ())
         yield from (following for following in self._not_indexed if author in following.authors)
 
@@ -86,7 +86,7 @@ class Audience:
             self._discard(author, following)
 
     def _discard(self, author: str, following: Following) -> None:
-        if readers := self._by_author.get(author):
-            readers.discard(following)
-            if not readers:
+        if followers := self._by_author.get(author):
+            followers.discard(following)
+            if not followers:
                 del self._by_author[author]

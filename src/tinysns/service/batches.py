@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 
-from tinysns.storage.reader import StoredPost
+from tinysns.storage.lookups import StoredPost
 from tinysns.wire.v1 import sns_pb2
 
-# Approximate limit for the posts in one message. A slow reader must accept a message as a whole.
+# Approximate limit for the posts in one message. A slow client must accept a message as a whole.
 BATCH_BYTES = 256 * 1024
 # Approximate memory for a post without its text.
 _OVERHEAD_BYTES = 96

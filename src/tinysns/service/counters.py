@@ -11,7 +11,7 @@ class Counters:
     open_streams: int = 0
     """open timelines"""
     posts_delivered: int = 0
-    """posts sent to timelines, counted once for each reader"""
+    """posts sent to timelines, counted once for each timeline"""
     local_reads: int = 0
     """lists and timeline openings that this master answered from its own state"""
     on_streams: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)

@@ -14,8 +14,8 @@ from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, t
 from tinysns.service.feed import Timelines
 from tinysns.service.queries import in_pieces
 from tinysns.service.timeline import Delivery, Ended
+from tinysns.storage.lookups import Lookups, Neighbours
 from tinysns.storage.pages import Names
-from tinysns.storage.reader import Neighbours, Reader
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
@@ -81,18 +81,18 @@ class LocalService:
                 raise failed(e) from None
 
     async def _make_neighbours(self) -> bytes | None:
-        neighbours = await self._reads.run(Reader.neighbours, MAX_MESSAGE_BYTES)
+        neighbours = await self._reads.run(Lookups.neighbours, MAX_MESSAGE_BYTES)
         return None if neighbours is None else await asyncio.to_thread(_map_reply, neighbours)
 
 
-def _first_users(reader: Reader) -> bytes:
-    names = reader.first_names(Names.USERS, "", MAX_MESSAGE_BYTES)
+def _first_users(lookups: Lookups) -> bytes:
+    names = lookups.first_names(Names.USERS, "", MAX_MESSAGE_BYTES)
     return in_pieces(lambda piece: ListReply(all_users=piece), names)
 
 
-def _listed(reader: Reader, interface: Interface, user: str) -> bytes:
+def _listed(lookups: Lookups, interface: Interface, user: str) -> bytes:
     of = Names.FOLLOWING if interface.lists_following else Names.FOLLOWERS
-    names = sorted((*reader.first_names(of, user, MAX_MESSAGE_BYTES), user))
+    names = sorted((*lookups.first_names(of, user, MAX_MESSAGE_BYTES), user))
     return in_pieces(lambda piece: ListReply(followers=piece), names)
 
 

@@ -18,10 +18,10 @@ from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfol
 from tinysns.replication.interface import NotServing
 from tinysns.service.audience import Audience, Following
 from tinysns.service.batches import BATCH_BYTES, Batch, split
-from tinysns.storage.reader import StoredPost
+from tinysns.storage.lookups import StoredPost
 from tinysns.storage.schema import FOREVER
 
-# The limit for one timeline. A slower reader goes back to reading from SQLite.
+# For one timeline. Beyond it, the queue is dropped, and the timeline continues from SQLite, at its cursor.
 MAX_QUEUED_BYTES = 2 * 1024 * 1024
 
 
@@ -69,7 +69,7 @@ class Subscription:
         self.on_news()
 
     def registered(self, token_sha256: bytes, entry_index: int) -> None:
-        """Record the token that this log entry sets for the name. End the timeline if its reader has another one."""
+        """Record the token that this log entry sets for the name. End the timeline if its client has another one."""
         self._token, self._token_index = token_sha256, entry_index
         self._compare()
 
@@ -77,11 +77,11 @@ class Subscription:
 
     @property
     def admitted(self) -> bool:
-        """Whether the reader's token was checked."""
+        """Whether the client's token was checked."""
         return self._admitted_index < FOREVER
 
     def admit(self, proof: bytes, index: int) -> None:
-        """Record that the reader's token, with the hash `proof`, was valid at log index `index`."""
+        """Record that the client's token, with the hash `proof`, was valid at log index `index`."""
         self._proof, self._admitted_index = proof, index
         self._compare()
 
@@ -131,8 +131,8 @@ class Hub:
                 active.add(user_of(effect.command.write))
             match effect.command.write:
                 case Post(author, texts):
-                    if readers := list(self._audience.of(author)):
-                        subscriptions = [s for reader in readers for s in self._by_user[reader.user]]
+                    if followers := list(self._audience.of(author)):
+                        subscriptions = [s for follower in followers for s in self._by_user[follower.user]]
                         _hand_out(split(_posts(effect, author, texts)), subscriptions)
                 case Follow(user) | Unfollow(user):
                     for subscription in islice(self._by_user.get(user, ()), 1):  # all of them share one `following`
@@ -143,7 +143,7 @@ class Hub:
         self.index = applied_index
 
     def deleted(self, authors: Collection[str]) -> None:
-        for user in {reader.user for author in authors for reader in self._audience.of(author)}:
+        for user in {follower.user for author in authors for follower in self._audience.of(author)}:
             for subscription in self._by_user[user]:
                 subscription.has_deletions = True
                 subscription.on_news()

@@ -9,7 +9,7 @@ from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import parse
 from tinysns.service.admission import check_cursor, check_token
 from tinysns.storage import pages
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.views import ReadView
 from tinysns.wire.v1 import sns_pb2
 
@@ -32,8 +32,8 @@ def of_users(raw: bytes) -> Query:
     return partial(_user_page, request)
 
 
-def read(reader: Reader, query: Query, proof: bytes) -> bytes:
-    with reader.view() as view:
+def read(lookups: Lookups, query: Query, proof: bytes) -> bytes:
+    with lookups.view() as view:
         try:
             return query(proof, view)
         except CallFailed as e:  # inside the view, an error would close the database connection

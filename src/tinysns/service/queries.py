@@ -12,7 +12,7 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
 P = ParamSpec("P")
@@ -32,10 +32,10 @@ def in_pieces(make: Callable[[Sequence[T]], Message], items: Sequence[T]) -> byt
 
 
 class Queries:
-    """The methods of storage.reader.Reader, for coroutines."""
+    """The methods of storage.lookups.Lookups, for coroutines."""
 
-    def __init__(self, reader: Reader, submitter: Submitter, counters: Counters) -> None:
-        self._reader = reader
+    def __init__(self, lookups: Lookups, submitter: Submitter, counters: Counters) -> None:
+        self._lookups = lookups
         self._submitter = submitter
         self._counters = counters
         self._executor = ThreadPoolExecutor(_THREADS, "sns-read")
@@ -50,9 +50,9 @@ class Queries:
         """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
         await self._submitter.serving()
 
-    async def run(self, query: Callable[Concatenate[Reader, P], T], *arguments: P.args, **options: P.kwargs) -> T:
-        """Call a method of Reader in a thread: `await reads.run(Reader.newest, user, 20)`."""
-        read = partial(query, self._reader, *arguments, **options)
+    async def run(self, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs) -> T:
+        """Call a method of Lookups in a thread: `await reads.run(Lookups.newest, user, 20)`."""
+        read = partial(query, self._lookups, *arguments, **options)
         return await asyncio.get_running_loop().run_in_executor(self._executor, read)
 
     async def users(self) -> bytes | None:
@@ -65,6 +65,6 @@ class Queries:
         self._executor.shutdown(wait=False, cancel_futures=True)
 
 
-def _serialised_users(reader: Reader) -> bytes | None:
-    users = reader.users(MAX_MESSAGE_BYTES)
+def _serialised_users(lookups: Lookups) -> bytes | None:
+    users = lookups.users(MAX_MESSAGE_BYTES)
     return None if users is None else in_pieces(lambda piece: sns_pb2.ListReply(users=piece), users)

@@ -1,4 +1,4 @@
-"""Admit the queries of timelines in order, a few at a time, so that a crowd of readers cannot overload a master.
+"""Admit the queries of timelines in order, a few at a time, so that a crowd of clients cannot overload a master.
 
 After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
 whose client has left. When the queue is full, it gives each further client its own time to return. These times are as

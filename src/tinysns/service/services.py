@@ -11,17 +11,17 @@ from tinysns.service.course_backend import LocalService
 from tinysns.service.fanout import Hub
 from tinysns.service.feed import Timelines
 from tinysns.service.queries import Queries
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 
 
 class Services:
     """All interfaces for clients. They are added to `server`, which must not have started."""
 
     def __init__(
-        self, server: Handlers, submitter: Submitter, reader: Reader, tasks: Tasks, settings: ServingSettings
+        self, server: Handlers, submitter: Submitter, lookups: Lookups, tasks: Tasks, settings: ServingSettings
     ) -> None:
         self.hub, self.counters = Hub(), Counters()
-        self.reads = Queries(reader, submitter, self.counters)
+        self.reads = Queries(lookups, submitter, self.counters)
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
         own = v1.SnsService(submitter, timelines, settings.hold_seconds)

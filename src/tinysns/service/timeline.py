@@ -33,7 +33,7 @@ from tinysns.service.fanout import Hub
 from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, read_opening
 from tinysns.service.queries import Queries
 from tinysns.service.read_queue import ReadQueue
-from tinysns.storage.reader import Reader, StoredPost
+from tinysns.storage.lookups import Lookups, StoredPost
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
 log = logging.getLogger(__name__)
@@ -98,7 +98,7 @@ class Sources:
 class Timeline:
     """Call `pull` after each `on_news`, and after you have sent its result if `has_news`. End with `close`.
 
-    `proof`: the SHA-256 of the reader's token.
+    `proof`: the SHA-256 of the client's token.
     """
 
     def __init__(self, sources: Sources, request: TimelineRequest, proof: bytes, on_news: Callable[[], None]) -> None:
@@ -192,7 +192,7 @@ class Timeline:
             self._subscription.on_news()
 
     async def _open(self, is_new: bool) -> list[News]:
-        """Check the reader's token, read the first page, and join the hub. Raise CallFailed."""
+        """Check the client's token, read the first page, and join the hub. Raise CallFailed."""
         hub, subscription = self._sources.hub, self._subscription
         request = self._request if is_new else TimelineRequest(user=self._request.user, after_position=self._cursor)
         async with self._sources.queue.slot(may_refuse=is_new and self._sources.may_refuse) as characters:
@@ -234,7 +234,7 @@ class Timeline:
     async def _read_page(self) -> list[News]:
         sources, user = self._sources, self._request.user
         async with sources.queue.slot() as characters:
-            page = await sources.reads.run(Reader.timeline, user, self._cursor, self._page_posts, characters)
+            page = await sources.reads.run(Lookups.timeline, user, self._cursor, self._page_posts, characters)
         news = self._deliveries(page.posts, page.applied_index, page.complete)
         return await self._with_deletions(news, page.applied_index)
 
@@ -242,7 +242,7 @@ class Timeline:
         """Add the unsent deletions up to `last_index` to the first message. `is_first`: always add their cursor."""
         sources, deleted = self._sources, list[tuple[int, str]]()
         if 0 < self._deletions_index < last_index:
-            deleted = await sources.reads.run(Reader.deletions, self._request.user, self._deletions_index, last_index)
+            deleted = await sources.reads.run(Lookups.deletions, self._request.user, self._deletions_index, last_index)
             self._deletions_index = last_index
         if not deleted and not is_first:
             return news

@@ -1,6 +1,6 @@
 """tinysns.v1.Sns: writes that take effect exactly once, timelines from a cursor, lists and pages.
 
-The handlers work with raw bytes. Posts are serialised once for all readers, and concatenated here without parsing them.
+The handlers work with raw bytes. Posts are serialised once for all timelines, and joined here without parsing them.
 """
 
 from collections.abc import Awaitable, Callable
@@ -21,7 +21,7 @@ from tinysns.service.queries import in_pieces
 from tinysns.service.shared_stream import SharedStream
 from tinysns.service.timeline import Delivery, Ended
 from tinysns.service.write_stream import WriteStream
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
@@ -96,11 +96,11 @@ def _answering(handler: _Handler, *, definite: bool = True) -> _Handler:
     return answer
 
 
-def _lists(reader: Reader, user: str) -> bytes | None:
+def _lists(lookups: Lookups, user: str) -> bytes | None:
     """Return the followers and follows of `user`, serialised. Return None if they are too long for a message."""
-    if reader.token_of(user)[1] is None:
+    if lookups.token_of(user)[1] is None:
         raise unknown_user(user)
-    if (lists := reader.lists(user, MAX_MESSAGE_BYTES)) is None:
+    if (lists := lookups.lists(user, MAX_MESSAGE_BYTES)) is None:
         return None
     followers = in_pieces(lambda names: sns_pb2.ListReply(followers=names), lists.followers)
     return followers + in_pieces(lambda names: sns_pb2.ListReply(following=names), lists.following)

@@ -28,7 +28,7 @@ from tinysns.storage.schema import (
 )
 from tinysns.storage.sessions import SessionRecord
 
-# How long the reset of the write-ahead log may wait for readers. Writers wait as well, so this is short; the next
+# How long the reset of the write-ahead log may wait for queries. Writes wait as well, so this is short; the next
 # checkpoint tries again.
 _TRUNCATE_WAIT_SECONDS = 0.02
 # How long a write waits for the lock of another process before it raises StateLocked.

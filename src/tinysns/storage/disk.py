@@ -65,7 +65,7 @@ def _named(path: Path) -> Iterator[None]:
 def other_lockers(database: Path) -> str:
     """Return the other processes that hold a lock on this database, as in "sqlite3 (pid 77)"; empty if none is visible.
 
-    They can block writes and checkpoints. In WAL mode, readers and writers lock bytes of the -shm file beside it
+    They can block writes and checkpoints. In WAL mode, all connections lock bytes of the -shm file beside it
     (https://www.sqlite.org/walformat.html#the_wal_index_file_format).
     """
     files = [path for path in (database, database.with_name(database.name + "-shm")) if path.exists()]

@@ -18,7 +18,7 @@ from tinysns.storage.views import ReadView
 PostRow = tuple[int, str, int, str]
 """position, author, time_unix_ns and text"""
 
-# A page stays in memory until its reader has taken it, so one with long posts ends early. It always fits a message.
+# A page stays in memory until its client has taken it, so one with long posts ends early. It always fits a message.
 PAGE_CHARACTERS = 256 * 1024
 
 # In all queries for posts, ?1 is the user and ?4 the limit. The page lies between the positions ?2 and ?3, which are

@@ -5,7 +5,7 @@ the file back to an earlier transaction. In both cases, the log is replayed from
 transaction. So the log may be compacted only up to the index that `checkpoint` returned.
 
 Because the log is durable, clients can get their answers before SQLite commits. Many small batches then share one
-transaction. Readers and checkpoints commit it first, so they see every entry that was applied.
+transaction. Queries and checkpoints commit it first, so they see every entry that was applied.
 """
 
 import contextlib
@@ -132,12 +132,12 @@ class StateMachine:
             self._opened.close()
 
     def database(self) -> Path:
-        """Return the file in force. It changes with `install`, and readers follow it."""
+        """Return the file in force. It changes with `install`, and queries follow it."""
         return self._opened.path
 
     @property
     def applied_index(self) -> int:
-        """The log index up to which all entries are applied. Readers see them all."""
+        """The log index up to which all entries are applied. Queries see them all."""
         return self._applied_index
 
     @property
@@ -201,8 +201,8 @@ class StateMachine:
     def checkpoint(self) -> int:
         """Make the state durable. Return the log index up to which it survives a power cut.
 
-        This syncs the write-ahead log first. A passive checkpoint does not always do so: if readers are in the way of
-        every page, it syncs nothing, and still reports success (walCheckpoint in SQLite's wal.c). Readers must not
+        This syncs the write-ahead log first. A passive checkpoint does not always do so: if queries are in the way of
+        every page, it syncs nothing, and still reports success (walCheckpoint in SQLite's wal.c). Queries must not
         prevent the compaction of the replicated log.
 
         SQLite finds everything that was committed before this sync, in one file or the other. It recovers all complete
@@ -219,16 +219,16 @@ class StateMachine:
                 if opened.wal_bytes() <= WAL_LIMIT_BYTES:
                     opened.copy_to_database("PASSIVE")
                     return durable_index
-                with self._writing:  # if writers and readers never pause, only TRUNCATE resets the file
+                with self._writing:  # if writes and queries never pause, only TRUNCATE resets the file
                     self._commit(self._applied_index)
                     opened.copy_to_database("TRUNCATE")
-                self._log_readers(opened)
+                self._log_holders(opened)
             return durable_index
 
     def tidy(self) -> None:
         """Empty the write-ahead log, then delete some rows of dropped posts. Writes wait for this.
 
-        While a reader keeps the write-ahead log, delete nothing: that would need more space.
+        While a query keeps the write-ahead log, delete nothing: that would need more space.
         """
         with self._switching, self._writing:
             self._commit(self._applied_index)
@@ -273,7 +273,7 @@ class StateMachine:
         with self._switching, self._writing:
             self._use(new)
             old.close()
-        # Remove the old file last: a reader that opens it during the removal must find that another file is in force.
+        # Remove the old file last: a query that opens it during the removal must find that another file is in force.
         shutil.rmtree(old.path.parent)
         step("removed")
 
@@ -283,7 +283,7 @@ class StateMachine:
         self._installed_index = read_meta(opened.writer, "installed_index")
         self._opened = opened
 
-    def _log_readers(self, opened: Database) -> None:
+    def _log_holders(self, opened: Database) -> None:
         """Log which other processes prevent the reset of the write-ahead log."""
         size_bytes = opened.wal_bytes()
         if size_bytes > WAL_LIMIT_BYTES and (who := other_lockers(opened.path)):
@@ -307,7 +307,7 @@ class StateMachine:
                 for index, data in entries:
                     if index > self._applied_index:
                         effects += self._execute_entry(index, data, changes)
-        except BaseException as e:  # no reader may commit a part of an entry
+        except BaseException as e:  # no query may commit a part of an entry
             self._failure = e
             raise
         return effects
@@ -334,7 +334,7 @@ class StateMachine:
                 if sweep:
                     self._opened.sweep(self._ledger.retention.gone_position)
                 self._opened.commit(self._ledger, self._changes, applied_index)
-        except BaseException as e:  # if a reader gets this error, the applier must get it as well
+        except BaseException as e:  # if a query gets this error, the applier must get it as well
             self._failure = e
             raise
         self._changes, self._committed_index = None, applied_index

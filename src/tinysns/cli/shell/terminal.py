@@ -44,7 +44,7 @@ class _Input(Vt100Input):
     """Terminal input that keeps keys typed ahead."""
 
     def attach(self, input_ready_callback: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
-        """Defer the callback. uvloop runs readers first, so keys could otherwise arrive before the history loads."""
+        """Defer the callback. uvloop handles input first, so keys could otherwise arrive before the history loads."""
         loop = asyncio.get_running_loop()
 
         def ready() -> None:

@@ -13,8 +13,8 @@ from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
-# Limit for the unread messages of one timeline. Beyond it, the timeline is closed, and its reader continues later from
-# its cursor. A single message may be longer.
+# Limit for the unread messages of one timeline. Beyond it, the timeline is closed, and its consumer continues later
+# from its cursor. A single message may be longer.
 MAX_UNREAD_BYTES = 256 * 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
@@ -79,7 +79,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
 
 
 class OpenTimeline:
-    """One timeline on its stream, for a single reader."""
+    """One timeline on its stream, for a single consumer."""
 
     def __init__(self, stream: TimelineStream, number: int) -> None:
         self._stream, self._number = stream, number
@@ -87,7 +87,7 @@ class OpenTimeline:
         self._unread_bytes = 0
         # Not an exception: a stored one would form a cycle with its traceback (runtime/garbage.py).
         self._end: TimelineEnd | str | None = None
-        self._reader: asyncio.Future[None] | None = None
+        self._waiter: asyncio.Future[None] | None = None
 
     async def next(self, idle_seconds: float | None) -> Posts | None:
         """Return the next message, an empty one after `idle_seconds`, or None after the last one of a history.
@@ -96,10 +96,10 @@ class OpenTimeline:
         """
         if not self._unread and self._end is None:
             loop = asyncio.get_running_loop()
-            self._reader = loop.create_future()
+            self._waiter = loop.create_future()
             timer = loop.call_later(idle_seconds, self._wake) if idle_seconds else None
             try:
-                await self._reader
+                await self._waiter
             finally:
                 if timer is not None:
                     timer.cancel()
@@ -123,7 +123,7 @@ class OpenTimeline:
         self._wake()
 
     def close(self) -> None:
-        """Close the timeline. After the unread messages, its reader gets OpenAgain."""
+        """Close the timeline. After the unread messages, its consumer gets OpenAgain."""
         self._stream.close(self._number)
         self.end("")
 
@@ -134,5 +134,5 @@ class OpenTimeline:
             self._wake()
 
     def _wake(self) -> None:
-        if self._reader is not None and not self._reader.done():
-            self._reader.set_result(None)
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)

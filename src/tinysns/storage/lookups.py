@@ -62,7 +62,7 @@ _FOLLOWERS, _FOLLOWED = (f"follows WHERE {side} = ? AND until = {FOREVER}" for s
 _POLITE_ROWS = 100
 
 
-class Reader:
+class Lookups:
     """The queries on the state. All methods are thread-safe, block, and can raise sqlite3.Error.
 
     Views describes `on_bad_disk`.

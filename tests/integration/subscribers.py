@@ -1,4 +1,4 @@
-"""A plain model of timelines, and live readers of each kind that test_every_way_to_read.py compares with it."""
+"""A plain model of timelines, and live subscribers of each kind that test_every_way_to_read.py compares with it."""
 
 import asyncio
 from contextlib import aclosing
@@ -54,7 +54,7 @@ class Model:
         return [post for post in kept[-newest:] if post.position > after]
 
 
-class Reader:
+class Subscriber:
     """A timeline that stays open. `expected` starts with its stored posts; `check` adds the later ones."""
 
     def __init__(self, model: Model, user: str, after: int, newest: int) -> None:
@@ -77,7 +77,7 @@ class Reader:
         raise NotImplementedError
 
 
-class LibraryReader(Reader):
+class LibrarySubscriber(Subscriber):
     """Reads in the background, so that the client library handles each fault when it happens."""
 
     async def open(self, client: Client) -> None:
@@ -107,7 +107,7 @@ class LibraryReader(Reader):
         return posts
 
 
-class GrpcReader(Reader):
+class GrpcSubscriber(Subscriber):
     """A client in another language, which does what sns.proto says. Each check calls the master that `choose` names."""
 
     async def open(self, service: LocalCluster, choose, *, quiet: bool, backlog: bool) -> None:
@@ -147,7 +147,7 @@ class GrpcReader(Reader):
                 await asyncio.sleep(0.05)
 
 
-class CourseReader(Reader):
+class CourseSubscriber(Subscriber):
     """A course client. It gets no positions, and its 20 stored posts come newest first."""
 
     def __init__(self, model: Model, user: str) -> None:
