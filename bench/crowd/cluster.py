@@ -65,12 +65,12 @@ class CrowdCluster(Local):
         local.stop_slave(old.name)
         shutil.rmtree(host / "data")
         (host / "data").mkdir()
-        complete(members.dismiss(local.routers, old.node, _REBUILD_SECONDS, local.to_master))
+        complete(members.remove(local.routers, old.node, _REBUILD_SECONDS, local.to_master))
         for file in host.glob("*.toml"):
             file.write_text(re.sub(rf'(name = "{old.name}"\nnode = )\d+', rf"\g<1>{node}", file.read_text()))
         self._run(old.name, "tinysns.master", "found", "--join", _CLUSTER_ID, host / "master.toml")
         local.revive(old.name)
-        complete(members.admit(local.routers, node, _REBUILD_SECONDS, local.to_master))
+        complete(members.promote(local.routers, node, _REBUILD_SECONDS, local.to_master))
         self.wait_healthy()
         return local.master_pid(old.name)
 

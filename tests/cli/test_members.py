@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from tests.cli.conftest import Sns
 from tests.client.double import Service
 from tinysns.domain.membership import Part
@@ -20,20 +22,21 @@ def test_the_members_are_shown(service: Service, sns: Sns) -> None:
     assert found == {**group, "hosts": hosts, "down": [], "readers": [], "next_node": 8}
 
 
-def test_a_member_is_removed_and_another_added(service: Service, sns: Sns) -> None:
+@pytest.mark.parametrize(("remove", "promote"), [("--remove", "--promote"), ("--dismiss", "--admit")])
+def test_a_member_is_removed_and_another_added(service: Service, sns: Sns, remove: str, promote: str) -> None:
     service.cluster.voters = {1, 2, 7}
-    result = sns("members", "--dismiss", "7", "--admit", "3", "--json")
+    result = sns("members", remove, "7", promote, "3", "--json")
     assert result.exit_code == 0, result.stderr
     assert json.loads(result.output)["voters"] == [1, 2, 3]
     asked = [(7, Part.NONE), (7, Part.NONE), (3, Part.LEARNER), (3, Part.VOTER)]
     assert service.cluster.changes == asked, "what got lost is asked for again"
-    sns("members", "--admit", "3")
+    sns("members", "--promote", "3")
     assert service.cluster.changes == asked, "what is done is not asked for"
 
 
 def test_an_unsafe_change_is_reported(service: Service, sns: Sns) -> None:
     service.cluster.masters[0].refusing = "the leader has no contact to h2"
-    result = sns("members", "--dismiss", "3")
+    result = sns("members", "--remove", "3")
     assert (result.exit_code, result.stderr) == (
         1, "sns: nothing was changed: the leader has no contact to h2\n",
     )  # fmt: skip
@@ -42,5 +45,5 @@ def test_an_unsafe_change_is_reported(service: Service, sns: Sns) -> None:
 def test_a_voter_becomes_a_reader_and_a_voter_again(service: Service, sns: Sns) -> None:
     assert json.loads(sns("members", "--reader", "3", "--json").output)["learners"] == [3]
     asked = len(service.cluster.changes)
-    assert json.loads(sns("members", "--admit", "3", "--json").output)["voters"] == [1, 2, 3]
+    assert json.loads(sns("members", "--promote", "3", "--json").output)["voters"] == [1, 2, 3]
     assert service.cluster.changes[asked:] == [(3, Part.VOTER)]

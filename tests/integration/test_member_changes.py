@@ -61,7 +61,7 @@ async def test_a_host_that_was_off_during_its_removal_is_told_how_to_clean_it(
     service.start()
     await service.ready()
     service.kill_host("h3")
-    await change(service, members.dismiss, 3)
+    await change(service, members.remove, 3)
     gone = service.hosts["h3"]
     for file in (service.folder / "router.toml", *service.folder.glob("h[12]/*.toml")):
         table = without(tomllib.loads(file.read_text()), "h3", {gone.router, gone.inner_router, gone.tls_router})
@@ -103,12 +103,12 @@ async def test_a_reader_that_is_down_blocks_no_deletion_and_applies_it_later(ser
 
 async def test_five_voters_survive_losing_two_then_shrink_to_one_and_grow_again(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
-        await change(service, members.admit, 4)
-        assert await change(service, members.admit, 5) == ((1, 2, 3, 4, 5), ())
+        await change(service, members.promote, 4)
+        assert await change(service, members.promote, 5) == ((1, 2, 3, 4, 5), ())
         service.kill_host("h4")
         service.kill_host("h5")
-        await change(service, members.dismiss, 5)
-        assert await change(service, members.dismiss, 4) == ((1, 2, 3), ())
+        await change(service, members.remove, 5)
+        assert await change(service, members.remove, 4) == ((1, 2, 3), ())
         await traffic.goes_on()
         with pytest.raises(Definite, match=r"node id 5 may have been used before; .* the id 6"):
             await change(service, members.make_reader, 5)
@@ -119,14 +119,14 @@ async def test_five_voters_survive_losing_two_then_shrink_to_one_and_grow_again(
         voters, _ = await change(service, members.make_reader, second)
         assert voters == (last,)
         with pytest.raises(Definite, match=f"h{last} is the only voter"):
-            await change(service, members.dismiss, last)
+            await change(service, members.remove, last)
         await traffic.goes_on()
 
-        await change(service, members.admit, leader)
-        await change(service, members.admit, second)
+        await change(service, members.promote, leader)
+        await change(service, members.promote, second)
         join_again(service, {"h4": 6, "h5": 7})
         await change(service, members.make_reader, 6)
-        assert await change(service, members.admit, 7) == ((1, 2, 3, 7), (6,))
+        assert await change(service, members.promote, 7) == ((1, 2, 3, 7), (6,))
         await traffic.goes_on()
 
 
@@ -147,7 +147,7 @@ async def test_a_removed_master_that_still_runs_sends_its_clients_away(service: 
         await client.session().login("dee")
         reading = asyncio.ensure_future(anext(client.timeline("dee", only=[service.client_masters["h4"]])))
         await until(has_timeline, "the timeline is open at h4")
-        await change(service, members.dismiss, before.node)
+        await change(service, members.remove, before.node)
         await until(refuses, "h4 ends the timeline and says why")
         reading.cancel()
         await asyncio.wait([reading])

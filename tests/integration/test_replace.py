@@ -45,25 +45,25 @@ async def test_a_host_without_its_data_is_replaced_and_interruptions_do_no_harm(
         data.mkdir()
         await traffic.goes_on()
         for _ in range(2):  # what is done already is no mistake
-            found = await members.dismiss(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
+            found = await members.remove(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
             assert before.node not in found.leader.voters
         begin_as(service, host, 5)
         await traffic.goes_on(1)
-        admitting = asyncio.create_task(members.admit(service.routers, 5, HOWEVER_SLOW_SECONDS, service.to_master))
+        promoting = asyncio.create_task(members.promote(service.routers, 5, HOWEVER_SLOW_SECONDS, service.to_master))
 
         async def begun() -> bool:
             found = await status.cluster_status(service.routers)
             return found.leader is not None and 5 in found.leader.voters + found.leader.learners
 
         await until(begun, "it is a learner")
-        admitting.cancel()
+        promoting.cancel()
         service.kill_master(next(name for name in service.names if name != host))
-        found = await members.admit(service.routers, 5, HOWEVER_SLOW_SECONDS, service.to_master)
+        found = await members.promote(service.routers, 5, HOWEVER_SLOW_SECONDS, service.to_master)
         assert found.leader.voters == tuple(sorted({1, 2, 3, 4, 5} - {before.node}))
         await traffic.goes_on()
         assert await service.leader()
         with pytest.raises(Definite, match="may have been used before"):
-            await members.admit(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
+            await members.promote(service.routers, before.node, HOWEVER_SLOW_SECONDS, service.to_master)
 
 
 async def replace(service: LocalCluster, host: str, old: int, new: int) -> None:
@@ -71,9 +71,9 @@ async def replace(service: LocalCluster, host: str, old: int, new: int) -> None:
     data = await stop(service, host)
     shutil.rmtree(data)
     data.mkdir()
-    await members.dismiss(service.routers, old, HOWEVER_SLOW_SECONDS, service.to_master)
+    await members.remove(service.routers, old, HOWEVER_SLOW_SECONDS, service.to_master)
     begin_as(service, host, new)
-    await members.admit(service.routers, new, HOWEVER_SLOW_SECONDS, service.to_master)
+    await members.promote(service.routers, new, HOWEVER_SLOW_SECONDS, service.to_master)
 
 
 async def copy_while_it_runs(service: LocalCluster, host: str) -> Path:

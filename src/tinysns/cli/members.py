@@ -9,8 +9,10 @@ _RAISE_SECONDS = 60.0
 
 
 @click.command()
-@click.option("--dismiss", type=_NODE, metavar="NODE", help="Remove the member with this id.")
-@click.option("--admit", type=_NODE, metavar="NODE", help="Make this node a voter. It votes once it has caught up.")
+@click.option("--remove", "--dismiss", type=_NODE, metavar="NODE", help="Remove the member with this id.")
+@click.option(
+    "--promote", "--admit", type=_NODE, metavar="NODE", help="Make this node a voter. It votes once it has caught up."
+)
 @click.option("--reader", type=_NODE, metavar="NODE", help="Make this node a reader, which has all data but no vote.")
 @click.option(
     "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
@@ -18,7 +20,7 @@ _RAISE_SECONDS = 60.0
 @options.json
 @options.router
 def members(
-    dismiss: int | None, admit: int | None, reader: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]
+    remove: int | None, promote: int | None, reader: int | None, seconds: float, as_json: bool, routers: tuple[str, ...]
 ) -> None:
     """List, remove or add members of the consensus group.
 
@@ -28,7 +30,7 @@ def members(
     from tinysns.cli.members_table import show, to_masters
     from tinysns.operators import members as group
 
-    changes = ((group.dismiss, dismiss), (group.admit, admit), (group.make_reader, reader))
+    changes = ((group.remove, remove), (group.promote, promote), (group.make_reader, reader))
 
     async def work() -> None:
         known, ca = client_config.endpoints(routers)

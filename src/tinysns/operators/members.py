@@ -25,7 +25,7 @@ ANSWER_SECONDS = 10.0
 POLL_SECONDS = 0.1
 
 
-async def dismiss(
+async def remove(
     routers: Sequence[str],
     node: int,
     deadline_seconds: float,
@@ -41,7 +41,7 @@ async def dismiss(
     return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.give(node, Part.NONE))
 
 
-async def admit(
+async def promote(
     routers: Sequence[str],
     node: int,
     deadline_seconds: float,
@@ -50,9 +50,9 @@ async def admit(
 ) -> ClusterStatus:
     """Make a new node or a reader a voter, and return when it has all data and a vote.
 
-    Its master must be running. Steps that are done already are skipped. For parameters and errors, see `dismiss`.
+    Its master must be running. Steps that are done already are skipped. For parameters and errors, see `remove`.
     """
-    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.admit(node))
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.promote(node))
 
 
 async def make_reader(
@@ -64,7 +64,7 @@ async def make_reader(
 ) -> ClusterStatus:
     """Make a new node or a voter a member without a vote. Do not wait until a new one has all data.
 
-    For parameters and errors, see `dismiss`.
+    For parameters and errors, see `remove`.
     """
     return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.give(node, Part.LEARNER))
 
@@ -74,7 +74,7 @@ async def raise_level(
 ) -> ClusterStatus:
     """Raise the level of the cluster to that of its release. Earlier releases then cannot open its data.
 
-    Raise Definite if a member runs an earlier release, or stays down. For parameters and other errors, see `dismiss`.
+    Raise Definite if a member runs an earlier release, or stays down. For parameters and other errors, see `remove`.
     """
     refusals = Refusals(deadline_seconds)
     try:
@@ -105,7 +105,7 @@ class _MemberCalls:
     async def status(self) -> ClusterStatus:
         return (await self._read_status())[0]
 
-    async def admit(self, node: int) -> ClusterStatus:
+    async def promote(self, node: int) -> ClusterStatus:
         """The leader checks the log of a learner. This also waits for its database, so that it can serve at the end."""
         found, leader = await self._read_status()
         if _part(leader, node) is Part.NONE:

@@ -65,12 +65,14 @@ class RoutingServer:
         masters = table.connected()
         yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
         yield Figure(
-            "tinysns_router_serving_masters", sum(m.state.serving for m in masters), "Those of them that serve"
+            "tinysns_router_serving_masters",
+            sum(m.state.serving for m in masters),
+            "Masters that it can send clients to, and that serve",
         )
         yield Figure("tinysns_router_readers", len(table.readers()), "Readers that it sends timelines and pages to")
         configured = sum(not member.votes for member in self._settings.members)
         yield Figure("tinysns_router_configured_readers", configured, "Readers in its settings")
-        yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the Available master")
+        yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the leader")
 
     async def stop(self) -> None:
         """Store the received posts, then end all calls."""

@@ -47,10 +47,8 @@ async def run_slave(config: Path, process: Process) -> None:
 
     def figures() -> Iterator[Figure]:
         watch = watcher.watch
-        yield Figure("tinysns_slave_master_running", watch.pid != 0, "1 if its master's process lives")
-        yield Figure(
-            "tinysns_slave_master_restarts_total", watch.restarts, "Masters that it started after the first one"
-        )
+        yield Figure("tinysns_slave_master_running", watch.pid != 0, "1 if its master is running")
+        yield Figure("tinysns_slave_master_restarts_total", watch.restarts, "Restarts of its master")
         if backup_router is not None:
             yield from backup_router.figures()
 
