@@ -1,4 +1,4 @@
-"""Real processes keep the limits of docs/bounds.md."""
+"""Real processes keep their limits."""
 
 import asyncio
 import re

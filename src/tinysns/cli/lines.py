@@ -1,4 +1,15 @@
-"""Read numbered lines from standard input as they arrive, with bounded memory, and with any line ends."""
+"""Read numbered lines from standard input as they arrive, with bounded memory, and with any line ends.
+
+`sns post USER -` and `sns shell` choose the encoding by the first rule that applies:
+
+1. `--encoding` names it. The option also wins over a byte order mark.
+2. A byte order mark names it: UTF-8, UTF-16 or UTF-32.
+3. Input that may be UTF-16 without a mark is refused, such as a first line with a zero byte (`_MAY_BE_UTF_16`). This
+   check cannot recognize every Chinese or Japanese word.
+4. All other input is UTF-8.
+
+A line ends with LF, CR LF, or CR alone.
+"""
 
 import asyncio
 import codecs

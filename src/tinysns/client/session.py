@@ -136,7 +136,10 @@ class Session:
         return await flow.finish()
 
     async def _call_once(self, write: Write, key: str) -> Answer:
-        """Make this the first write of a session whose id follows from the key. A repetition gets the stored answer."""
+        """Make this the first write of a session whose id follows from the key. A repetition gets the stored answer.
+
+        So the rule of sessions also covers retries from other processes, and servers need no second rule.
+        """
         if self._closed:
             raise Definite("this session is closed")
         if not isinstance(key, str):

@@ -3,6 +3,14 @@
 Course clients have neither sessions nor cursors, and never repeat a call. The gateway translates their calls into
 writes, reads and timelines of the service (backend.py). The service executes each write once, and keeps timelines
 complete.
+
+The gateway hides failures of masters: posts and timelines each continue on another master. A post takes this way:
+
+1. streams.py reads it from the client's stream.
+2. held_posts.py holds it until it is stored. Posts that arrive during a write become the next write.
+3. On a router, router/proxy.py writes it with the client library. On a master, service/course_backend.py writes it.
+
+New posts for the client come back through the same backend. This module serves all other calls.
 """
 
 from collections.abc import Awaitable, Callable
@@ -46,7 +54,8 @@ class Gateway:
     async def write(self, write: Write, context: Context) -> Outcome:
         """Execute a write and return its outcome. Raise CallFailed.
 
-        Concurrent calls use different sessions, so they neither wait for each other nor fail together.
+        Concurrent calls use different sessions, so they neither wait for each other nor fail together. If the outcome
+        is unknown, the session is dropped.
         """
         session = self._idle.pop() if self._idle else self._service.session()
         answer = await session.write(write, self._seconds(context))

@@ -21,9 +21,10 @@ from tinysns.runtime.tasks import Tasks
 
 log = logging.getLogger(__name__)
 
+# At either limit, a stream is not read until one of its posts is stored.
 MAX_HELD_POSTS = 256
 MAX_HELD_BYTES = MAX_BATCH_BYTES  # held posts become one write
-MAX_TOTAL_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process together
+MAX_TOTAL_HELD_BYTES = 64 * 1024 * 1024  # of all streams of a process; at this limit, none is read (see above)
 NO_SPACE_PAUSE_SECONDS = 5.0
 # Approximate memory besides the texts. It counts for the total, which would otherwise admit millions of short posts.
 _POST_OVERHEAD_BYTES = 64

@@ -1,6 +1,7 @@
 """Timeline streams of course clients, which check neither the result of a post nor the end of a stream.
 
-A stream ends when its client hangs up. It ends earlier in three cases only:
+If a stream ends, all later posts of its client are lost. So it stays open until its client hangs up, even if masters
+fail. It ends earlier in three cases only:
 
     at its start         the metadata or the first message names an unknown user, or neither names one
     after a bad post     it is too long, empty or by another user; earlier posts are stored first

@@ -3,6 +3,8 @@
 Log an event like a text: `log.info(Elected(...))`. Its line is a sentence for people, followed by the fields as JSON
 for programs. This line is in the journal, in the recent log (runtime/recent_log.py) and in what `Slave.GetDiary`
 returns. Programs call `read` and use the fields, so you can reword any sentence.
+
+The fields are not fields of journald, which loses the unit of a process that has just ended.
 """
 
 from msgspec import DecodeError, Struct, json

@@ -4,7 +4,8 @@ A release skips items that it does not know, and would then differ from the othe
 only at the level that brings it. The state holds the level, and only a log entry raises it (master/levels.py).
 
 A new cluster starts at the newest level. The data of an earlier release starts at the level of that release. It rises
-when the operator gives up the rollback, because earlier releases do not open a state of a higher level.
+when the operator gives up the rollback, because earlier releases do not open a state of a higher level. A level that
+rose by itself would end the rollback without a warning.
 """
 
 OLDEST = 2

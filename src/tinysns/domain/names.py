@@ -2,6 +2,7 @@
 
 import re
 
+# A write beyond one of these limits is rejected.
 MAX_NAME_CHARACTERS = 64
 MAX_TEXT_BYTES = 64 * 1024
 # A log entry holds several batches, and has numbers for 65,536 posts (positions.py).

@@ -1,4 +1,12 @@
-"""The budget for traffic that grows with the number of clients: quick for ten clients, rare for ten thousand."""
+"""The budget for traffic that grows with the number of clients: quick for ten clients, rare for ten thousand.
+
+A message costs about 0.1 ms at each end, and a connection with TLS 10 ms. So heartbeats, spare links and retries share
+one budget, CLIENTS_PER_SECOND. One master counts each client, and the routers pass the sum on to masters and clients.
+
+Ten clients get five heartbeats a second, and a thousand get one in 30 to 60 s. After a failover, a thousand spread
+their new links and their retries over 20 s. A crowd would therefore notice a master that hangs late. It learns of the
+hang from its routers instead.
+"""
 
 import math
 
@@ -13,7 +21,8 @@ ROUTER_HEARTBEAT_SECONDS = 3.0
 FEW_CLIENTS = 10
 """More clients or timelines are a crowd, which spreads over the masters (router/policy.py)."""
 MAX_CROWD_SECONDS = 30.0
-"""The next process can be killed after this time, and clients should have their spare links by then."""
+"""The next process can be killed after this time, and clients should have their spare links by then. So a larger crowd
+opens them, and retries, faster than its budget."""
 
 
 def heartbeat_seconds(watchers: int, clients: int, shortest_seconds: float, now: float) -> float:

@@ -3,6 +3,7 @@
 from tinysns.domain.names import Refused, check_name
 
 DEFAULT_LIMIT = 20
+# A request for a longer page is rejected. A page of long posts ends early (storage/pages.py).
 MAX_PAGE_POSTS = 1_000
 MAX_PAGE_USERS = 10_000  # 645 KiB with the longest names
 

@@ -5,6 +5,7 @@ master. Posts are ordered by position only, never by a clock.
 """
 
 _NUMBER_BITS = 16
+# A log entry takes no more posts. Further writes in it are rejected, and can be repeated (storage/ledger.py).
 MAX_NUMBER = (1 << _NUMBER_BITS) - 1
 
 

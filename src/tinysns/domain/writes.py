@@ -29,12 +29,13 @@ from typing import NamedTuple
 
 from tinysns.domain.names import Refused, check_name, check_texts
 
-# The number of answers that are stored for each session. A session cannot have more writes in flight.
+# The number of answers that are stored for each session. A session cannot have more writes in flight: its stream is
+# not read until one is answered.
 SESSION_WINDOW = 64
 # A session that was not used for so many log entries is dropped.
 SESSION_LIFETIME_ENTRIES = 1_000_000
-# Beyond this number, the least recently used sessions are dropped. Each takes 300 bytes of memory, or 1,200 with a full
-# window.
+# Beyond this number, the least recently used sessions are dropped, and their next writes get SESSION_EXPIRED. Each
+# takes 300 bytes of memory, or 1,200 with a full window.
 MAX_SESSIONS = 100_000
 
 

@@ -1,6 +1,10 @@
 """Sns/DeletePost: delete a post for its author, or for an operator.
 
 A deletion is a log item without a session, because a second one does no harm: no later post gets the same position.
+
+It must not have a number in a session. A master of release 0.2.0 that skipped a numbered write would refuse the rest of
+that session. If it skips a deletion, it only keeps the post. That takes a rollback between the check of all voters
+(levels.py) and the deletion.
 """
 
 import asyncio

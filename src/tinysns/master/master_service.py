@@ -30,7 +30,8 @@ from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc
 
 TRANSFER_SECONDS = 2.0
-# Each transfer delays writers by some milliseconds. Frequent requests must not stop them.
+# A request for another leader waits until this one has led for so long. Each transfer delays writers by some
+# milliseconds, and frequent requests must not stop them.
 MIN_LEADING_SECONDS = 1.0
 # A new member needs the entry that added it. Standbys and readers apply that a moment after the leader.
 CATCH_UP_SECONDS = 0.3

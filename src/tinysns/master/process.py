@@ -2,6 +2,25 @@
 
 The master serves nothing before its state and log are open and match. Before it stops, it hands over leadership,
 because that delays clients less than a failover.
+
+The threads of a master:
+
+    tinysns-loop  consensus and the links to other masters. It never waits for Python. It waits for the disk only to
+                  read old entries for a master that is far behind
+    tinysns-log   writes the log and measures free space. It does nothing else, so its times show a disk that hangs
+    event loop    gRPC, clients and small transactions. It waits for the native member only to read old entries when
+                  the database is far behind
+    apply         large transactions, and the replacement of the database; never at the same time as a small transaction
+    sns-read      four threads for the queries of clients. They commit the open transaction first, but apply no entries
+    heartbeats    datagrams to the slave. It never waits for the event loop
+    metrics       the port for Prometheus. It asks the event loop for the values
+
+A master is one process. The kernel frees the memory of a killed process before it closes its connections, so peers and
+clients wait for some milliseconds. These ways around that wait were rejected:
+
+- A second process that shares the memory saves 3 ms. But `ps` shows each master twice, and people kill the wrong one.
+- An extra connection in a thread with its own file descriptors closes at once. But only masters can watch it.
+- A report of the slave to the routers passes through two more Python processes.
 """
 
 import asyncio

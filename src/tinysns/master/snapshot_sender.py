@@ -20,10 +20,10 @@ from pathlib import Path
 from tinysns.wire.v1 import master_pb2 as pb
 
 CHUNK_BYTES = 1024 * 1024
-MAX_TRANSFERS = 4
+MAX_TRANSFERS = 4  # one more receiver must fetch its snapshot from another master
 STILL_SECONDS = 10.0  # a receiver that accepts no chunk for this time is dropped
 KEEPALIVE_SECONDS = 2.0  # interval of empty chunks while a snapshot grows; without them, receivers ask another master
-RESUME_SECONDS = 30.0  # a snapshot is kept for so long after a broken transfer
+RESUME_SECONDS = 30.0  # so long after a broken transfer, its snapshot is closed, and a receiver must start again
 
 
 @dataclass(frozen=True, slots=True)

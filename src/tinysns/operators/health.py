@@ -1,5 +1,7 @@
 """The definition of a healthy cluster: each reason why it is not, with the next step for an operator.
 
+`sns status`, the playbooks, chaos tests and benchmarks all use this definition, through `ClusterStatus.problems`.
+
 A cluster is healthy if all processes answer and serve, one master leads, and the members are those of the settings.
 Problems of readers are marked, because writes, deploys and rolling restarts do not depend on readers.
 """

@@ -24,12 +24,14 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
-ON_LOOP_BYTES = 16 * 1024
-# A commit writes a page for each author, however few posts it has. So many busy authors need long transactions.
+ON_LOOP_BYTES = 16 * 1024  # a larger batch is applied in a thread
+# At this size, the open transaction is committed. A commit writes a page for each author, however few posts it has. So
+# many busy authors need long transactions.
 OPEN_BYTES = 128 * 1024
 # A transaction stays open for so long, or until it has OPEN_BYTES. Only other processes can notice this delay.
 COMMIT_SECONDS = 0.15
-# The limit of a transaction. A client that waits for its first entry also waits for the last one.
+# The limit of a transaction. A client that waits for its first entry also waits for the last one. Further entries wait
+# in the native member, or only in its log.
 TRANSACTION_BYTES = 1024 * 1024
 LOCK_RETRY_SECONDS = 0.01
 RETRIES_BEFORE_LOCK_WARNING = 200  # if the holder is unknown; our own checkpoint holds the lock for less time

@@ -3,6 +3,9 @@
 The consensus member itself is native (raftnode.Node), and has its own threads. This module connects it to asyncio. It
 reads the node's events when the node's descriptor is readable, and it proposes all commands of one event loop turn
 together.
+
+Consensus does not run in Python, where a post would take 10 ms of processor time. Python also pauses, for example for
+garbage collection, and such a pause must not depose a leader.
 """
 
 import asyncio
@@ -38,7 +41,8 @@ TRANSFER_AGAIN_SECONDS = 0.1
 PROPOSE_AGAIN_SECONDS = 0.05
 LOG_ELECTION_SECONDS = 0.03
 # The limit of the commands that were submitted here and are not applied here yet. It takes effect if the state is
-# slower than the log. The native member has a separate limit of 64 MiB for uncommitted commands.
+# slower than the log. A further write fails at once with RESOURCE_EXHAUSTED, and has no effect. The native member has a
+# separate limit of 64 MiB for uncommitted commands.
 MAX_PENDING_BYTES = 80 * 1024 * 1024
 _MEMBER = re.compile(r"#(\d+)")  # "#2" in a note of the native member stands for the name of member 2
 

@@ -3,6 +3,9 @@
 Each host has its own settings, and a deploy changes them host by host. A higher limit loses nothing, so each post can
 raise it (storage/retention.py). A lower one deletes posts. So the leader proposes it only when every voter reports it,
 or a lower one. The settings of readers do not count.
+
+Masters do not report their settings in the log. Earlier releases would skip such reports, and a report from before a
+rollback would still count.
 """
 
 import asyncio

@@ -5,6 +5,8 @@ Inside the service, both are named by their private addresses without TLS, even 
 A client gets private addresses if it runs on a host of the cluster, or reports that it calls the router's private
 address. All others get the public ones, with the same ports. So no process of the cluster needs a way back through the
 NAT. A host without a public address is always named by its private one.
+
+The private IP ranges cannot decide this: behind a port forwarder, an outside client seems to come from one of them.
 """
 
 from collections.abc import Callable

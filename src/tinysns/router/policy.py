@@ -96,7 +96,7 @@ class Routing:
         """Return the masters over which clients spread their timelines and pages; none: they use the primary.
 
         These are the readers. Without readers, a few clients use the leader, and a crowd all voters. The policy
-        `balanced` treats the first client as a crowd.
+        `balanced` treats the first client as a crowd. Readers get even the first client, because that is their purpose.
         """
         is_crowd = self.settings.policy == "balanced" or self.table.is_crowded or self.clients > pace.FEW_CLIENTS
         return self.table.readers() or (self.table.up_to_date() if is_crowd else [])
@@ -121,7 +121,10 @@ class Routing:
         return next(iter(self.line()), "")
 
     def for_course_client(self) -> str:
-        """Return the address for a course client, which asks once and then stays there. Empty while there is none."""
+        """Return the address for a course client, which asks once and then stays there. Empty while there is none.
+
+        By default, a router names itself. A course client that used a master would fail with it.
+        """
         is_proxy = self.settings.course_clients == PROXY
         return self.settings.listen if is_proxy and self.table.known() else self.available()
 

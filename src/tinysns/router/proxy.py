@@ -2,6 +2,9 @@
 
 The proxy follows the routing table, and keeps links to all masters. It opens them at the first call. So without course
 clients, a failover has fewer connections to handle.
+
+The timelines of all course clients share one stream to each master, and their posts another one: gRPC needs 20 KiB for
+each open stream. A short silence is no reason to leave a master.
 """
 
 import asyncio

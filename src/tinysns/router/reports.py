@@ -14,9 +14,9 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
-# No master carries more streams. A higher number would only send all clients to other masters.
+# A higher number counts as this one. No master carries more streams, and all clients would go to other masters.
 MAX_OPEN_STREAMS = 100_000
-# No cluster has more masters. A longer list would only block the router.
+# Further lost masters in a report are ignored. No cluster has more, and a longer list would block the router.
 MAX_LOST_PEERS = 100
 # A single master that reports a term further ahead of all others is ignored: terms grow by one with each election.
 MAX_TERMS_AHEAD = 1_000

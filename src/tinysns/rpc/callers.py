@@ -26,8 +26,8 @@ log = logging.getLogger(__name__)
 ANYBODY, NOBODY = "anybody", "nobody"
 HOST = "host"  # any process on a host of the cluster, checked by IP address
 
-# Limit for a request that opens a response stream. The request stays in memory until the stream ends, and anyone can
-# open thousands of streams.
+# A longer request that opens a response stream is rejected. It would stay in memory until the stream ends, and anyone
+# can open thousands of streams.
 MAX_REQUEST_BYTES = 1024
 
 _TABLE = (

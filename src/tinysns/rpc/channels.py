@@ -2,6 +2,9 @@
 
 gRPC waits at least 100 ms before it reconnects. If a server is back or a stream is silent, do not wait for that: close
 the channel and open a new one, which takes 4 to 5 ms. Channels do not share connections, so the new one starts afresh.
+
+grpcio is the only transport. Most of the cost of a delivery is its write with TLS. A transport of our own would need
+its own port, TLS, flow control and limits, and readers already add capacity.
 """
 
 from collections.abc import Callable, Sequence
@@ -13,8 +16,11 @@ Options: TypeAlias = Sequence[tuple[str, int | str]]
 Opener: TypeAlias = Callable[[str], grpc.aio.Channel]
 """A function that opens a channel to an "address:port"."""
 
-MAX_MESSAGE_BYTES = 4 * 1024 * 1024  # longer messages are rejected; servers accept even less (rpc/server.py)
-MAX_MESSAGE_COMMANDS = 256  # in one message of a Writes stream. A master submits them without a pause
+# Longer messages are rejected; servers accept even less (rpc/server.py). A call for a longer list fails, but the LIST
+# of a course client gets as many names as fit.
+MAX_MESSAGE_BYTES = 4 * 1024 * 1024
+# In one message of a Writes stream, which a master submits without a pause. More end the stream with INVALID_ARGUMENT.
+MAX_MESSAGE_COMMANDS = 256
 
 _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),

@@ -16,7 +16,7 @@ M = TypeVar("M", bound=Message)
 Context: TypeAlias = "grpc.aio.ServicerContext[bytes, bytes]"
 
 
-FIRST_MESSAGE_SECONDS = 60.0
+FIRST_MESSAGE_SECONDS = 60.0  # a stream without a first message by then ends with DEADLINE_EXCEEDED
 # Python repairs a message field by field, on the event loop. Real messages have a few fields.
 _MAX_REPAIRED_FIELDS = 100
 

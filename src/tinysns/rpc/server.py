@@ -1,4 +1,13 @@
-"""Create the gRPC ports of all processes, with health checks, reflection and limits."""
+"""Create the gRPC ports of all processes, with health checks, reflection and limits.
+
+Some limits apply to each call or stream. Only MAX_CALLS limits their sum, so a crowd can use up the memory of a server:
+
+    an idle call                                 30 KiB
+    a course timeline whose post waits for room  30 KiB, this post, and up to 64 KiB that gRPC has received
+    a course timeline that is not read           up to 1 MiB of long posts in its router, and as much in a master
+    a call that sends long messages              up to 1 MiB, until the server has read the message
+    a call that does not read its answer         that answer: up to 4 MiB for a list
+"""
 
 import asyncio
 import resource
@@ -21,14 +30,14 @@ from tinysns.runtime.tasks import Tasks
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
 # one while it writes. An idle call takes 30 KiB.
 MAX_CALLS = 30_000
-# Calls on one port that Python has yet to accept or refuse. Only a flood reaches this.
+# Calls on one port that Python has yet to accept or refuse. Further ones fail with CANCELLED; that takes a flood.
 MAX_WAITING_CALLS = 100_000
-# Fits the largest batch of posts (domain/names.py) in its encoded form. Longer messages would block the event loop
-# while they are parsed.
+# Fits the largest batch of posts (domain/names.py) in its encoded form. A call with a longer message fails with
+# RESOURCE_EXHAUSTED, because parsing it would block the event loop.
 MAX_RECEIVED_BYTES = 1024 * 1024
 # Connections to one port. Further ones are closed at once. An idle connection takes 15 KiB.
 MAX_CONNECTIONS = 20_000
-# Shortest permitted interval between a client's keepalive pings, even without open calls.
+# A client whose keepalive pings come at shorter intervals is disconnected, with or without open calls.
 MIN_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long.
 VANISHED_SECONDS = 20.0

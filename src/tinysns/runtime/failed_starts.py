@@ -6,6 +6,9 @@ must be short, because a killed process must be back at once. A signal ends the 
 
 A file in the unit's runtime folder counts consecutive failures. Without that folder there is no wait, as in tests or
 when you start a process by hand. Masters do not wait either: their slaves have a back-off.
+
+The reason is in a plain file, so that reading it needs no library and no root. If Python itself cannot run, the unit
+writes the same file from a shell.
 """
 
 import contextlib

@@ -1,4 +1,7 @@
-"""Read text as editors save it: in UTF-8, UTF-16 or UTF-32, with any line ends, with or without a byte order mark."""
+"""Read text as editors save it: in UTF-8, UTF-16 or UTF-32, with any line ends, with or without a byte order mark.
+
+This is for files with settings, tokens and certificates. cli/lines.py reads standard input.
+"""
 
 import codecs
 import errno

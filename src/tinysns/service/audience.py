@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from tinysns.domain.writes import Effect, Follow, Unfollow
 
 MAX_INDEXED = 2_000
-"""Users who follow more authors are not indexed."""
+"""Users who follow more authors are not indexed, but checked at each post."""
 
 
 @dataclass(slots=True, eq=False)

@@ -7,6 +7,9 @@
             await send(number, news)
 
 The next call of `next` means that the stream has taken the last news. So a slow client stops its own queries.
+
+A task for each timeline would instead hold its page while it waits for the stream. A timeline of the library that has
+caught up has no task and no timer. Only one that asks for its own heartbeats (`heartbeat_ms`) has a timer.
 """
 
 import asyncio
@@ -28,9 +31,11 @@ from tinysns.service.queries import Queries
 from tinysns.service.timeline import Delivery, Ended, News, Sources, Timeline
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
-MAX_TIMELINES = 100_000  # open at once on a master
+# Open timelines on a master, and on one stream. One more fails with RESOURCE_EXHAUSTED. If the master is full, the
+# client library opens it on another one.
+MAX_TIMELINES = 100_000
 MAX_STREAM_TIMELINES = 50_000
-MAX_BACKLOG_POSTS = 50  # a backlog is one message, however long its posts are
+MAX_BACKLOG_POSTS = 50  # a request for more is rejected: a backlog is one message, however long its posts are
 _MIN_HEARTBEAT_MS = 20  # with shorter intervals, hundreds of streams would take most of a master's time
 
 

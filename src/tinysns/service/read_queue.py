@@ -17,10 +17,12 @@ import grpc
 from tinysns.rpc.failures import CallFailed
 from tinysns.storage.pages import PAGE_CHARACTERS
 
-MAX_RUNNING = 8  # twice the threads of queries.py: they stay busy, and other calls find a short queue there
-MAX_WAITING = 2_000  # a few seconds of work
-MAX_RETURN_SECONDS = 30.0  # clients that never return must not delay the others for longer
-MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams
+# Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of queries.py: they
+# stay busy, and other calls find a short queue there.
+MAX_RUNNING = 8
+MAX_WAITING = 2_000  # a few seconds of work; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
+MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
+MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams; further pages are short, except backlogs
 _MIN_PAGE_CHARACTERS = 4096  # beyond that limit
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 

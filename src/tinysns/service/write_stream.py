@@ -22,7 +22,7 @@ from tinysns.wire.v1 import sns_pb2
 
 # Limits for the unanswered writes of one stream. A full stream is not read, and gRPC's flow control stops the client.
 MAX_STREAM_BYTES = 2 * 1024 * 1024
-MAX_SHARED_WRITES = 1024
+MAX_SHARED_WRITES = 1024  # for `Writes`; the limit for `Write` is SESSION_WINDOW
 
 _DETAILS = {
     Outcome.INVALID: "the log entry had no room for this write; send it again",

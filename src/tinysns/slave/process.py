@@ -1,4 +1,7 @@
-"""Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped."""
+"""Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped.
+
+The slave restarts the master, and systemd does not. Only the slave can tell a master that hangs from one that is slow.
+"""
 
 import asyncio
 import contextlib
@@ -27,7 +30,7 @@ from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 SOCKET_NAME = "slave.sock"
-MAX_BEAT_BYTES = 4096
+MAX_BEAT_BYTES = 4096  # a longer datagram is cut, and ignored
 _DRAIN_SECONDS = 0.1
 # Shortest delay before a restart. A new master needs much processor time for its imports. On a machine with few
 # cores, the delay first leaves that time to the election, and to clients that move to other masters.

@@ -1,4 +1,8 @@
-"""Create snapshots of the state, and receive those of other members."""
+"""Create snapshots of the state, and receive those of other members.
+
+A snapshot is an SQLite file. Raft's messages hold only its log index, so it can come from any master that is new
+enough.
+"""
 
 import shutil
 import sqlite3
@@ -30,6 +34,8 @@ def copy_state(source: Source, target: Path) -> int:
     Call this from any thread, while others write. A backup in one step is one read transaction
     (https://www.sqlite.org/c3ref/backup_finish.html), and releases the GIL. Until it ends, the write-ahead log of the
     source cannot be reset.
+
+    This copies pages, because a master waits for it. A backup copies rows (backups.py), which is slower.
 
     The file is not synced, because it is only sent. It grows until this returns, which shows the sender the progress.
     """

@@ -1,4 +1,7 @@
-"""Look up the host names of routers. A client does this once, when it connects, so no failover waits for DNS."""
+"""Look up the host names of routers. A client does this once, when it connects, so no failover waits for DNS.
+
+Routers name all processes by IP address.
+"""
 
 import asyncio
 import socket

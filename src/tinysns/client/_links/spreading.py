@@ -3,6 +3,9 @@
 Each client has its own random order of the homes, and uses the first ones. A new home takes a random place in each
 order. So it gets its share of all clients, and nothing else moves. A timeline moves as in a failover, with its cursor.
 Clients take turns, and each moves its timelines one by one (domain/pace.py).
+
+Routers do not assign clients to homes, because they cannot see each other's clients. With random orders, they need no
+record of the load, and a kill moves only the share of one master.
 """
 
 import asyncio

@@ -6,13 +6,13 @@ CALL_PAUSES_SECONDS = 0.005, 0.2  # after each connected master has failed a cal
 ROUTER_PAUSES_SECONDS = 0.02, 0.5  # after each router has failed
 DIAL_PAUSES_SECONDS = 0.05, 2.0  # after a link has ended
 MOVE_PAUSES_SECONDS = 0.1, 30.0  # before timelines move to their home; it grows while that refuses them
-MAX_TIMEOUT_FACTOR = 16  # timeouts double with each failure, for servers that are busy or far away
+MAX_TIMEOUT_FACTOR = 16  # timeouts double with each failure up to this factor, for servers that are busy or far away
 
 # -- masters -----------------------------------------------------------------------------------------------------------
 
 FAILOVER_SECONDS = 0.05  # for so long after a loss, links are not opened or closed: the election needs the processors
 PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred master once another one is connected
-MAX_ANSWER_SECONDS = 5.0  # limits the time that a crowd gives a server for a health check
+MAX_ANSWER_SECONDS = 5.0  # even a crowd leaves a server that answers no health check for so long
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
 IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
 AVOID_LEADER_SECONDS = 10.0  # a session does not return to a leader that has failed it, unless the term changes

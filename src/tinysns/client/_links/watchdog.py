@@ -3,6 +3,10 @@
 Each message of the server says when the next one is due. If that one is late, or the answer to a call, the watchdog
 asks the server a question. The server has stopped if neither the answer nor any other message arrives in time. So a
 busy server that still sends anything keeps its clients.
+
+The watchdog watches connections, not timelines. A timeout for each timeline would cancel slow openings and repeat them,
+which makes them slower. gRPC's keepalive is no substitute: the client chooses its pace, and it does not notice a master
+whose Python hangs.
 """
 
 import asyncio
