@@ -34,7 +34,7 @@ class Port(CourseClient):
         else:
             self._master.submitter.stop_applying()
             yield
-            self._master.submitter.go_on()
+            self._master.submitter.resume_applying()
 
 
 @pytest.fixture

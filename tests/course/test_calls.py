@@ -186,7 +186,7 @@ async def test_cancelled_calls_do_not_harm_the_others(master: Member, port: Port
     await until(lambda: master.submitter.waits == 10)
     for call in calls[::2]:
         call.cancel()
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     assert [(await call).msg for call in calls[1::2]] == ["Login Successful!"] * 5
     assert (await port.call("List", "u0")).all_users == users, "a cancelled call took effect all the same"
     assert await port.ask("Follow", "u0", "u1") == "Follow Successful"

@@ -32,7 +32,7 @@ async def test_reads_wait_for_writes_that_another_master_has_answered(tmp_path: 
         await one.follow("ann", "bob")
         info, rooms = two.course.call("GetFollowerInfo"), two.course.call("hw2.MessengerServer/List", "ann")
         await until(lambda: len(two.submitter._barriers) == 2)
-        two.submitter.go_on()
+        two.submitter.resume_applying()
         assert (await info).info["bob"] == "followers: ann, bob; following: bob"
         assert (await rooms).followers == ["ann", "bob"]
 
@@ -56,7 +56,7 @@ async def test_the_hold_time_ends_an_opening_but_no_open_timeline_or_post(master
         late = master.course.timeline("bob", CHAT)
         await late.say("Set Stream")
         await fails(late.call, "UNAVAILABLE", "not done within")  # the others have waited even longer
-        master.submitter.go_on()
+        master.submitter.resume_applying()
         await ann.say("live\n")
         assert await follower.read(2) == ["held\n", "live\n"]
 
@@ -71,7 +71,7 @@ async def test_an_overload_fails_one_call_definitely_and_no_other(master: Member
     master.submitter.overload = ""
     calls += [master.course.call("Login", user) for user in ("two", "three", "four")]
     await until(lambda: master.submitter.waits == 4)
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     assert [(await call).msg for call in calls] == ["Login Successful!"] * 4
 
 

@@ -227,7 +227,7 @@ async def test_streams_continue_after_their_master_has_refused_for_a_while(maste
             await ann.say(f"{n} in doubt\n")
             await until(lambda: master.submitter.waits)
             master.submitter.refuse("the disk has stalled")
-            master.submitter.go_on()
+            master.submitter.resume_applying()
             await ann.say(f"{n} held\n")
             await until(lambda n=n: port.held_bytes == len(f"{n} in doubt\n{n} held\n"))
             master.submitter.refuse("")

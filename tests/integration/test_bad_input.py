@@ -1,4 +1,4 @@
-"""An operator's mistake is reported in one sentence, with an exit status other than 0."""
+"""Real processes report an operator's mistake in one line, with exit status 2, and refuse bad messages."""
 
 import shutil
 import subprocess

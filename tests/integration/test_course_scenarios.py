@@ -1,6 +1,6 @@
 """Both interfaces of the course, from outside: real processes, and clients that were made from the proto files alone.
 
-Every scenario runs at every kind of address that such a client may have: the Available master, a master that stands by,
+Every scenario runs at every kind of address that such a client may have: the leader, a standby,
 and port 3010 of the router or of a backup router.
 """
 

@@ -28,7 +28,7 @@ async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(
                 disk.fail()
                 await until(lambda: ended(service, "h1", before.pid), "the master ends by itself")
                 await traffic.goes_on()
-                disk.heal()
+                disk.repair()
                 await traffic.goes_on()
         finally:
             service.end()  # before its disk is taken away

@@ -1,4 +1,4 @@
-"""`sns shell` and its siblings against the real service, whose Available master is killed meanwhile."""
+"""`sns shell` and its siblings against the real service, whose leader is killed while they run."""
 
 import asyncio
 import itertools

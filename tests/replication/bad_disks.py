@@ -1,8 +1,8 @@
 """Real disks that fail, stall or run full: ext4 on loop devices.
 
-The backing file of one that fails lies on a memory file system without room for it. Then writes to fresh blocks fail as
-on a broken or thin-provisioned disk: not at write(), which only fills the page cache, but at the fsync behind it. The
-kernel reports each such failure once.
+A loop device keeps its blocks in a *backing file*. That of a failing disk is on a small memory file system, which
+`fail` fills. Writes to new blocks then fail, as on a broken or thin-provisioned disk. The error comes from the next
+fsync, because write() only fills the page cache. The kernel reports each such failure once.
 """
 
 import contextlib
@@ -15,18 +15,18 @@ from pathlib import Path
 import pytest
 
 BACKING_BYTES = 48 << 20
-DISK_BYTES = 96 << 20  # what it says it is: it never looks full from inside
+DISK_BYTES = 96 << 20  # more than the backing file can hold, so a failing disk never reports that it is full
 
 
 class SmallDisk:
-    """Good, but for the times in which it is frozen or filled."""
+    """A disk that a test can freeze or fill."""
 
     def __init__(self, mounted_at: Path) -> None:
         self._mounted_at = mounted_at
 
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
-        """A write to it does not return, and SIGKILL does not help."""
+        """Block all writes to the disk. Even SIGKILL does not end a process that waits for one."""
         subprocess.run(["fsfreeze", "--freeze", str(self._mounted_at)], check=True)
         try:
             yield
@@ -35,7 +35,7 @@ class SmallDisk:
 
     @contextlib.contextmanager
     def filled(self, but_bytes: int) -> Iterator[None]:
-        """No more than so much is left."""
+        """Fill the disk, except for `but_bytes`."""
         filler = self._mounted_at / "filler"
         with filler.open("wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(self._mounted_at).free - but_bytes)
@@ -46,21 +46,21 @@ class SmallDisk:
 
 
 class FailingDisk:
-    """Good until `fail()`, and again after `heal()`."""
+    """A disk that works until `fail`, and again after `repair`."""
 
     def __init__(self, backing: Path, mounted_at: Path) -> None:
         self._filler, self._image = backing / "filler", backing / "image"
         self._mounted_at = mounted_at
 
     def fail(self) -> None:
-        """From now on it keeps nothing new."""
+        """Make all writes to new blocks fail."""
         with self._filler.open("wb", buffering=0) as filler:
             for chunk_bytes in (1 << 20, 1 << 12):
-                with contextlib.suppress(OSError):  # full, which is what it is for
+                with contextlib.suppress(OSError):  # the file system is full, as intended
                     while True:
                         filler.write(bytes(chunk_bytes))
 
-    def heal(self) -> None:
+    def repair(self) -> None:
         self._filler.unlink()
 
     def mount_again(self) -> None:
@@ -71,7 +71,7 @@ class FailingDisk:
 
 @contextlib.contextmanager
 def small_disk(folder: Path, mounted_at: Path) -> Iterator[SmallDisk]:
-    """Mounts it for the duration. Skips the test where mounting is not allowed."""
+    """Mount the disk during the block. Skip the test if mounting is not allowed."""
     _must_be_root()
     image = folder / "small"
     with contextlib.ExitStack() as mounts:
@@ -81,13 +81,13 @@ def small_disk(folder: Path, mounted_at: Path) -> Iterator[SmallDisk]:
 
 @contextlib.contextmanager
 def failing_disk(folder: Path, mounted_at: Path) -> Iterator[FailingDisk]:
-    """Mounts it for the duration. Skips the test where mounting is not allowed."""
+    """Mount the disk during the block. Skip the test if mounting is not allowed."""
     _must_be_root()
     backing = folder / "backing"
     backing.mkdir()
     with contextlib.ExitStack() as mounts:
         _mount(mounts, "-t", "tmpfs", "-o", f"size={BACKING_BYTES}", "tinysns-test", str(backing))
-        # No journal: one that cannot be written makes the file system read-only, which is another failure.
+        # No journal: a failed write to it would make the file system read-only, which is another fault.
         _mount_image(mounts, backing / "image", mounted_at, "-O", "^has_journal")
         yield FailingDisk(backing, mounted_at)
 

@@ -1,4 +1,4 @@
-"""Whole members in one process: real native nodes, real SQLite, real links on loopback; only the kill is made by hand.
+"""A cluster in one process. Native members, databases and links on loopback are real. Only a kill is simulated.
 
 A killed member stops in the middle of whatever it does: nothing that it does from then on reaches its clients or its
 state. (Real SIGKILLs of real processes are in tests/integration.)
@@ -100,7 +100,7 @@ class Member:
         self.tasks.start("replica", self.replica.run())
 
     def _crash(self, error: BaseException) -> None:
-        if self.up:  # what goes wrong in the middle of a kill is part of it
+        if self.up:  # errors during a simulated kill are expected
             self.crashed.append(error)
 
     async def kill(self) -> None:
@@ -111,7 +111,7 @@ class Member:
         self.state.close()
 
     def be_patient(self) -> None:
-        """What waits for the next leader waits for as long as that takes on a busy machine."""
+        """Calls wait for the next leader for as long as a busy machine needs."""
         self.replica._problems._grace_seconds = 60.0
 
     async def write(self, session: int, number: int, write: Write, seconds: float = 60.0) -> Answer:
@@ -119,7 +119,7 @@ class Member:
 
 
 class Cluster:
-    """`size` founded members in `folder`."""
+    """A new cluster of `size` members in `folder`."""
 
     def __init__(self, folder: Path, size: int, limits: Consensus, reserve_bytes: int, retention_posts: int) -> None:
         self.folder, self.limits, self.reserve_bytes = folder, limits, reserve_bytes
@@ -146,7 +146,7 @@ class Cluster:
         )
 
     async def lead(self, node: int) -> Member:
-        """Moves leadership to this member."""
+        """Move leadership to this member."""
         while (leader := await self.settled()).node != node:
             await leader.replica.transfer_leadership(60.0)
         return leader
@@ -161,7 +161,7 @@ class Cluster:
         return max(leading, key=lambda m: m.replica.view.term) if leading else None
 
     async def settled(self) -> Member:
-        """Returns the leader once all that are up know it and are linked to each other."""
+        """Return the leader, once all running members know it and are linked to each other."""
 
         def agreed() -> bool:
             leader = self.leader
@@ -175,7 +175,7 @@ class Cluster:
         return self.leader
 
     async def equal(self) -> str:
-        """Returns the digest once all that are up stand at one position with one digest."""
+        """Return the digest, once all running members have the same log index and digest."""
         from tinysns.storage.lookups import Lookups
 
         found: set[tuple[int, str]] = set()
@@ -203,7 +203,7 @@ async def running(
     durations_ms: Durations = lambda _: {},
     **limits: float,
 ) -> AsyncIterator[Cluster]:
-    """`with_network`: one that can be cut. `logs`: folders of the logs of some members, else inside their own."""
+    """`with_network`: use a network that can be cut. `logs`: other folders for the logs of some members."""
     patient = {"disk_stall_ms": 5000.0} | limits  # the disk of a busy machine may stall for a second
     cluster = Cluster(folder, size, Consensus(**patient), reserve_bytes, retention_posts)
     cluster.durations_ms = durations_ms

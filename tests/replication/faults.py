@@ -41,14 +41,14 @@ async def isolate(cluster: Cluster, chance: random.Random, member: Member) -> No
 
 
 async def transfer(cluster: Cluster, chance: random.Random, member: Member) -> None:
-    with contextlib.suppress(TimeoutError):  # nobody could take it just now
+    with contextlib.suppress(TimeoutError):  # no member could take over
         await (cluster.leader or member).replica.transfer_leadership(0.5)
 
 
 async def stall(cluster: Cluster, chance: random.Random, member: Member) -> None:
-    """Of SQLite: what is committed waits to be applied."""
+    """Stall the database, so that committed entries wait to be applied."""
     state, apply, release = member.state, member.state.apply, threading.Event()
-    member.replica._applier.disk_is_good = False  # else the loop itself would wait, and this test with it
+    member.replica._applier.disk_is_good = False  # otherwise the event loop would wait, and block this test
 
     def held(*arguments, **options):
         release.wait()
@@ -62,7 +62,7 @@ async def stall(cluster: Cluster, chance: random.Random, member: Member) -> None
 
 
 class Killed(Exception):
-    """Nothing that would follow happens."""
+    """Raised to end a member at once, as a kill would."""
 
 
 Fault = Callable[[Cluster, random.Random, Member], Awaitable[None]]
@@ -70,8 +70,10 @@ FAULTS: tuple[Fault, ...] = (kill, kill_the_leader, die_before_answering, drop_l
 
 
 async def dies_at(member: Member, point: str, seconds: float) -> None:
-    """Kills this member when its next entries are committed ("committed"), or in its state ("applied"), before anybody
-    hears of that; at the latest after so long."""
+    """Kill this member when its next entries are "committed" or "applied", before any client gets an answer.
+
+    If no entry arrives in time, kill it anyway.
+    """
     apply, dead, loop = member.state.apply, asyncio.Event(), asyncio.get_running_loop()
 
     def die(*arguments, **options):

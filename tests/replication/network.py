@@ -9,7 +9,7 @@ from tinysns.local.network import Relay
 
 
 class Network:
-    """`addresses`: where the links of each member listen. `seen_by(node)` is what that member is told instead."""
+    """`addresses`: where the links of each member listen. A member gets the relays of `seen_by` instead."""
 
     def __init__(self, addresses: Mapping[int, str]) -> None:
         self._addresses = dict(addresses)
@@ -34,7 +34,7 @@ class Network:
         return {n: f"127.0.0.1:{ports[n]}" if n in ports else address for n, address in self._addresses.items()}
 
     def drop(self, node: int, peer: int) -> None:
-        """All connections between these two end; new ones may come at once."""
+        """End all connections between these two members. They can connect again at once."""
         for relay in self._between(node, peer):
             relay.drop()
 
@@ -43,16 +43,16 @@ class Network:
         return sum(relay.connections for relay in self._between(node, peer))
 
     def isolate(self, node: int) -> None:
-        """From now on everything from and to this member is swallowed; its connections look well."""
+        """Drop all data from and to this member. Its connections stay open."""
         for peer in self._addresses:
             self.mute(node, peer)
 
     def mute(self, node: int, peer: int) -> None:
-        """The same for what is between these two only."""
+        """Drop all data between these two members. Their connections stay open."""
         self._cut.add(frozenset((node, peer)))
 
     def heal(self, node: int) -> None:
-        """What was swallowed never comes: those connections are broken."""
+        """Undo a cut. Connections that have lost data are closed."""
         for peer in self._addresses:
             self._cut.discard(frozenset((node, peer)))
             self.drop(node, peer)

@@ -1,4 +1,4 @@
-"""A small world that is kept under faults: sessions write, timelines are read, and a seed says what breaks when.
+"""A soak test: clients write and read for a long time, while a seed chooses the faults and their times.
 
 The members are the real thing (cluster.py), so a seed fixes the plan and not the interleaving. What is checked holds in
 every interleaving: G1 to G4 of ARCHITECTURE.md. `python -m tests.replication.soak SEED COUNT` tries many seeds.
@@ -43,14 +43,14 @@ class World:
         self.cluster, self.seed = cluster, seed
         self.random = random.Random(seed)
         self.over = asyncio.Event()
-        self.answered = 0  # the greatest position that was answered to anybody
+        self.answered = 0  # the greatest position that was answered to any client
         self.seen_index = 0  # the greatest applied index that a read has shown
         self.views: list[tuple[int, int]] = []  # (applied index, posts up to there) of each read
-        # Weak: a log is closed, and can be opened by the next life, once nobody holds its replica.
+        # Weak references: the next incarnation can open a log only after its replica is freed.
         self.hubs: WeakKeyDictionary[Replica, Hub] = WeakKeyDictionary()
 
     def pick(self, chance: random.Random) -> tuple[Member, Replica] | None:
-        """A member that is up, whatever it does just now."""
+        """Return a running member, whether or not it serves."""
         alive = self.cluster.alive
         if not alive:
             return None
@@ -96,7 +96,7 @@ class Session:
                 return Post(self.author, (f"{number}.{self.chance.random()}",))
 
     async def deliver(self) -> None:
-        """Until everything is answered."""
+        """Send the writes until all are answered."""
         while missing := [n for n in range(1, len(self.writes) + 1) if n not in self.answers]:
             if (picked := self.world.pick(self.chance)) is None:
                 await asyncio.sleep(0.01)
@@ -122,7 +122,7 @@ class Session:
         return True
 
     async def check(self) -> None:
-        """Answers come in the order of the numbers, and once more the same."""
+        """Check that answers follow the order of the numbers, and that a retry gets the same answer."""
         positions = [self.answers[n].position for n in range(1, len(self.writes) + 1)]
         assert positions == sorted(set(positions))
         for number in list(self.answers)[-SESSION_WINDOW // 2 :]:
@@ -130,7 +130,7 @@ class Session:
                 assert await self._answer_of(member, number) == self.answers[number]
 
     async def _answer_of(self, member: Member, number: int) -> Answer:
-        """Patiently: on a busy machine a disk seems to stall now and then, and its member refuses meanwhile."""
+        """This retries: on a busy machine, a disk can seem to stall, and its member then refuses clients."""
         while True:
             try:
                 return await member.write(self.id, number, self.writes[number - 1])
@@ -138,7 +138,7 @@ class Session:
                 await asyncio.sleep(0.05)
 
     def expected_posts(self) -> list[tuple[int, str]]:
-        """What a follower must have got."""
+        """Return the posts that a follower must have received."""
         return [
             (self.answers[number].position + i, text)
             for number, write in enumerate(self.writes, start=1)
@@ -148,7 +148,7 @@ class Session:
 
 
 async def read(world: World) -> None:
-    """Queries at any member, each time not older than what was answered or shown before."""
+    """Query random members. Each result must include all that was answered or shown before."""
     chance = world.chance("reader")
     while not world.over.is_set():
         await asyncio.sleep(chance.uniform(0, 0.02))
@@ -164,7 +164,7 @@ async def read(world: World) -> None:
         except sqlite3.Error:
             if member.up and member.replica is replica:
                 raise
-            continue  # that life of the member is over
+            continue  # that incarnation of the member has ended
         assert end_of(page.applied_index) >= answered, f"a stale read at {member.node}"
         assert page.applied_index >= seen, f"a read at {member.node} went back"
         world.seen_index = max(world.seen_index, page.applied_index)
@@ -204,7 +204,7 @@ class Follower:
         except CallFailed as e:
             if e.reason == "FAILED" and not (member.up and member.replica is replica):
                 return  # its database was closed
-            if e.reason != "UNKNOWN_USER" or self.got:  # else: nobody has logged in yet
+            if e.reason != "UNKNOWN_USER" or self.got:  # otherwise, its user has not logged in yet
                 raise
         finally:
             reads.close()

@@ -1,4 +1,4 @@
-"""Members together: elections, failover, retries, snapshots, sick disks."""
+"""Members together: elections, failover, retries, snapshots, failing disks."""
 
 import asyncio
 import logging
@@ -101,7 +101,7 @@ async def test_fast_failover_does_not_wait_for_the_election_timeout(
 async def test_a_member_that_fell_silent_is_not_waited_for(tmp_path: Path) -> None:
     async with running(tmp_path, with_network=True) as cluster:
         leader = await cluster.settled()
-        cluster.network.isolate(leader.node)  # a network that swallows everything
+        cluster.network.isolate(leader.node)  # a network that drops all data
         await until(lambda: any(m.replica.view.leads for m in cluster.alive if m is not leader), "a leader besides it")
         other = next(m for m in cluster.alive if m is not leader)
         await other.write(3, 1, Login("ann"))
@@ -177,7 +177,7 @@ async def test_the_largest_batch_is_accepted_and_a_larger_one_is_refused_at_once
 async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
-    for module in ("sessions", "lookups"):  # the latter leaves expired ones out of what members compare
+    for module in ("sessions", "lookups"):  # the digest in `lookups` leaves out expired sessions
         monkeypatch.setattr(f"tinysns.storage.{module}.{limit}", value, raising=False)
     async with running(tmp_path, with_network=True) as cluster:
         leader = await cluster.lead(1)
@@ -271,8 +271,8 @@ async def test_a_member_with_a_nearly_full_disk_gives_leadership_back(tmp_path: 
     async with running(tmp_path, logs={1: tmp_path / "h1/disk/log"}, reserve_bytes=40 << 20) as cluster:
         leader = await cluster.lead(1)
         with disk.filled(but_bytes=30 << 20):
-            await until(lambda: cluster.leader not in (leader, None), "somebody else leads")
-            await until(lambda: "nearly full" in leader.replica.problem, "it says why")
+            await until(lambda: cluster.leader not in (leader, None), "another member leads")
+            await until(lambda: "nearly full" in leader.replica.problem, "the leader reports the reason")
             with pytest.raises(NotServing, match="nearly full"):
                 await leader.write(5, 1, Login("ann"))
             await cluster.leader.write(5, 1, Login("ann"))

@@ -9,7 +9,7 @@ from tinysns.replication.pending import Reads
 
 
 class Tickets:
-    """Stands for the native member: counts what it was asked."""
+    """Replaces the native member, and counts the requests for tickets."""
 
     def __init__(self) -> None:
         self.last = 0
@@ -20,7 +20,7 @@ class Tickets:
 
 
 async def waiting(reads: Reads, count: int = 1) -> list[asyncio.Task[None]]:
-    """Callers of one turn of the loop, once their ticket was asked for."""
+    """Start reads in one turn of the event loop. Return them once their ticket is requested."""
     callers = [asyncio.ensure_future(reads.wait()) for _ in range(count)]
     await asyncio.sleep(0)
     await asyncio.sleep(0)
@@ -28,7 +28,7 @@ async def waiting(reads: Reads, count: int = 1) -> list[asyncio.Task[None]]:
 
 
 async def answered(*callers: asyncio.Task[None]) -> int:
-    """How many of them are."""
+    """Return how many of these reads are answered."""
     await asyncio.sleep(0)
     await asyncio.sleep(0)
     return sum(caller.done() and caller.exception() is None for caller in callers)

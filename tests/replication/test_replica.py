@@ -76,7 +76,7 @@ async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: P
             await member.kill()
         text = "x" * 60_000
         answers = []
-        for number in range(2, 200):  # each turn brings a megabyte that nobody commits
+        for number in range(2, 200):  # each turn brings a megabyte that is never committed
             answers.append(leader.replica.submit(Command(5, number, Post("ann", (text,) * 17))))
             await asyncio.sleep(0)
             if answers[-1].done():

@@ -1,4 +1,4 @@
-"""A member that is too far behind fetches the state; whatever else happens meanwhile."""
+"""A member that is too far behind fetches a snapshot, despite other events during the transfer."""
 
 import asyncio
 import contextlib
@@ -22,7 +22,7 @@ class Fetching:
     cluster: Cluster
     member: Member
     go_on: asyncio.Event
-    heard: list[int] = field(default_factory=list)  # applied indexes that the member's listeners heard of
+    heard: list[int] = field(default_factory=list)  # applied indexes that the member's listeners have received
 
     @property
     def leader(self) -> Member:
@@ -91,7 +91,7 @@ async def test_a_member_that_is_fetching_refuses_and_serves_again_afterwards(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with fetching(tmp_path, monkeypatch) as world:
-        await until(lambda: "fetching a snapshot" in world.member.replica.problem, "it says what it does")
+        await until(lambda: "fetching a snapshot" in world.member.replica.problem, "the member reports the transfer")
         with pytest.raises(NotServing, match="fetching a snapshot"):
             await world.member.replica.read_barrier()
         await world.write(30)

@@ -1,4 +1,13 @@
-"""A snapshot comes from the master that can spare it best, and a broken transfer resumes."""
+"""A master fetches a snapshot from the master that can spare it best, and resumes a broken transfer.
+
+Terms: a *snapshot* is a copy of the whole database, sent in *chunks*. The *source* sends it, and the *target* fetches
+it. Here the target is h1, the cluster id is "c1", and the source has applied the log up to index 7.
+
+Invariant: the target gets a complete snapshot while one source works. If the source still has the snapshot of a broken
+transfer, it sends no chunk twice.
+
+The tests of transfers start sources on real gRPC ports, let one break or hang, and check what the target has received.
+"""
 
 import asyncio
 import logging
@@ -28,11 +37,12 @@ def settings(*members: Member) -> MasterSettings:
 
 def test_readers_are_asked_first_then_standbys_then_the_leader() -> None:
     others = [Member(f"h{n}", n, "", "", "", votes=n < 4) for n in range(2, 6)]
+    # Node 2 leads, 3 is a standby, and 4 and 5 are readers. Node 4 seems to be down, so it comes last.
     assert [m.node for m in snapshot_fetcher.sources(settings(*others), leader=2, lost={4})] == [5, 3, 2, 4]
 
 
 class Source(master_pb2_grpc.MasterServicer):
-    """Its first transfer breaks after three chunks. `restarts`: it then loses its copy."""
+    """A source whose first transfer breaks after three chunks. If `restarts` is set, it also loses its snapshot."""
 
     def __init__(self, state: StateMachine, folder: Path) -> None:
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
@@ -68,7 +78,7 @@ async def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 
 
 @pytest.mark.parametrize(("restarts", "repeated_bytes"), [(False, 0), (True, 3 * CHUNK_BYTES)])
-async def test_a_broken_transfer_resumes_unless_its_copy_is_gone(
+async def test_a_broken_transfer_resumes_unless_its_snapshot_is_gone(
     tmp_path: Path, source: Source, restarts: bool, repeated_bytes: int
 ) -> None:
     source.restarts = restarts
@@ -79,7 +89,7 @@ async def test_a_broken_transfer_resumes_unless_its_copy_is_gone(
     assert source.sent_bytes == source.size_bytes + repeated_bytes
 
 
-async def test_a_source_whose_copy_hangs_is_left_for_another_one(
+async def test_a_source_whose_snapshot_hangs_is_left_for_another_one(
     tmp_path: Path, source: Source, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(snapshot_sender, "KEEPALIVE_SECONDS", 0.01)

@@ -18,7 +18,7 @@ def free_address() -> str:
 
 
 def members(addresses: int | Sequence[str], readers: int = 0) -> tuple[Member, ...]:
-    """h1, h2 ... at these addresses; of a number: at 10.0.0.1:3011 and so on. The last ones are `readers`."""
+    """Return h1, h2 ... at these addresses, or so many from 10.0.0.1:3011 on. The last `readers` have no vote."""
     if isinstance(addresses, int):
         addresses = [f"10.0.0.{n}:3011" for n in range(1, addresses + 1)]
     voters = len(addresses) - readers
@@ -36,7 +36,7 @@ def new_routing(masters: int, seed: int = 1, **changes: Any) -> Routing:
 
 
 def report(routing: Routing, rank: int, *, leader: int = 1, term: int = 1, lost: str = "", streams: int = 0) -> None:
-    """Let a master report on a stream of its own. `lost`: the name of a peer."""
+    """Record a report of the master with this rank. `leader`: a rank. `lost`: the name of a peer that it has lost."""
     addresses = {member.node: member.address for member in routing.settings.members}
     state = router_pb2.MasterState(name=f"h{rank}", incarnation=1, serving=True, term=term, open_streams=streams)
     state.leader = addresses[leader]

@@ -11,7 +11,7 @@ MASTERS = [f"10.0.0.{rank}:3011" for rank in (1, 2, 3, 4)]
 
 
 class Cluster:
-    """Four masters as their reports tell of them, and as many routers as wanted, which hear the same."""
+    """Four simulated masters, and any number of routers that all receive their reports."""
 
     def __init__(self, routers: int = 1, policy: str = "balanced", seed: int = 1) -> None:
         addresses = tuple(f"10.0.0.{n}:3010" for n in range(1, routers + 1))
@@ -68,7 +68,7 @@ def test_clients_that_take_any_answer_of_several_routers_are_balanced() -> None:
         answers = [cluster.ask(router) for router in range(4)]
         cluster.streams[chance.choice(answers)] += 1
         cluster.report()
-    # In an instant nobody can tell clients that went elsewhere from clients on their way.
+    # At one instant, a router cannot tell clients that went elsewhere from clients on their way.
     assert cluster.spread()[0] >= 90
     assert cluster.spread()[3] <= 110
 

@@ -1,4 +1,4 @@
-"""What the routing calls of the course's families answer, from the routing table alone, in their own wire form."""
+"""A router answers the routing calls of each course interface from its routing table, in that interface's format."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

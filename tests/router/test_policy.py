@@ -1,4 +1,18 @@
-"""The routes that clients get, without a network."""
+"""A router computes the routes of clients from the reports of masters. These tests use no network.
+
+Terms:
+
+- A *route* lists masters in the order in which a client tries them: the `primary`, then the `backups`. It also names
+  `dead` masters, which most other voters have lost.
+- A *policy* chooses this order. `available` puts the leader first, and `balanced` the master with the fewest streams.
+- The *rank* of a master is its place in the settings. Rank 1 has the name h1 and the address 10.0.0.1:3011.
+- A *crowd* is more than `pace.FEW_CLIENTS` clients. It gets new routes at a slower pace.
+
+Invariant: masters that serve come first, and a client that watches gets only the newest route, after a change.
+
+The first tests call a policy directly. The others create a router's state with `new_routing`, let masters `report` to
+it, and read the routes that a client would receive.
+"""
 
 import asyncio
 import contextlib
@@ -16,12 +30,13 @@ from tinysns.runtime.settings import Tls
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1.router_pb2 import KnownMaster, MasterState
 
-NONE = Counter[str]()
+NONE_SENT = Counter[str]()  # no client is on its way to a master
 
 
-def masters(*streams: int, unwell: tuple[int, ...] = ()) -> list[KnownMaster]:
+def masters(*streams: int, not_serving: tuple[int, ...] = ()) -> list[KnownMaster]:
+    """Return masters h1, h2 ... with these numbers of open streams. `not_serving` holds ranks."""
     return [
-        KnownMaster(address=f"h{i}", state=MasterState(rank=i, serving=i not in unwell, open_streams=n))
+        KnownMaster(address=f"h{i}", state=MasterState(rank=i, serving=i not in not_serving, open_streams=n))
         for i, n in enumerate(streams, start=1)
     ]
 
@@ -36,27 +51,29 @@ def test_available_without_a_leader_begins_with_the_first_of_the_list() -> None:
 
 
 def test_masters_that_do_not_serve_come_last() -> None:
-    assert available(masters(0, 0, 0, unwell=(2,)), "h2") == ("h1", "h3", "h2")
-    assert balanced(masters(5, 0, 4, unwell=(2,)), NONE, Random(1)) == ("h3", "h1", "h2")
+    assert available(masters(0, 0, 0, not_serving=(2,)), "h2") == ("h1", "h3", "h2")
+    assert balanced(masters(5, 0, 4, not_serving=(2,)), NONE_SENT, Random(1)) == ("h3", "h1", "h2")
 
 
 def test_balanced_takes_the_least_loaded_and_ties_at_random() -> None:
-    assert balanced(masters(3, 1, 2), NONE, Random(1)) == ("h2", "h3", "h1")
+    assert balanced(masters(3, 1, 2), NONE_SENT, Random(1)) == ("h2", "h3", "h1")
     assert balanced(masters(3, 1, 2), Counter(h2=3), Random(1)) == ("h3", "h1", "h2"), "clients on their way count"
     chance = Random(7)
-    firsts = Counter(balanced(masters(1, 0, 0, 0), NONE, chance)[0] for _ in range(300))
+    firsts = Counter(balanced(masters(1, 0, 0, 0), NONE_SENT, chance)[0] for _ in range(300))
     assert set(firsts) == {"h2", "h3", "h4"}
     assert min(firsts.values()) > 60
 
 
 def test_balanced_is_the_same_for_the_same_seed_whatever_the_order_of_input() -> None:
     forth, back = masters(0, 0, 0, 0), list(reversed(masters(0, 0, 0, 0)))
-    assert [balanced(forth, NONE, Random(s)) for s in range(20)] == [balanced(back, NONE, Random(s)) for s in range(20)]
+    assert [balanced(forth, NONE_SENT, Random(s)) for s in range(20)] == [
+        balanced(back, NONE_SENT, Random(s)) for s in range(20)
+    ]
 
 
 def test_balanced_does_not_send_a_client_away_from_where_it_is() -> None:
-    assert balanced(masters(9, 1, 2), NONE, Random(1), stay="h1") == ("h1", "h2", "h3")
-    assert balanced(masters(9, 1, 2, unwell=(1,)), NONE, Random(1), stay="h1") == ("h2", "h3", "h1")
+    assert balanced(masters(9, 1, 2), NONE_SENT, Random(1), stay="h1") == ("h1", "h2", "h3")
+    assert balanced(masters(9, 1, 2, not_serving=(1,)), NONE_SENT, Random(1), stay="h1") == ("h2", "h3", "h1")
 
 
 async def test_a_slow_client_gets_the_newest_route_and_none_in_between() -> None:
@@ -64,7 +81,7 @@ async def test_a_slow_client_gets_the_newest_route_and_none_in_between() -> None
     async with contextlib.aclosing(routing.routes()) as routes:
         first = asyncio.create_task(anext(routes))
         await asyncio.sleep(0)
-        assert not first.done(), "nothing is said while no master is known"
+        assert not first.done(), "no route is sent while no master is known"
         report(routing, 1, leader=1, term=1)
         assert (await first).term == 1
         for term in range(2, 50):
@@ -74,11 +91,11 @@ async def test_a_slow_client_gets_the_newest_route_and_none_in_between() -> None
         waiting = asyncio.create_task(anext(routes))
         report(routing, 2, leader=1, term=49)
         await asyncio.sleep(0)
-        assert not waiting.done(), "no change, no push"
+        assert not waiting.done(), "no route is sent without a change"
         for rank in (2, 3):
             report(routing, rank, leader=1, term=49, lost="h1")
-        told = await waiting
-        assert (told.primary, list(told.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
+        changed = await waiting
+        assert (changed.primary, list(changed.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
     assert not routing._watching
 
 
@@ -112,7 +129,7 @@ async def test_heartbeats_repeat_the_route_at_a_pace_that_falls_with_the_number_
         assert 60_000 <= last.heartbeat_ms <= 61_000
 
 
-async def test_a_crowd_gets_a_hang_soon_and_other_changes_together(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_crowd_learns_of_a_hang_soon_and_of_other_changes_at_its_pace(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
     monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)
     monkeypatch.setattr("tinysns.router.policy.HANG_SECONDS", 0.01)
@@ -156,7 +173,7 @@ async def test_a_crowd_stays_with_a_leader_that_was_only_late(monkeypatch: pytes
 def test_course_clients_are_sent_to_the_proxy_or_to_the_leader() -> None:
     for proxy, named in (("10.0.0.1:3010", "10.0.0.1:3010"), ("", "10.0.0.2:3011")):
         routing = new_routing(2, listen=proxy, course_clients="proxy" if proxy else "master")
-        assert routing.for_course_client() == "", "no master has ever been heard of"
+        assert routing.for_course_client() == "", "no master has reported yet"
         report(routing, 1, leader=2, term=1)
         report(routing, 2, leader=2, term=1)
         assert routing.for_course_client() == named
@@ -171,11 +188,11 @@ def test_with_tls_a_report_without_a_certificate_is_answered_but_ignored() -> No
     assert not routing.table.known()
     with pytest.raises(ReportRejected, match="unknown master"):
         routing.record(pb.Message(text="10.0.0.3:3011"), 3)
-    word = pb.Message(text="10.0.0.1:3011", state=pb.MasterState(name="h1"))
+    message = pb.Message(text="10.0.0.1:3011", state=pb.MasterState(name="h1"))
     with pytest.raises(ReportRejected, match="h2 sent a report for 'h1'"):
-        routing.record(word, 1, "h2")
+        routing.record(message, 1, "h2")
     assert not routing.table.known()
-    routing.record(word, 1, "h1")
+    routing.record(message, 1, "h1")
     assert routing.table.known()
 
 

@@ -45,13 +45,13 @@ class FakeMaster:
         return pb.Message(text=self.address, state=self.state)
 
     def follow(self, leader: int, term: int) -> None:
-        """Believes in this leader from now on; 0: in none."""
+        """Report this leader from here on; 0: none."""
         self.state.leader, self.state.term = f"10.0.0.{leader}:3011" if leader else "", term
         for link in self._links.values():
             link.changed()
 
     def lose(self, name: str) -> None:
-        """Has no contact to this one any more."""
+        """Report that this peer is lost."""
         self.state.lost_peers.add(name=name, incarnation=1)
         for link in self._links.values():
             link.changed()
@@ -132,7 +132,7 @@ async def test_a_route_has_the_leader_first_and_lists_the_routers(router: Router
 
 
 async def test_a_new_leader_is_pushed_at_once(router: Router, watch: Watcher, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reporting, "DUAL_PING_SECONDS", 3600.0)  # nobody waits for the next ping
+    monkeypatch.setattr(reporting, "DUAL_PING_SECONDS", 3600.0)  # a change must not wait for the next ping
     async with group(router.address) as masters:
         await watch.until(whole)
         masters[2].follow(3, 6)
@@ -230,7 +230,7 @@ async def test_a_silent_master_is_removed_from_the_route() -> None:
         await watch.until(whole)
         silent = router.stub.DualPing()
         await silent.write(pb.Message(text="10.0.0.4:3011", state=pb.MasterState(name="h4", serving=True, rank=4)))
-        assert (await silent.read()).text == "10.0.0.1:3011", "the answer names the Available master"
+        assert (await silent.read()).text == "10.0.0.1:3011", "the answer names the leader"
         await watch.until(lambda r: len(r.backups) == 3)
         await watch.until(lambda r: len(r.backups) == 2)
         silent.cancel()
@@ -265,7 +265,7 @@ async def test_masters_of_another_cluster_are_refused(router: Router, watch: Wat
 
 
 async def test_false_reports_do_not_change_the_route_for_long(router: Router, watch: Watcher) -> None:
-    """A made-up leader, lives and losses that nobody had, 200 strangers: clients are sent to the true leader."""
+    """Despite a false leader, false incarnations and losses, and 200 unknown masters, clients get the true leader."""
     beyond = 1 << 63
     async with group(router.address):
         before = await watch.until(whole)

@@ -1,4 +1,4 @@
-"""What a router believes, and why."""
+"""The routing table finds the leader and the usable masters from their reports."""
 
 import pytest
 
@@ -12,7 +12,7 @@ SILENCE_SECONDS = 1.0
 
 
 class Router:
-    """A table with a count of its changes; each master speaks on a stream of its own."""
+    """A table with a count of its changes; each master reports on its own stream."""
 
     def __init__(self) -> None:
         self.changes = 0
@@ -124,7 +124,7 @@ def test_a_master_that_most_others_have_lost_is_off_until_they_have_it_again(rou
     assert list(router.table.dead()) == ["a1"]
     assert router.table.leader == ""
     router.receive(1, leader=1, term=5)
-    assert router.connected == ["a2", "a3"], "whatever it says itself"
+    assert router.connected == ["a2", "a3"], "whatever it reports itself"
     router.receive(3, leader=1, term=5)
     assert router.connected == ["a1", "a2", "a3"]
     assert router.table.leader == "a1"
@@ -138,7 +138,7 @@ def test_the_loss_of_an_earlier_incarnation_is_ignored(router: Router) -> None:
 
 
 def test_reports_of_lost_masters_are_ignored(router: Router) -> None:
-    """Two of four are cut off from the other two, and the router hears all."""
+    """Two of four are cut off from the other two, and the router receives all reports."""
     router.receive(4)
     for host, lost in ((1, "h2 h3 h4"), (2, "h1"), (3, "h1"), (4, "h1")):
         router.receive(host, lost=lost)
@@ -146,7 +146,7 @@ def test_reports_of_lost_masters_are_ignored(router: Router) -> None:
 
 
 def test_an_even_split_removes_no_master(router: Router) -> None:
-    """Two and two: none has a quorum, and there is nobody better."""
+    """The masters are split two and two. No side has a quorum, so none is a better choice."""
     router.receive(4)
     for host, lost in ((1, "h3 h4"), (2, "h3 h4"), (3, "h1 h2"), (4, "h1 h2")):
         router.receive(host, lost=lost)
@@ -195,7 +195,7 @@ def test_a_far_higher_term_that_only_one_master_reports_is_ignored(router: Route
 
 
 def test_the_report_of_a_master_replaces_forged_ones_in_its_name() -> None:
-    """Before the others have spoken there is nothing to hold it against."""
+    """Before the others have reported, the router has nothing to compare a report with."""
     router = Router()
     router.receive(3, leader=3, term=1 << 63, incarnation=1 << 63, cluster_id="other", open_streams=200_000_000)
     assert router.table.leader == "a3"

@@ -1,3 +1,9 @@
+"""The metrics port stays usable despite idle connections, broken requests and an event loop that hangs.
+
+A *scrape* is one HTTP request of Prometheus for all metrics. One thread answers all scrapes. It asks the event loop for
+the metrics of Tiny SNS, and adds those of the process itself. Each test opens the port, disturbs it, and scrapes it.
+"""
+
 import asyncio
 import re
 import socket
@@ -18,7 +24,11 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 60.0)
 
     def read() -> Iterable[metrics.Figure]:
-        return [metrics.Figure("tinysns_threads", len({*threading.enumerate()} - before), "How many are new")]
+        return [
+            metrics.Figure(
+                "tinysns_threads", len({*threading.enumerate()} - before), "Threads that started during this test"
+            )
+        ]
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
     before = {*threading.enumerate()}
@@ -32,7 +42,8 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
         with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as answer:
             return str(answer.read().decode())
 
-    assert "\ntinysns_threads 2.0\n" in await asyncio.to_thread(scrape)  # that one, and who asks
+    # One thread serves the port, and the other one runs `scrape`.
+    assert "\ntinysns_threads 2.0\n" in await asyncio.to_thread(scrape)
     silent[0].close()
 
 
@@ -58,9 +69,12 @@ async def test_an_early_disconnect_leaves_no_traceback(
         connection = socket.create_connection((host, int(port)))
         connection.send(b"GET /metr")
         assert has_read.acquire(timeout=60)
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, no orderly end
+        connection.setsockopt(
+            socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
+        )  # `close` then sends a reset
         connection.close()
     await asyncio.to_thread(lambda: urllib.request.urlopen(f"http://{address}/metrics", timeout=60).close())
+    # Five scrapes have failed, but the log has only the first.
     assert [record.getMessage().partition(":")[0] for record in caplog.records] == ["a scrape failed"]
     assert "Traceback" not in capfd.readouterr().err
 
@@ -73,7 +87,7 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
     assert int(scraped[1]) > 2 * scrapes._READ_SECONDS, "Prometheus waits for no longer than the interval"
 
     def read() -> Iterable[metrics.Figure]:
-        return [metrics.Figure("tinysns_figure", 1, "Of the event loop")]
+        return [metrics.Figure("tinysns_figure", 1, "A value that the event loop reads")]
 
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 0.01)
     address = f"127.0.0.1:{free_ports(1)[0]}"
@@ -84,6 +98,6 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
             return str(answer.read().decode())
 
     with ThreadPoolExecutor(1) as thread:
-        text = thread.submit(scrape).result()  # the loop stands still meanwhile
+        text = thread.submit(scrape).result()  # blocks the event loop during the scrape
     assert "process_cpu_seconds_total" in text
     assert "tinysns_figure" not in text

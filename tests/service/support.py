@@ -1,7 +1,8 @@
-"""Masters without consensus: one log in memory, real databases, hubs and gRPC servers behind it.
+"""Masters without consensus, for tests of the service. Their databases, hubs and gRPC servers are real.
 
-The log stands in for raft only, which has its own tests. Members apply it late and in random pieces (seeded), so that
-SQLite is ahead of what the hub has heard, and one member ahead of another, as in life.
+One `Log` in memory replaces Raft, which has its own tests. Each `Member` applies it through its `submitter`, late and
+in pieces of seeded random size. So, as in a real cluster, one member can be ahead of another. A member's database can
+also be ahead of its *hub*, which passes new posts to open timelines.
 """
 
 import asyncio
@@ -45,7 +46,7 @@ async def round_trips(channel: grpc.aio.Channel) -> None:
 
 
 class Log:
-    """The agreed log: packs what was submitted into entries of random size, in order."""
+    """The log that all members share. It packs submitted commands into entries of random size, in order."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
@@ -90,7 +91,7 @@ class LocalSubmitter:
         self.applied_index = 0
         self.refusal = ""
         self.overload = ""  # why all writes are refused
-        self.stopped = False  # applies nothing meanwhile
+        self.stopped = False  # while true, no entry is applied
         self.applying = asyncio.Lock()
         log.members.append(self)
 
@@ -121,7 +122,7 @@ class LocalSubmitter:
 
     @property
     def waits(self) -> int:
-        """How many commands somebody waits for."""
+        """The number of submitted commands without an answer."""
         return len(self._waiters)
 
     @property
@@ -131,12 +132,12 @@ class LocalSubmitter:
     def stop_applying(self) -> None:
         self.stopped = True
 
-    def go_on(self) -> None:
+    def resume_applying(self) -> None:
         self.stopped = False
         self.wake()
 
     def refuse(self, sentence: str) -> None:
-        """Stops serving; an empty sentence: serves again."""
+        """Stop serving, for this reason. With an empty sentence, serve again."""
         self.refusal = sentence
         self._changed.set()
         self._changed = asyncio.Event()
@@ -155,7 +156,7 @@ class LocalSubmitter:
             await self._changed.wait()
 
     async def install(self, source: StateMachine, copy: Path) -> None:
-        """Replaces the state by a copy of another member's."""
+        """Replace the database with a snapshot of another member."""
         async with self.applying:
             index = await asyncio.to_thread(source.copy_to, copy)
             staging = self._state.stage()
@@ -181,7 +182,7 @@ class LocalSubmitter:
         entries = [(i + 1, self._log.entries[i]) for i in range(first, last)]
         effects = await asyncio.to_thread(self._state.apply, entries, last)
         for _ in range(self._rng.randrange(5)):
-            await asyncio.sleep(0)  # SQLite is ahead of the hub meanwhile
+            await asyncio.sleep(0)  # SQLite is ahead of the hub during these turns
         for listener in self._listeners:
             listener.applied(effects, last)
         self.applied_index = last
@@ -205,7 +206,7 @@ class LocalSubmitter:
 
 
 class Member(Process):
-    """A master as far as the service goes, with clients. Its own writes go straight into the log."""
+    """The service of one master, and clients for it. The writes of its helper methods go straight into the log."""
 
     def __init__(self, log: Log, folder: Path, seed: int, settings: ServingSettings) -> None:
         super().__init__(free_address())
@@ -286,7 +287,7 @@ class NativeTimeline:
         self.call.cancel()
 
     async def read(self, count: int) -> list[str]:
-        """Waits until so many posts are there in all; returns their texts."""
+        """Wait until so many posts have arrived in all, and return their texts."""
         while len(self.posts) < count:
             message = await asyncio.wait_for(self.call.read(), 60)
             assert message is not grpc.aio.EOF
@@ -294,7 +295,7 @@ class NativeTimeline:
         return [post.text for post in self.posts]
 
     async def rest(self) -> list[str]:
-        """Waits for the end of the stream; returns all texts."""
+        """Wait for the end of the stream, and return all texts."""
         while (message := await asyncio.wait_for(self.call.read(), 60)) is not grpc.aio.EOF:
             self.posts += message.posts
         return [post.text for post in self.posts]
@@ -332,7 +333,7 @@ class Writer:
         return found
 
     async def end(self) -> None:
-        """Ends the stream in order."""
+        """Close the stream normally."""
         await self.call.done_writing()
         assert await asyncio.wait_for(self.call.read(), 60) is grpc.aio.EOF
 

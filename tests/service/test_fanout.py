@@ -1,4 +1,22 @@
-"""The hub and a timeline without gRPC, where SQLite is ahead of what the hub has heard by exactly what a test says."""
+"""An open timeline shows each post once and in order, however its queries and new writes interleave.
+
+Terms:
+
+- A master first *applies* a write to SQLite. Then it *notifies* the *hub*, which queues new posts for open timelines.
+  In between, SQLite is ahead of the hub.
+- The *opening* is the first query of a timeline. It reads the user's token, follows and first page from one *view*:
+  the database at one moment.
+- A timeline is *live* once it has read all stored posts, and takes new ones from the hub.
+- A *snapshot* replaces the whole database. The hub receives none of the writes in it.
+
+Invariant: a timeline shows exactly the posts whose author its user followed at their place in the log, each once.
+
+Most tests take these steps, without gRPC. The user "follower" follows "ann" at the start.
+
+1. Arrange a race: apply writes without notifying the hub, or hold back the result of a query while writes arrive.
+2. End the race: notify the hub, or release the result.
+3. Post a last text, wait for it, and compare all texts that the timeline has shown.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -28,25 +46,25 @@ T = TypeVar("T")
 
 
 class NoWait:
-    """A Submitter for queries: this member is always up to date."""
+    """Replaces consensus: the database is always up to date, so no query waits."""
 
     async def read_barrier(self) -> None:
         return
 
 
 class GatedReads(Queries):
-    """Queries that can be kept from coming back, with what they saw."""
+    """Queries whose results a test can hold back. They read SQLite at once, and return only while `gate` is set."""
 
     def __init__(self, lookups: Lookups) -> None:
         super().__init__(lookups, NoWait(), Counters())  # type: ignore[arg-type]
-        self.open = asyncio.Event()
-        self.open.set()
-        self.held_back = 0
-        self.under_way = 0
-        self.stale: list[Page] = []  # are answered first
+        self.gate = asyncio.Event()
+        self.gate.set()
+        self.held_back = 0  # results that wait at the gate
+        self.under_way = 0  # gated queries that read or wait
+        self.stale: list[Page] = []  # the next queries for pages return these, and do not read SQLite
         self.gated = {read_opening, Lookups.timeline}
         self.asked: list[object] = []
-        self.authors_read = 0
+        self.authors_read = 0  # openings that also read the user's follows
 
     async def run(self, query: Callable[..., T], *arguments: object) -> T:
         self.asked.append(query)
@@ -59,14 +77,14 @@ class GatedReads(Queries):
         self.under_way += 1
         view = await read
         self.held_back += 1
-        await self.open.wait()
+        await self.gate.wait()
         self.held_back -= 1
         self.under_way -= 1
         return view
 
 
 class World:
-    """One member; a write is an entry of its own."""
+    """The database, hub and timelines of one master. Each write gets its own log entry."""
 
     def __init__(self, folder: Path) -> None:
         self.state = StateMachine.create(folder, CLUSTER_ID)
@@ -75,25 +93,30 @@ class World:
         self.reads = GatedReads(self.lookups)
         self.timelines = Timelines(self.hub, self.reads, Counters())
         self.number = 0
-        self.unheard: list[Effect] = []
+        self.unnotified: list[Effect] = []
 
     def apply(self, *writes: Write) -> None:
-        """Commits; the hub is not notified yet."""
+        """Apply the writes to SQLite, but do not notify the hub."""
         for write in writes:
             self.number += 1
             self.apply_command(Command(1, self.number, write))
 
     def apply_command(self, command: Command) -> None:
         index = self.state.applied_index + 1
-        self.unheard += self.state.apply([entry(index, command, time_unix_ns=index)], index)
+        self.unnotified += self.state.apply([entry(index, command, time_unix_ns=index)], index)
 
     def notify(self) -> None:
-        unheard, self.unheard = self.unheard, []
-        self.hub.applied(unheard, self.state.applied_index)
+        unnotified, self.unnotified = self.unnotified, []
+        self.hub.applied(unnotified, self.state.applied_index)
 
-    def do(self, *writes: Write) -> None:
+    def apply_and_notify(self, *writes: Write) -> None:
         self.apply(*writes)
         self.notify()
+
+    def notify_of_snapshot(self) -> None:
+        """Notify the hub as if the applied writes had arrived in a snapshot."""
+        self.unnotified.clear()
+        self.hub.installed(self.state.applied_index)
 
     def close(self) -> None:
         self.reads.close()
@@ -103,20 +126,20 @@ class World:
 
 @pytest.fixture(autouse=True, params=[0, audience.MAX_INDEXED], ids=["follows thousands", "follows few"])
 def _both_ways_to_find_followers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Posts come to both by different ways."""
+    """Run each test with and without the index of followers, which omits users who follow thousands (audience.py)."""
     monkeypatch.setattr(audience, "MAX_INDEXED", request.param)
 
 
 @pytest_asyncio.fixture
 async def world(tmp_path: Path) -> AsyncIterator[World]:
     world = World(tmp_path / "state")
-    world.do(*map(Login, ("ann", "bob", "follower")), Follow("follower", "ann"))
+    world.apply_and_notify(*map(Login, ("ann", "bob", "follower")), Follow("follower", "ann"))
     yield world
     world.close()
 
 
 class Shown:
-    """What a timeline shows, from `start` on."""
+    """A timeline of "follower". From `start` on, it collects the texts of its posts."""
 
     def __init__(self, world: World) -> None:
         self.texts: list[str] = []
@@ -134,6 +157,7 @@ class Shown:
         raise news.error
 
     async def ends_with(self, text: str) -> list[str]:
+        """Wait for a post with this text, and return all texts."""
         await until(lambda: self._task.done() or text in self.texts)
         assert not self._task.done(), self._task.exception()
         return self.texts
@@ -154,8 +178,8 @@ async def shown(world: World) -> AsyncIterator[Shown]:
     await shown.stop()
 
 
-async def live(world: World) -> None:
-    """Returns when the only timeline is live."""
+async def until_live(world: World) -> None:
+    """Wait until the only timeline is live."""
     (subscription,) = world.hub._by_user["follower"]
     await until(lambda: subscription.collecting and not world.reads.under_way)
 
@@ -163,9 +187,9 @@ async def live(world: World) -> None:
 async def test_a_post_from_before_a_follow_is_not_shown_despite_a_newer_view(world: World, shown: Shown) -> None:
     world.apply(Post("bob", ("before",)), Follow("follower", "bob"))
     shown.start()
-    await live(world)
+    await until_live(world)
     world.notify()
-    world.do(Post("bob", ("end",)))
+    world.apply_and_notify(Post("bob", ("end",)))
     assert await shown.ends_with("end") == ["end"]
 
 
@@ -176,79 +200,78 @@ async def test_a_post_from_before_an_unfollow_is_shown_once_despite_a_newer_view
     shown.start()
     await shown.ends_with("before")
     world.notify()
-    world.do(Post("ann", ("not followed",)), Post("bob", ("end",)))
+    world.apply_and_notify(Post("ann", ("not followed",)), Post("bob", ("end",)))
     assert await shown.ends_with("end") == ["before", "end"]
 
 
 async def test_follows_that_change_during_the_opening_count(world: World, shown: Shown) -> None:
-    world.reads.open.clear()
+    world.reads.gate.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
-    world.do(Follow("follower", "bob"), Unfollow("follower", "ann"))
-    world.reads.open.set()
-    await live(world)
-    world.do(Post("ann", ("no",)), Post("bob", ("yes",)))
+    world.apply_and_notify(Follow("follower", "bob"), Unfollow("follower", "ann"))
+    world.reads.gate.set()
+    await until_live(world)
+    world.apply_and_notify(Post("ann", ("no",)), Post("bob", ("yes",)))
     assert await shown.ends_with("yes") == ["yes"]
 
 
-async def test_a_view_from_before_the_state_was_replaced_does_not_count(world: World, shown: Shown) -> None:
-    world.reads.open.clear()
+async def test_an_opening_from_before_a_snapshot_is_discarded(world: World, shown: Shown) -> None:
+    world.reads.gate.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
     world.apply(Follow("follower", "bob"), Unfollow("follower", "ann"), Post("bob", ("in between",)))
-    world.unheard.clear()
-    world.hub.installed(world.state.applied_index)
-    world.reads.open.set()
-    await live(world)
-    world.do(Post("ann", ("no",)), Post("bob", ("yes",)))
+    world.notify_of_snapshot()
+    world.reads.gate.set()
+    await until_live(world)
+    world.apply_and_notify(Post("ann", ("no",)), Post("bob", ("yes",)))
     assert await shown.ends_with("yes") == ["in between", "yes"]
 
 
 def register(world: World, by: str) -> None:
+    """Give the name "follower" a token, which its open timelines lack."""
     world.apply(Register("follower", b"\1" * 32))
     if by == "the log":
         world.notify()
     else:
-        world.unheard.clear()
-        world.hub.installed(world.state.applied_index)
+        world.notify_of_snapshot()
 
 
-@pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
+@pytest.mark.parametrize("by", ["the log", "a snapshot"])
 async def test_all_timelines_of_a_name_end_when_it_is_registered(world: World, shown: Shown, by: str) -> None:
     both = shown, Shown(world)
     for one in both:
         one.start()
-    world.do(Post("ann", ("hello",)))
+    world.apply_and_notify(Post("ann", ("hello",)))
     for one in both:
         await one.ends_with("hello")
     register(world, by)
     await until(lambda: all(one.ended() for one in both))
 
 
-@pytest.mark.parametrize("by", ["the log", "a state that replaces this one"])
+@pytest.mark.parametrize("by", ["the log", "a snapshot"])
 async def test_a_timeline_opened_from_a_view_before_the_registration_ends(world: World, shown: Shown, by: str) -> None:
-    world.reads.open.clear()
+    world.reads.gate.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
     register(world, by)
-    world.reads.open.set()
+    world.reads.gate.set()
     await until(shown.ended)
 
 
 async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(world: World, shown: Shown) -> None:
-    world.reads.open.clear()
+    world.reads.gate.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
-    world.do(Post("ann", ("one",)))
-    world.reads.stale = [Page(1, ()), Page(2, ())]
-    world.reads.open.set()
+    world.apply_and_notify(Post("ann", ("one",)))
+    world.reads.stale = [Page(1, ()), Page(2, ())]  # both end before the post "one"
+    world.reads.gate.set()
     await shown.ends_with("one")
-    world.do(Post("ann", ("two",)))
+    world.apply_and_notify(Post("ann", ("two",)))
     assert await shown.ends_with("two") == ["one", "two"]
 
 
 @pytest.mark.parametrize(
-    ("meanwhile", "queries", "texts"),
+    ("concurrent", "queries", "texts"),
     [
         ([], 1, []),
         ([Post("bob", ("not followed",)), Follow("bob", "ann")], 1, []),
@@ -257,39 +280,39 @@ async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(worl
     ],
 )
 async def test_an_opening_queries_again_only_if_a_concurrent_write_affects_it(
-    world: World, shown: Shown, meanwhile: list[Write], queries: int, texts: list[str]
+    world: World, shown: Shown, concurrent: list[Write], queries: int, texts: list[str]
 ) -> None:
-    world.do(Post("ann", ("old",)))
-    world.reads.open.clear()
+    world.apply_and_notify(Post("ann", ("old",)))
+    world.reads.gate.clear()
     shown.start()
     await until(lambda: world.reads.held_back)
-    world.do(*meanwhile)
-    world.reads.open.set()
+    world.apply_and_notify(*concurrent)
+    world.reads.gate.set()
     await shown.ends_with("old")
-    world.do(Post("ann", ("end",)))
+    world.apply_and_notify(Post("ann", ("end",)))
     assert await shown.ends_with("end") == ["old", *texts, "end"]
     assert len(world.reads.asked) == queries
 
 
 async def test_a_retried_follow_does_not_follow_again(world: World, shown: Shown) -> None:
     shown.start()
-    await live(world)
-    world.do(Follow("follower", "bob"))
+    await until_live(world)
+    world.apply_and_notify(Follow("follower", "bob"))
     follow = Command(1, world.number, Follow("follower", "bob"))
-    world.do(Unfollow("follower", "bob"))
+    world.apply_and_notify(Unfollow("follower", "bob"))
     world.apply_command(follow)
     world.notify()
-    world.do(Post("bob", ("no",)), Post("ann", ("end",)))
+    world.apply_and_notify(Post("bob", ("no",)), Post("ann", ("end",)))
     assert await shown.ends_with("end") == ["end"]
 
 
 async def test_a_retried_post_is_shown_once(world: World, shown: Shown) -> None:
     shown.start()
-    await live(world)
-    world.do(Post("ann", ("once",)))
+    await until_live(world)
+    world.apply_and_notify(Post("ann", ("once",)))
     world.apply_command(Command(1, world.number, Post("ann", ("once",))))
     world.notify()
-    world.do(Post("ann", ("end",)))
+    world.apply_and_notify(Post("ann", ("end",)))
     assert await shown.ends_with("end") == ["once", "end"]
 
 
@@ -298,48 +321,48 @@ async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
 ) -> None:
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", 10_000)
     shown.start()
-    await live(world)
-    world.reads.open.clear()
+    await until_live(world)
+    world.reads.gate.clear()
     expected = []
     for i in range(20):
         texts = tuple(f"{i}.{j}".ljust(100) for j in range(10))
         expected += texts
-        world.do(Post("ann", texts))
-        if i == 12:  # it has fallen behind by now, and what it pages is older than what comes
+        world.apply_and_notify(Post("ann", texts))
+        if i == 12:  # the queue has overflowed: hold back a page, so that it lacks the next posts
             await until(lambda: world.reads.held_back)
-    world.reads.open.set()
+    world.reads.gate.set()
     assert await shown.ends_with(expected[-1]) == expected
-    world.do(Post("ann", ("end",)))
+    world.apply_and_notify(Post("ann", ("end",)))
     assert await shown.ends_with("end") == [*expected, "end"]
 
 
 async def test_posts_without_followers_cost_nothing(world: World, shown: Shown) -> None:
     shown.start()
-    await live(world)
+    await until_live(world)
     (subscription,) = world.hub._by_user["follower"]
-    world.do(Post("bob", ("x",)), Post("follower", ("y",)))
+    world.apply_and_notify(Post("bob", ("x",)), Post("follower", ("y",)))
     assert subscription.queued_bytes == 0
 
 
 async def test_timelines_of_one_user_share_the_follow_set_and_each_shows_all_posts(world: World, shown: Shown) -> None:
     shown.start()
-    await live(world)
+    await until_live(world)
     other = Shown(world)
     other.start()
-    world.do(Follow("follower", "bob"), Post("bob", ("to both",)))
+    world.apply_and_notify(Follow("follower", "bob"), Post("bob", ("to both",)))
     assert await other.ends_with("to both") == await shown.ends_with("to both") == ["to both"]
     await other.stop()
     assert world.reads.authors_read == 1
-    world.do(Post("ann", ("to one",)))
+    world.apply_and_notify(Post("ann", ("to one",)))
     assert await shown.ends_with("to one") == ["to both", "to one"]
 
 
 def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Opening, closing, and each follow in between look at a few of them at most."""
+    """To open or close a timeline, or to change one follow, the master must not visit each followed author."""
 
     class Many(set[str]):
         def __iter__(self) -> Iterator[str]:
-            raise AssertionError("all that are followed are gone through")
+            raise AssertionError("the set of followed authors was iterated")
 
     monkeypatch.setattr(audience, "MAX_INDEXED", 2_000)
     everyone, following = audience.Audience(), audience.Following("follower", 0)

@@ -1,4 +1,11 @@
-"""GetPosts and GetUsers: what they return, what they refuse, and what they cost a master."""
+"""GetPosts and GetUsers: their results, their errors, and their cost for a master.
+
+A *page* is a part of a list of posts or names. Its last item is the *cursor* for the next page. Together, the pages
+must hold each item once and in order, including every write that was answered before.
+
+The tests call masters without consensus (support.py). `fails` returns the reason of an error, and whether the call
+certainly had no effect.
+"""
 
 import asyncio
 import random
@@ -11,7 +18,8 @@ from tinysns.domain.paging import MAX_PAGE_POSTS, MAX_PAGE_USERS
 from tinysns.wire.v1.sns_pb2 import PostsRequest, UsersRequest
 
 
-async def walk(master: Member, **request) -> list:
+async def all_pages(master: Member, **request) -> list:
+    """Request one page after the other, and return all their posts."""
     posts, more = [], True
     while more:
         page = await master.sns.GetPosts(PostsRequest(cursor=posts[-1].position if posts else 0, **request))
@@ -30,14 +38,14 @@ async def test_pages_in_both_directions_have_the_posts_of_the_timeline_stream(ma
     async with NativeTimeline(master, "eve", until_now=True) as stream:
         assert await stream.rest()
     for limit in (3, 0, MAX_PAGE_POSTS):
-        assert await walk(master, timeline_of="eve", limit=limit, forwards=True) == stream.posts
-        assert await walk(master, timeline_of="eve", limit=limit) == stream.posts[::-1]
+        assert await all_pages(master, timeline_of="eve", limit=limit, forwards=True) == stream.posts
+        assert await all_pages(master, timeline_of="eve", limit=limit) == stream.posts[::-1]
 
 
 async def test_a_page_of_the_longest_posts_fits_a_message(master: Member) -> None:
     await master.login("ann")
     await master.post("ann", *["\N{GRINNING FACE}" * (MAX_TEXT_BYTES // 4)] * 70)
-    assert len(await walk(master, author="ann", limit=MAX_PAGE_POSTS)) == 70
+    assert len(await all_pages(master, author="ann", limit=MAX_PAGE_POSTS)) == 70
 
 
 async def test_pages_wait_for_writes_that_another_master_has_answered(tmp_path) -> None:
@@ -47,7 +55,7 @@ async def test_pages_wait_for_writes_that_another_master_has_answered(tmp_path) 
         await one.post("ann", "hello")
         posts, users = two.sns.GetPosts(PostsRequest(author="ann")), two.sns.GetUsers(UsersRequest())
         assert not (await asyncio.wait([asyncio.ensure_future(call) for call in (posts, users)], timeout=0.1))[0]
-        two.submitter.go_on()
+        two.submitter.resume_applying()
         assert ([post.text for post in (await posts).posts], (await users).users) == (["hello"], ["ann"])
 
 

@@ -72,7 +72,7 @@ async def test_answers_to_an_earlier_attempt_are_dropped_and_the_others_stay_int
     await until(lambda: master.submitter.waits == 1)
     staying = Writer(stream, Command(session=3, number=1, post=Post(author="user2", texts=["x"])))
     leaving.attempt += 1
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     await until(lambda: not stream.is_busy)
     assert ([answer.outcome for answer in staying.answers], leaving.answers) == ([sns_pb2.UNKNOWN_USER], [])
 
@@ -149,5 +149,5 @@ async def test_a_full_stream_is_not_read(master: Member, monkeypatch: pytest.Mon
     await until(lambda: master.submitter.waits >= 4)
     await round_trips(master.channel)
     assert master.submitter.waits == 4
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     assert [a.outcome async for message in call for a in message.answers] == [sns_pb2.DONE] * 8

@@ -1,4 +1,4 @@
-"""Large answers are made once for all who ask at a moment, and are never older than the question."""
+"""Concurrent calls share one large answer, which is never older than any of these calls."""
 
 import asyncio
 import threading

@@ -1,4 +1,4 @@
-"""tinysns.v1.Sns.Timeline: no gap, no double, one order, from every cursor and through whatever happens on the way."""
+"""tinysns.v1.Sns.Timeline: each post once and in order, from every cursor, and despite faults."""
 
 import asyncio
 import random
@@ -155,7 +155,7 @@ async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Membe
 
 @pytest.mark.parametrize("seed", range(6))
 async def test_random_reconnects_on_random_members_while_posting_and_following(tmp_path: Path, seed: int) -> None:
-    """The follower sees exactly what the log says: posts of those followed at that moment, in order."""
+    """The follower sees the posts whose authors it followed at their place in the log, in order."""
     rng = random.Random(seed)
     async with members(tmp_path, 3, seed) as all_members:
         await create_users(all_members[0])
@@ -194,7 +194,7 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
             async with NativeTimeline(rng.choice(all_members), "follower", cursor) as timeline:
                 wanted = min(rng.randint(1, 120), len(expected) - len(seen))
                 await timeline.read(wanted)
-                # Of what was received, some may have been lost on the way: resume from any cursor.
+                # A client can lose posts that were sent to it, so resume from any earlier cursor.
                 seen += timeline.posts[: rng.randint(1, len(timeline.posts))]
         assert [post.text for post in seen] == expected
         assert [p.position for p in seen] == sorted({p.position for p in seen})
@@ -233,7 +233,7 @@ async def test_state_is_replaced_under_open_streams(tmp_path: Path) -> None:
             await source.post("ann", "not followed any more")
             await source.post("cem", "4")
             await master.submitter.install(source.state, tmp_path / "copy")
-            master.submitter.go_on()
+            master.submitter.resume_applying()
             await source.post("ann", "still not")
             await source.post("cem", "5")
             assert await timeline.read(5) == ["1", "2", "3", "4", "5"]
@@ -266,7 +266,7 @@ async def test_a_cursor_that_is_ahead_of_this_member_gets_nothing_twice(tmp_path
             await fresh.read(5)
         stale = NativeTimeline(two, "follower", fresh.cursor)
         await until(lambda: two.submitter.waiting_reads)
-        two.submitter.go_on()
+        two.submitter.resume_applying()
         async with stale:
             await one.post("bob", "6")
             assert await stale.read(1) == ["6"]

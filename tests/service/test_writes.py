@@ -1,4 +1,17 @@
-"""tinysns.v1.Sns.Write and List: exactly once, in order, several in flight."""
+"""The calls Write and List of tinysns.v1.Sns.
+
+Terms:
+
+- A *session* numbers its writes from 1. A `Writer` is one session on one stream; here its id is usually 7.
+- A write is *in flight* until it is answered. The *window* limits how many are in flight.
+- The answer *GAP* means that an earlier number is missing. The write was not executed.
+- An error is *definite* if the call certainly had no effect. `fails` returns the reason of an error, and this flag.
+
+Invariant: the writes of a session take effect once and in order, however often and wherever they are sent.
+
+The tests call masters without consensus (support.py). To keep writes in flight, they call `stop_applying`, send the
+writes, check the stream, and call `resume_applying`.
+"""
 
 import asyncio
 from pathlib import Path
@@ -74,7 +87,7 @@ async def test_writes_after_a_lost_one_get_a_gap_and_succeed_when_resent(master:
         await writer.send(command)
     answers = await writer.answers(19)
     assert {(a.outcome, a.expected) for a in answers[lost:]} == {(sns_pb2.GAP, lost + 1)}
-    for command in commands:  # some of them were executed: those get their first answers again
+    for command in commands:  # the writes before the lost one get their stored answers
         await writer.send(command)
     again = await writer.answers(20)
     assert [a.number for a in again] == list(range(1, 21))
@@ -115,7 +128,7 @@ async def test_no_more_than_the_window_is_in_flight(master: Member) -> None:
     await until(lambda: master.submitter.waits >= SESSION_WINDOW)
     await asyncio.wait((sending,), timeout=0.1)
     assert master.submitter.waits == SESSION_WINDOW
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     answers = await writer.answers(3 * SESSION_WINDOW)
     await sending
     assert [a.number for a in answers] == list(range(1, 3 * SESSION_WINDOW + 1))
@@ -184,7 +197,7 @@ async def test_an_overload_amid_other_writes_ends_the_stream_indefinitely(master
     for text in ("taken", "too much", "taken, too"):
         await writer.post("ann", [text])
     await until(lambda: submitted == [2, 3, 4])
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     assert [answer.number for answer in await writer.answers(1)] == [2]
     assert await fails(writer.call, "RESOURCE_EXHAUSTED") == ("OVERLOADED", False)
 
@@ -202,7 +215,7 @@ async def test_a_stream_is_read_only_up_to_its_limit_of_bytes_in_flight(
     await until(lambda: master.submitter.waits == 2)
     await round_trips(master.channel)
     assert master.submitter.waits == 2
-    master.submitter.go_on()
+    master.submitter.resume_applying()
     assert len(await writer.answers(10)) == 10
 
 
@@ -252,5 +265,5 @@ async def test_list_on_a_member_that_lags_waits_for_what_was_answered_elsewhere(
         await one.login("ann")
         listing = asyncio.ensure_future(two.sns.List(sns_pb2.ListRequest(user="ann"), timeout=60))
         await until(lambda: two.submitter.waiting_reads)
-        two.submitter.go_on()
+        two.submitter.resume_applying()
         assert list((await listing).users) == ["ann"]

@@ -1,4 +1,10 @@
-"""Check the tokens and cursors of reads. The token of a write is checked when it is applied (domain/writes.py)."""
+"""Check the tokens and cursors of reads. The token of a write is checked when it is applied (domain/writes.py).
+
+Terms: a registered name has a secret *token*. The database holds only its SHA-256. A *proof* is the SHA-256 of the
+token that a caller has sent, or empty if it has sent none. A *cursor* is the last position that a client has seen.
+
+Invariant: only a caller whose proof equals the stored hash can read as a registered user.
+"""
 
 from hashlib import sha256
 
@@ -15,10 +21,9 @@ _BEARER = "Bearer "
 
 
 def proof_of(context: Context, token: str = "") -> bytes:
-    """Return the SHA-256 of the caller's token; empty if it sent none. Raise CallFailed if the token came without TLS,
-    because others could read it.
+    """Return the caller's proof. Raise CallFailed if the token came without TLS, because others could read it.
 
-    `token`: that of the request. It replaces the one in the call's metadata.
+    `token`: the token in the request message, if any. It takes precedence over the one in the call's metadata.
     """
     token = token or _token_in_metadata(context)
     if token and not came_over_tls(context):
@@ -38,15 +43,15 @@ def _token_in_metadata(context: Context) -> str:
 
 
 async def admit(reads: Queries, user: str, proof: bytes) -> None:
-    """Read the user's token, and call `check_token`. Call Queries.barrier first."""
+    """Raise CallFailed unless `proof` permits reading as `user`. Call Queries.barrier first."""
     _, token = await reads.run(Lookups.token_of, user)
     check_token(user, token, proof)
 
 
 def check_token(user: str, token: bytes | None, proof: bytes) -> None:
-    """Raise CallFailed unless `proof`, the hash of the client's token, permits reading as `user`.
+    """Raise CallFailed unless `proof` permits reading as `user`.
 
-    `token`: as from Lookups.token_of.
+    `token`: the stored hash. It is empty if the name is not registered, and None if the user does not exist.
     """
     if token is None:
         raise unknown_user(user)
@@ -55,8 +60,10 @@ def check_token(user: str, token: bytes | None, proof: bytes) -> None:
 
 
 def check_cursor(cursor: int, applied_index: int) -> None:
-    """Raise CallFailed if the cursor is ahead of the log. Read `applied_index` after Queries.barrier: it then covers
-    every position that this cluster has sent to a client."""
+    """Raise CallFailed if the cursor is ahead of the log.
+
+    Read `applied_index` after Queries.barrier. It then covers every position that this cluster has sent to a client.
+    """
     if cursor > end_of(applied_index):
         raise CallFailed(
             grpc.StatusCode.OUT_OF_RANGE,

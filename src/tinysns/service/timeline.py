@@ -1,9 +1,18 @@
 """One timeline: all posts by the authors that a user follows, after a cursor, in log order, without gaps or duplicates.
 
-Terms: *stored* posts come from SQLite, in pages. *Live* posts come from the hub's queue (fanout.py). A timeline is
-*behind* while it needs stored posts.
+Terms:
 
-Invariant: while the hub queues posts, each one after the cursor is queued, or has a log index up to `_stored_index`.
+- The *cursor* is the position of the last post that the timeline has handled. An *index* is that of a log entry.
+- *Stored* posts come from SQLite, in pages. *Live* posts come from the *hub* (fanout.py), which queues each new post
+  for the open timelines of its author's followers.
+- A timeline is *behind* while it needs stored posts. `_stored_index` is the index up to which it needs them.
+- *News* is what the timeline passes to its gRPC stream: Opened, then deliveries, then Ended.
+- The request (`TimelineRequest` in sns.proto) can ask for a *backlog*: the newest posts, in one first message. With
+  `until_now`, the timeline ends after the stored posts.
+
+Invariant: while the hub queues posts, each one after the cursor is queued, or has an index up to `_stored_index`.
+
+Steps:
 
 1. One query opens the timeline, and includes its first page (opening.py). From then on, the hub queues new posts.
 2. While the timeline is behind, a task reads one page after the other. It reads the next page only after the stream has
@@ -80,7 +89,7 @@ News: TypeAlias = Opened | Delivery | Ended
 
 @dataclass(frozen=True, slots=True)
 class Sources:
-    """What the timelines of one stream read from.
+    """The objects and limits that all timelines of one stream share.
 
     `turns`: limits the pages that wait for this stream.
     `hold_seconds`: the limit for each step of an opening; None: there is none.
@@ -96,7 +105,9 @@ class Sources:
 
 
 class Timeline:
-    """Call `pull` after each `on_news`, and after you have sent its result if `has_news`. End with `close`.
+    """One open timeline, from which its stream pulls news.
+
+    Call `pull` after each call of `on_news`. Send the result, and pull again while `has_news`. End with `close`.
 
     `proof`: the SHA-256 of the client's token.
     """
@@ -106,11 +117,11 @@ class Timeline:
         self._subscription = sources.hub.open(request.user, on_news)
         self._cursor = 0  # last position handled, whether sent or filtered out
         self._stored_index: int | None = None  # None: no stored post is missing
-        self._collected_index = 0  # `_stored_index` when the hub began to queue
-        self._deletions_index = 0  # deletions up to it are sent; 0: it asks for none
+        self._collected_index = 0  # the value of `_stored_index` when the hub began to queue
+        self._deletions_index = 0  # deletions up to this index are sent; 0: the request asks for none
         self._page_posts = FIRST_PAGE_POSTS
         self._unsent = deque[News]()
-        self._sent: asyncio.Future[None] | None = None  # on which the task waits for `_unsent`
+        self._sent: asyncio.Future[None] | None = None  # the task waits on this until the stream has sent `_unsent`
         self._is_starting = True  # until it has caught up for the first time
         self._task: asyncio.Task[None] | None = asyncio.create_task(self._catch_up(is_new=True), name="open timeline")
 
@@ -155,6 +166,7 @@ class Timeline:
             self._task = None  # its traceback refers to this timeline. That must be no cycle (runtime/garbage.py)
 
     async def _catch_up(self, *, is_new: bool) -> None:
+        """Send stored posts until the hub's queue has all others. Open first if new, or after a snapshot."""
         sources, subscription = self._sources, self._subscription
         try:
             if is_new:
@@ -174,7 +186,7 @@ class Timeline:
             self._task = None
         except (CallFailed, NotServing) as e:
             self._unsent.append(Ended(e))
-        except Exception:  # it must end this timeline, as gRPC would end a call
+        except Exception:  # a bug must end only this timeline, as gRPC would end only one call
             log.exception("a timeline failed")
             failure = CallFailed(grpc.StatusCode.UNKNOWN, "FAILED", "this timeline failed; open it again")
             self._unsent.append(Ended(failure))
@@ -205,7 +217,8 @@ class Timeline:
         if not request.until_now:
             hub.join(subscription, index, opening.authors)
             self._collect()
-            # The hub has moved on during the query. If nothing in between concerns this user, the page covers that too.
+            # The hub may have received entries during the query. If none of them is by this user or a followed author,
+            # the page also covers those entries, which saves a second query.
             following = subscription.following
             if following.index <= index and request.user not in active and active.isdisjoint(following.authors):
                 covered_index = max(index, hub.index)
@@ -276,7 +289,8 @@ class Timeline:
     def _collect(self) -> None:
         """Let the hub queue all posts from here on."""
         self._subscription.collect()
-        # The follows can be newer than the hub, which may then misroute posts up to their index.
+        # The follows can come from a later index than the hub has reached. Up to that index, the hub may queue the
+        # wrong posts, so those must come from SQLite.
         self._stored_index = self._collected_index = max(self._sources.hub.index, self._subscription.following.index)
 
     def _not_sent(self, batches: Iterable[Batch]) -> list[Batch]:

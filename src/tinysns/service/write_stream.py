@@ -1,4 +1,16 @@
-"""Serve a stream of writes: `Write` in sns.proto for one session, or `Writes` for many."""
+"""Serve a stream of writes: `Write` in sns.proto for one session, or `Writes` for many.
+
+Terms: to *submit* a write is to pass it to consensus. Its *answer* is ready once this master has applied it. A *shared*
+stream (`Writes`) carries many sessions, and several writes in a message.
+
+Invariant: answers leave in the order in which their writes arrived, and the unanswered writes are limited.
+
+1. One task reads messages and submits their writes. It pauses while too many are unanswered.
+2. Another task waits for the oldest answer. It sends that one, and the ready answers after it, in one message.
+3. An invalid write gets the answer INVALID, and the stream continues.
+4. The stream fails if this master stops serving or is overloaded, or if the oldest write waits too long. Submitted
+   writes can still take effect. The client sends them again with the same numbers (domain/writes.py).
+"""
 
 import asyncio
 from collections import deque
@@ -40,11 +52,9 @@ class _Submitted(NamedTuple):
 
 
 class WriteStream:
-    """Submits the writes of a stream as they arrive, and answers them in the same order.
+    """One call of `Write` or `Writes`. A write has no task of its own.
 
-    A stream has two tasks: one reads and submits, the other sends the answers. A write has no task of its own.
-
-    `shared`: whether the stream carries many sessions, and several writes in a message.
+    `hold_seconds`: the longest wait for an answer. It applies only if the call has no deadline.
     """
 
     def __init__(self, context: Context, submitter: Submitter, hold_seconds: float, *, shared: bool) -> None:
@@ -58,7 +68,7 @@ class WriteStream:
         self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
         self._size_bytes = 0  # of `_waiting`
         self._answered = asyncio.Event()
-        self._news = asyncio.Event()  # an answer is there, or the stream must end
+        self._has_work = asyncio.Event()  # an answer is ready, or the stream must end
         self._failure: NotServing | None = None
         self._timer: asyncio.TimerHandle | None = None
 
@@ -69,8 +79,8 @@ class WriteStream:
         try:
             with hub.refusal(self._fail):
                 while self._waiting or not reading.done():
-                    await self._news.wait()
-                    self._news.clear()
+                    await self._has_work.wait()
+                    self._has_work.clear()
                     await self._answer()
             reading.result()
         finally:
@@ -129,7 +139,7 @@ class WriteStream:
         except (Refused, NotServing) as e:
             answer = self._loop.create_future()
             answer.set_exception(e)
-        if not self._waiting:  # answers leave in order, so only the first one is news
+        if not self._waiting:  # answers leave in order, so only the oldest one must wake `serve`
             answer.add_done_callback(self._wake)
         self._waiting.append(_Submitted(message.number, answer, self._loop.time(), size_bytes))
         self._size_bytes += size_bytes
@@ -137,11 +147,11 @@ class WriteStream:
             self._timer = self._loop.call_later(self._hold_seconds, self._check_oldest)
 
     def _wake(self, _: object) -> None:
-        self._news.set()
+        self._has_work.set()
 
     def _fail(self, error: NotServing) -> None:
         self._failure = self._failure or error
-        self._news.set()
+        self._has_work.set()
 
     def _check_oldest(self) -> None:
         """Fail the stream if its oldest write has waited for `_hold_seconds`. Otherwise, check again when it has."""
@@ -173,6 +183,7 @@ class WriteStream:
                 self._waiting[0].answer.add_done_callback(self._wake)
             await self._context.write(message.SerializeToString())
             self._answered.set()
+        # The overloaded write had no effect, but those after it were submitted and can have one.
         if isinstance(error, Overloaded) and len(self._waiting) > 1:
             raise overloaded(error, definite=False)
         if (failure := error or self._failure) is not None:
