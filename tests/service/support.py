@@ -1,7 +1,8 @@
-"""Masters without consensus: one log in memory, real state machines, readers, hubs and gRPC servers behind it.
+"""Masters without consensus, for tests of the service. Their databases, hubs and gRPC servers are real.
 
-The log stands in for raft only, which has its own tests. Members apply it late and in random pieces (seeded), so that
-SQLite is ahead of what the hub has heard, and one member ahead of another, as in life.
+One `Log` in memory replaces Raft, which has its own tests. Each `Member` applies it through its `submitter`, late and
+in pieces of seeded random size. So, as in a real cluster, one member can be ahead of another. A member's database can
+also be ahead of its *hub*, which passes new posts to open timelines.
 """
 
 import asyncio
@@ -27,7 +28,7 @@ from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.opening import read_opening
 from tinysns.service.services import Services
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
 
@@ -45,7 +46,7 @@ async def round_trips(channel: grpc.aio.Channel) -> None:
 
 
 class Log:
-    """The agreed log: packs what was submitted into entries of random size, in order."""
+    """The log that all members share. It packs submitted commands into entries of random size, in order."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
@@ -90,7 +91,7 @@ class LocalSubmitter:
         self.applied_index = 0
         self.refusal = ""
         self.overload = ""  # why all writes are refused
-        self.stopped = False  # applies nothing meanwhile
+        self.stopped = False  # while true, no entry is applied
         self.applying = asyncio.Lock()
         log.members.append(self)
 
@@ -121,7 +122,7 @@ class LocalSubmitter:
 
     @property
     def waits(self) -> int:
-        """How many commands somebody waits for."""
+        """The number of submitted commands without an answer."""
         return len(self._waiters)
 
     @property
@@ -131,12 +132,12 @@ class LocalSubmitter:
     def stop_applying(self) -> None:
         self.stopped = True
 
-    def go_on(self) -> None:
+    def resume_applying(self) -> None:
         self.stopped = False
         self.wake()
 
     def refuse(self, sentence: str) -> None:
-        """Stops serving; an empty sentence: serves again."""
+        """Stop serving, for this reason. With an empty sentence, serve again."""
         self.refusal = sentence
         self._changed.set()
         self._changed = asyncio.Event()
@@ -155,7 +156,7 @@ class LocalSubmitter:
             await self._changed.wait()
 
     async def install(self, source: StateMachine, copy: Path) -> None:
-        """Replaces the state by a copy of another member's."""
+        """Replace the database with a snapshot of another member."""
         async with self.applying:
             index = await asyncio.to_thread(source.copy_to, copy)
             staging = self._state.stage()
@@ -181,7 +182,7 @@ class LocalSubmitter:
         entries = [(i + 1, self._log.entries[i]) for i in range(first, last)]
         effects = await asyncio.to_thread(self._state.apply, entries, last)
         for _ in range(self._rng.randrange(5)):
-            await asyncio.sleep(0)  # SQLite is ahead of the hub meanwhile
+            await asyncio.sleep(0)  # SQLite is ahead of the hub during these turns
         for listener in self._listeners:
             listener.applied(effects, last)
         self.applied_index = last
@@ -205,18 +206,18 @@ class LocalSubmitter:
 
 
 class Member(Process):
-    """A master as far as the service goes, with clients. Its own writes go straight into the log."""
+    """The service of one master, and clients for it. The writes of its helper methods go straight into the log."""
 
     def __init__(self, log: Log, folder: Path, seed: int, settings: ServingSettings) -> None:
         super().__init__(free_address())
         self._rng = random.Random(seed)
         self.state = StateMachine.create(folder, CLUSTER_ID)
-        self.reader = Reader(self.state)
+        self.lookups = Lookups(self.state)
         self.submitter = LocalSubmitter(log, self.state, self._rng)
         self._crashes: list[BaseException] = []
         self._tasks, self._handlers = Tasks(self._crashes.append), Handlers()
         self._tasks.start("apply", self.submitter.run())
-        self.services = Services(self._handlers, self.submitter, self.reader, self._tasks, settings)
+        self.services = Services(self._handlers, self.submitter, self.lookups, self._tasks, settings)
         self.hub, self.counters = self.services.hub, self.services.counters
         self.channel = open_channel(self.address)
         self.sns, self.course = sns_pb2_grpc.SnsStub(self.channel), CourseClient(self.channel)
@@ -231,7 +232,7 @@ class Member(Process):
         async with self.submitter.applying:  # a thread that writes cannot be cancelled, and the state is closed next
             await self._tasks.stop()
         self.services.reads.close()
-        self.reader.close()
+        self.lookups.close()
         self.state.close()
         assert not self._crashes
 
@@ -267,7 +268,7 @@ async def members(folder: Path, count: int = 1, seed: int = 0, **changes: Any) -
 
 
 class NativeTimeline:
-    """A reader of tinysns.v1 from a cursor."""
+    """An open call of tinysns.v1.Sns.Timeline, from a cursor."""
 
     def __init__(
         self, member: Member, user: str, after_position: int = 0, heartbeat_ms: int = 0, **request: object
@@ -286,7 +287,7 @@ class NativeTimeline:
         self.call.cancel()
 
     async def read(self, count: int) -> list[str]:
-        """Waits until so many posts are there in all; returns their texts."""
+        """Wait until so many posts have arrived in all, and return their texts."""
         while len(self.posts) < count:
             message = await asyncio.wait_for(self.call.read(), 60)
             assert message is not grpc.aio.EOF
@@ -294,7 +295,7 @@ class NativeTimeline:
         return [post.text for post in self.posts]
 
     async def rest(self) -> list[str]:
-        """Waits for the end of the stream; returns all texts."""
+        """Wait for the end of the stream, and return all texts."""
         while (message := await asyncio.wait_for(self.call.read(), 60)) is not grpc.aio.EOF:
             self.posts += message.posts
         return [post.text for post in self.posts]
@@ -332,7 +333,7 @@ class Writer:
         return found
 
     async def end(self) -> None:
-        """Ends the stream in order."""
+        """Close the stream normally."""
         await self.call.done_writing()
         assert await asyncio.wait_for(self.call.read(), 60) is grpc.aio.EOF
 

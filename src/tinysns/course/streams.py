@@ -1,6 +1,7 @@
 """Timeline streams of course clients, which check neither the result of a post nor the end of a stream.
 
-A stream ends when its client hangs up. It ends earlier in three cases only:
+If a stream ends, all later posts of its client are lost. So it stays open until its client hangs up, even if masters
+fail. It ends earlier in three cases only:
 
     at its start         the metadata or the first message names an unknown user, or neither names one
     after a bad post     it is too long, empty or by another user; earlier posts are stored first
@@ -121,7 +122,7 @@ async def _user_in_first_message(interface: Interface, context: Context) -> str:
     """Read the greeting that opens the timeline. Its text is never a post. Raise CallFailed if there is none."""
     raw = await receive_first(context)
     if raw is None:
-        sentence = "the timeline ended without a message; send the username of its reader first, or in the metadata"
+        sentence = "the timeline ended without a message; send the username first, or in the metadata"
         raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_FIRST_MESSAGE", sentence)
     return interface.parse_message(raw).username
 

@@ -15,7 +15,7 @@ from tinysns.master import snapshot_sender
 from tinysns.master.levels import Levels
 from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
-from tinysns.master.snapshot_sender import SnapshotSender, TooManyReaders
+from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
@@ -24,13 +24,14 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc
 
 TRANSFER_SECONDS = 2.0
-# Each transfer delays writers by some milliseconds. Frequent requests must not stop them.
+# A request for another leader waits until this one has led for so long. Each transfer delays writers by some
+# milliseconds, and frequent requests must not stop them.
 MIN_LEADING_SECONDS = 1.0
 # A new member needs the entry that added it. Standbys and readers apply that a moment after the leader.
 CATCH_UP_SECONDS = 0.3
@@ -48,7 +49,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         members: Members,
         levels: Levels,
         state: StateMachine,
-        reader: Reader,
+        lookups: Lookups,
         counters: Counters,
         router_links: RouterLinks,
     ) -> None:
@@ -56,7 +57,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
-        self._digest = SingleFlight(lambda: asyncio.to_thread(reader.digest))  # each digest reads the whole state
+        self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
@@ -79,7 +80,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
         try:
             await self._copies.send(request, context.write)
-        except TooManyReaders as e:
+        except TooManyTransfers as e:
             sentence = f"{name}: {e}; try another master, or try again later"
             raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence) from None
         except TimeoutError:
@@ -196,24 +197,24 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
-    yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the Available master")
-    yield Figure("tinysns_master_term", status.term, "Term of the consensus group: grows with each election")
+    yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")
+    yield Figure("tinysns_master_term", status.term, "Raft term, which grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")
     yield Figure("tinysns_master_readers", len(status.learners), "Members that do not vote, by this master's log")
     yield Figure("tinysns_master_voting", status.node in status.voters, "1 if it votes, by its own log")
-    yield Figure("tinysns_master_last_index", status.last_index, "The newest entry of its log")
-    yield Figure("tinysns_master_commit_index", status.commit_index, "The newest entry that it knows to be committed")
-    yield Figure("tinysns_master_applied_index", status.applied_index, "The newest entry that its state has")
+    yield Figure("tinysns_master_last_index", status.last_index, "Index of the newest entry in its log")
+    yield Figure("tinysns_master_commit_index", status.commit_index, "Index of the newest entry known to be committed")
+    yield Figure("tinysns_master_applied_index", status.applied_index, "Index of the newest entry in its database")
     yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log")
-    yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Writes of the log that went to the disk")
-    yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "What such a write took lately")
+    yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Log writes that were synced to disk")
+    yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "Recent duration of a log write")
     yield Figure("tinysns_master_disk_free_bytes", status.free_bytes, "Free space on the data disk")
-    yield Figure("tinysns_master_disk_free_inodes", status.free_inodes, "Files that the data disk has room for")
-    yield Figure("tinysns_master_proposed_writes_total", status.local_writes, "Writes taken while leading")
-    yield Figure("tinysns_master_forwarded_writes_total", status.forwarded_writes, "Writes passed on to the leader")
-    yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes taken here and not committed yet")
+    yield Figure("tinysns_master_disk_free_inodes", status.free_inodes, "Free inodes on the data disk")
+    yield Figure("tinysns_master_proposed_writes_total", status.local_writes, "Writes accepted as the leader")
+    yield Figure("tinysns_master_forwarded_writes_total", status.forwarded_writes, "Writes forwarded to the leader")
+    yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes accepted here and not committed yet")
     yield Figure("tinysns_master_reads_total", status.local_reads, "Lists and openings of timelines answered here")
     yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines that are open here")
-    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted for each reader")
-    yield Figure("tinysns_master_users", status.users, "Users that there are")
-    yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Copies of the state it took")
+    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, once for each timeline")
+    yield Figure("tinysns_master_users", status.users, "Number of users")
+    yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Snapshots that it installed")

@@ -2,6 +2,25 @@
 
 The master serves nothing before its state and log are open and match. Before it stops, it hands over leadership,
 because that delays clients less than a failover.
+
+The threads of a master:
+
+    tinysns-loop  consensus and the links to other masters. It never waits for Python. It waits for the disk only to
+                  read old entries for a master that is far behind
+    tinysns-log   writes the log and measures free space. It does nothing else, so its times show a disk that hangs
+    event loop    gRPC, clients and small transactions. It waits for the native member only to read old entries when
+                  the database is far behind
+    apply         large transactions, and the replacement of the database; never at the same time as a small transaction
+    sns-read      four threads for the queries of clients. They commit the open transaction first, but apply no entries
+    heartbeats    datagrams to the slave. It never waits for the event loop
+    metrics       the port for Prometheus. It asks the event loop for the values
+
+A master is one process. The kernel frees the memory of a killed process before it closes its connections, so peers and
+clients wait for some milliseconds. These ways around that wait were rejected:
+
+- A second process that shares the memory saves 3 ms. But `ps` shows each master twice, and people kill the wrong one.
+- An extra connection in a thread with its own file descriptors closes at once. But only masters can watch it.
+- A report of the slave to the routers passes through two more Python processes.
 """
 
 import asyncio
@@ -29,7 +48,7 @@ from tinysns.runtime.process import Process
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.services import Services
-from tinysns.storage.reader import Reader
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc, router_pb2
@@ -99,8 +118,8 @@ class Master:
         members, levels = Members(node, replica), Levels(replica, state)
         hosts = (*(m.address for m in settings.members), *settings.routers)
         server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
-        reader = Reader(state, on_bad_disk=self._crash)
-        services = self._services = Services(server.handlers, replica, reader, self._tasks, settings)
+        lookups = Lookups(state, on_bad_disk=self._crash)
+        services = self._services = Services(server.handlers, replica, lookups, self._tasks, settings)
         services.timelines.cluster_clients = self._router_links.clients
         service = MasterService(
             settings,
@@ -110,7 +129,7 @@ class Master:
             members,
             levels,
             state,
-            reader,
+            lookups,
             services.counters,
             self._router_links,
         )

@@ -1,4 +1,4 @@
-"""Admit the queries of timelines in order, a few at a time, so that a crowd of readers cannot overload a master.
+"""Admit the queries of timelines in order, a few at a time, so that a crowd of clients cannot overload a master.
 
 After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
 whose client has left. When the queue is full, it gives each further client its own time to return. These times are as
@@ -17,10 +17,12 @@ import grpc
 from tinysns.rpc.failures import CallFailed
 from tinysns.storage.pages import PAGE_CHARACTERS
 
-MAX_RUNNING = 8  # twice the threads of queries.py: they stay busy, and other calls find a short queue there
-MAX_WAITING = 2_000  # a few seconds of work
-MAX_RETURN_SECONDS = 30.0  # clients that never return must not delay the others for longer
-MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams
+# Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of queries.py: they
+# stay busy, and other calls find a short queue there.
+MAX_RUNNING = 8
+MAX_WAITING = 2_000  # a few seconds of work; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
+MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
+MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams; further pages are short, except backlogs
 _MIN_PAGE_CHARACTERS = 4096  # beyond that limit
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 

@@ -1,4 +1,7 @@
-"""Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped."""
+"""Start and stop the slave: it adopts or starts the master, watches it, and stops it when the slave is stopped.
+
+The slave restarts the master, and systemd does not. Only the slave can tell a master that hangs from one that is slow.
+"""
 
 import asyncio
 import contextlib
@@ -27,7 +30,7 @@ from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 
 SOCKET_NAME = "slave.sock"
-MAX_BEAT_BYTES = 4096
+MAX_BEAT_BYTES = 4096  # a longer datagram is cut, and ignored
 _DRAIN_SECONDS = 0.1
 # Shortest delay before a restart. A new master needs much processor time for its imports. On a machine with few
 # cores, the delay first leaves that time to the election, and to clients that move to other masters.
@@ -47,10 +50,8 @@ async def run_slave(config: Path, process: Process) -> None:
 
     def figures() -> Iterator[Figure]:
         watch = watcher.watch
-        yield Figure("tinysns_slave_master_running", watch.pid != 0, "1 if its master's process lives")
-        yield Figure(
-            "tinysns_slave_master_restarts_total", watch.restarts, "Masters that it started after the first one"
-        )
+        yield Figure("tinysns_slave_master_running", watch.pid != 0, "1 if its master is running")
+        yield Figure("tinysns_slave_master_restarts_total", watch.restarts, "Restarts of its master")
         if backup_router is not None:
             yield from backup_router.figures()
 

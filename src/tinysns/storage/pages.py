@@ -4,7 +4,8 @@ A user sees a post if they followed its author at its position (schema.py, table
 left out.
 
 A page of names or of one author's posts is one range of an index. A page of a timeline also needs one look-up for each
-follow that overlaps it. No page costs more because there are more posts, users or followers.
+follow that overlaps it. Follows that have ended stay in the database, but cost nothing on other pages. No page costs
+more because there are more posts, users or followers.
 """
 
 from contextlib import closing
@@ -18,7 +19,7 @@ from tinysns.storage.views import ReadView
 PostRow = tuple[int, str, int, str]
 """position, author, time_unix_ns and text"""
 
-# A page stays in memory until its reader has taken it, so one with long posts ends early. It always fits a message.
+# A page stays in memory until its client has taken it, so one with long posts ends early. It always fits a message.
 PAGE_CHARACTERS = 256 * 1024
 
 # In all queries for posts, ?1 is the user and ?4 the limit. The page lies between the positions ?2 and ?3, which are
