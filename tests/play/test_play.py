@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -10,7 +11,6 @@ from click.testing import CliRunner
 
 from tests.play.running import Playground
 from tinysns.cli.play import play
-from tinysns.local import keeper
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 from tinysns.play import playground, registration
@@ -28,9 +28,11 @@ def test_a_killed_playground_leaves_nothing_running() -> None:
 
 def test_the_end_of_the_relay_ends_the_playground_with_one_line(capfd: pytest.CaptureFixture[str]) -> None:
     with Playground("--hosts", "1") as running:
-        processes = keeper._processes(str(running.folder))
-        (relay,) = (pid for pid in processes if b"local.network" in Path(f"/proc/{pid}/cmdline").read_bytes())
-        os.kill(relay, signal.SIGKILL)
+        relay = f"local.network\0{running.folder}\0".encode()
+        for command_line in Path("/proc").glob("[0-9]*/cmdline"):
+            with suppress(OSError):  # another process has ended
+                if relay in command_line.read_bytes():
+                    os.kill(int(command_line.parent.name), signal.SIGKILL)
         assert running.process.wait() == 2
         running.wait_until_nothing_is_left()
     (line,) = capfd.readouterr().err.splitlines()
