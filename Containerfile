@@ -1,4 +1,4 @@
-# The playground as an image. docs/playground.md has the commands that build and run it.
+# The playground as an image. docs/start.md has the commands that build and run it.
 ARG BASE=docker.io/library/debian:13-slim
 
 FROM ${BASE} AS base

@@ -89,9 +89,6 @@ class ReceiverHistory:
     problem: str = ""
 
 
-ReaderHistory = ReceiverHistory  # the name that tinysns/lessons/scene.py imports
-
-
 @dataclass(frozen=True, slots=True)
 class Change:
     """One attempt to follow or unfollow an author."""

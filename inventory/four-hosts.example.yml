@@ -12,13 +12,13 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # 1, 3, 4, 5 or 7; to add or remove one later, see docs/hosts.md
+    masters:  # 1, 3, 4, 5 or 7; to add or remove one later, see docs/deploying.md
       hosts: {alpha: {}, beta: {}, gamma: {}, delta: {}}
     slaves:  # one for each master
       children: {masters: {}}
   vars:
     ansible_user: admin  # your SSH user: root, or a user with sudo
-    # Examples of settings. docs/settings.md lists all settings.
+    # Examples of settings. docs/reference.md lists all settings.
     # router_policy: balanced  # even a few clients spread over the masters
     # master_dialect: fall2022  # the replies that your course clients expect; see docs/course.md
     # master_single_login: true  # reject a second login while a user has a timeline open

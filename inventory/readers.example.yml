@@ -1,7 +1,7 @@
 # Three masters and two readers, for many timelines. Copy this file to inventory/mine.yml, and write the addresses of
 # your hosts into the copy. Then run:
 #   ansible-playbook -i inventory/mine.yml deploy.yml
-# docs/hosts.md shows how to add and remove hosts later. four-hosts.example.yml has examples of settings.
+# docs/deploying.md shows how to add and remove hosts later. four-hosts.example.yml has examples of settings.
 all:
   hosts:
     alpha: {ansible_host: 192.0.2.11}

@@ -10,7 +10,7 @@ all:
   children:
     router:  # exactly one
       hosts: {alpha: {}}
-    masters:  # to add or remove one later, see docs/hosts.md
+    masters:  # to add or remove one later, see docs/deploying.md
       hosts: {alpha: {}, beta: {}, gamma: {}}
     slaves:  # one for each master
       children: {masters: {}}

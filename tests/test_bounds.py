@@ -1,53 +1,45 @@
-"""docs/bounds.md has a table of all bounds: each is what the code says, and none is missing."""
+"""Each bound says what happens at it, and docs/grpc.md has the values of those that clients meet."""
 
-import importlib
 import re
 from pathlib import Path
 
+from tinysns.domain import names, writes
+from tinysns.rpc import channels, raw, server
 from tinysns.rpc.server import MAX_CONNECTIONS
+from tinysns.service import feed
 
 ROOT = Path(__file__).parents[1]
 SOURCES = ROOT / "src/tinysns"
-NATIVE = ROOT / "native/member/src/limits.rs"
 
-_ROW = re.compile(r"^\| `([\w.]+)` \| ([^|]+) \| [^|]+ \|$", re.MULTILINE)
-_NATIVE = re.compile(r"^ +(\w+_bytes): (\d+) << (\d+),$", re.MULTILINE)
-_BOUND = re.compile(r"^((?:MAX|MIN)_[A-Z_]+)\b.* = ", re.MULTILINE)
+# A bound is a public constant whose name starts with MAX_ or MIN_. A comment above a run of bounds covers them all.
+_BOUNDS = re.compile(r"^(#.*\n)?((?:(?:MAX|MIN)_[A-Z_]+\b.* = .*\n(?:\"{3}.*\n)?)+)", re.MULTILINE)
 
 
-def listed() -> dict[str, str]:
-    return dict(_ROW.findall((ROOT / "docs/bounds.md").read_text()))
-
-
-def value_of(name: str) -> float:
-    module, _, constant = name.rpartition(".")
-    if module:
-        return float(getattr(importlib.import_module(f"tinysns.{module}"), constant))
-    (found,) = (int(base) << int(bits) for field, base, bits in _NATIVE.findall(NATIVE.read_text()) if field == name)
-    return found
-
-
-def shown(name: str, value: float) -> str:
-    if name.lower().endswith("_bytes"):
-        return f"{value / (1 << 20):,g} MiB" if value % (1 << 20) == 0 else f"{int(value) >> 10:,} KiB"
-    return f"{value:g} s" if name.endswith("_SECONDS") else f"{int(value):,}"
-
-
-def test_each_bound_has_the_value_in_the_table() -> None:
-    table = listed()
-    assert table == {name: shown(name, value_of(name)) for name in table}
-
-
-def test_no_bound_is_missing_in_the_table() -> None:
-    """A bound is a public constant whose name starts with MAX_ or MIN_."""
-    files = [path for path in SOURCES.rglob("*.py") if "wire" not in path.parts]
-    found = {
-        ".".join((*path.relative_to(SOURCES).with_suffix("").parts, constant))
-        for path in files
-        for constant in _BOUND.findall(path.read_text())
+def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
+    section = (ROOT / "docs/grpc.md").read_text().partition("## Limits")[2]
+    assert dict(re.findall(r"(?m)^\| (.+) \| (\d.*) \|$", section)) == {
+        "a message to a server": f"{server.MAX_RECEIVED_BYTES >> 20} MiB",
+        "a reply to `List`": f"{channels.MAX_MESSAGE_BYTES >> 20} MiB",
+        "texts in one `Post`": f"{names.MAX_BATCH_POSTS:,}",
+        "their size together": f"{names.MAX_BATCH_BYTES >> 10:,} KiB",
+        "commands in one message of `Writes`": f"{channels.MAX_MESSAGE_COMMANDS}",
+        "unanswered writes of a session": f"{writes.SESSION_WINDOW}",
+        "sessions, before the least recently used one expires": f"{writes.MAX_SESSIONS:,}",
+        "log entries after which an unused session expires": f"{writes.SESSION_LIFETIME_ENTRIES:,}",
+        "open calls on a port": f"{server.MAX_CALLS:,}",
+        "timelines on a master": f"{feed.MAX_TIMELINES:,}",
+        "timelines on a stream": f"{feed.MAX_STREAM_TIMELINES:,}",
+        "time until the first message of a stream": f"{raw.FIRST_MESSAGE_SECONDS:g} s",
+        "shortest time between keepalive pings": f"{server.MIN_PING_SECONDS:g} s",
     }
-    assert found
-    assert found <= listed().keys(), "these are not in the table of docs/bounds.md"
+
+
+def test_each_bound_has_a_comment() -> None:
+    files = [path for path in SOURCES.rglob("*.py") if "wire" not in path.parts]
+    runs = [run for path in files for run in _BOUNDS.findall(path.read_text())]
+    assert runs
+    uncovered = "".join(bounds for comment, bounds in runs if not comment)
+    assert re.findall(r'(?m)^M[^#\n]*\n(?!")', uncovered) == []
 
 
 def test_units_have_the_descriptors_for_all_connections() -> None:

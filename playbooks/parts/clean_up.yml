@@ -37,7 +37,7 @@
           {{ cluster_layout.public_routers | join(', ') }}
         tidy_ca: "{{ 'CA         ' ~ pki_ca.path ~ ': keep a copy of this folder' if pki_ca.path is defined else '' }}"
         tidy_alone: >-
-          {{ 'warning    one master survives no failure of its host or disk; see docs/hosts.md'
+          {{ 'warning    one master survives no failure of its host or disk; see docs/deploying.md'
              if groups['masters'] | length == 1 else '' }}
         tidy_next: "next       `sns status` and `sns why` on any host; see docs/operations.md"
         tidy_left_out: "left out   {{ groups['left_out'] | default([]) | join(', ') }}: deploy again when they are back"

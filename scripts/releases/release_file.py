@@ -1,4 +1,7 @@
-"""The release file: a zip with the archives for several Pythons and machine types, and a manifest that lists them."""
+"""The release file: a zip with the archives for several Pythons and machine types, and a manifest that lists them.
+
+The hosts of a cluster can differ, and each receives only the archive for its own Python.
+"""
 
 import json
 import re

@@ -1,11 +1,15 @@
 """The commands and programs of the docs work as pasted, from `make play` on, without root."""
 
+import http.client
 import json
 import re
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 from google.protobuf import descriptor_pool, json_format, message_factory
@@ -14,11 +18,12 @@ from tests.docs.newcomer import Newcomer, newcomer
 from tests.docs.pages import blocks, inline_code
 from tinysns.rpc import calls  # noqa: F401  # registers the messages
 
-README, TUTORIAL, USING, GRPC = "README.md", "docs/tutorial.md", "docs/using.md", "docs/grpc.md"
+README, TUTORIAL, USING, GRPC = "README.md", "docs/start.md", "docs/using.md", "docs/grpc.md"
+STEPS = blocks(TUTORIAL)[:9]  # the rest of that page is about the container and pip
 ACTIVATE = ". build/play/bin/activate"
 # A terminal shows each line of the docs' programs at once, but a test reads them through a pipe. `sns` must flush.
 UNBUFFERED_PYTHON = 'python() { command python -u "$@"; }'
-# A test is faster than a reader, and a busy machine causes elections. So `sns status` waits for a healthy cluster.
+# A test is faster than a person, and a busy machine causes elections. So `sns status` waits for a healthy cluster.
 PATIENT_STATUS = """
 sns() {
   local end=$((SECONDS + 240))
@@ -28,9 +33,10 @@ sns() {
 
 @dataclass
 class Playground:
-    """`kill`, `cut`: the commands that it has printed."""
+    """`page`, `kill`, `cut`: the address and the commands that it has printed."""
 
     user: Newcomer
+    page: str
     kill: str
     cut: str
 
@@ -38,11 +44,19 @@ class Playground:
         """The playground rewrites the file with the leader's pid a moment after each election."""
         self.user.paste(f"sns status\nuntil {self.kill}; do sleep 0.5; done")
 
+    def switch(self, host: str, *, on: bool) -> None:
+        """Do what the switch on the card of this host does."""
+        order = json.dumps({"host": host, "on": on}).encode()
+        connection = http.client.HTTPConnection((page := urlsplit(self.page)).netloc)
+        with closing(connection):
+            connection.request("POST", f"{page.path}switch", order, {"Origin": f"http://{page.netloc}"})
+            assert connection.getresponse().status < 300
+
 
 @pytest.fixture(scope="module")
 def _playground() -> Iterator[Playground]:
-    start = blocks(README)[0]
-    assert start == blocks(TUTORIAL)[0]
+    start = blocks(README)[0].splitlines()[0]
+    assert start.partition("#")[0].split() == STEPS[0].split()
     with newcomer() as user:
         with user.running(start) as play:
             printed = "\n".join(play.read_until("Ctrl-C ends everything."))
@@ -50,12 +64,12 @@ def _playground() -> Iterator[Playground]:
                 re.findall(pattern, printed)[0]
                 for pattern in (r"other languages +(\S+)", r"kill -9 .*", r"\(cat (.*)/leader.pid")
             )
-            user.replacements = dict.fromkeys(("127.0.0.1:3010", "localhost:3010", "10.67.0.11:3010"), router)
+            user.replacements = {"127.0.0.1:3010": router}
             user.replacements["localhost:3010"] = router.replace("127.0.0.1", "localhost")
             settings = re.findall(r"SNS_CONFIG=\S+", printed)[:1]  # if this user has another cluster
             exports = (f"export {setting}" for setting in settings)
             user.prelude = "\n".join([ACTIVATE, UNBUFFERED_PYTHON, PATIENT_STATUS, *exports])
-            yield Playground(user, kill, re.findall(r"touch .*", printed)[0])
+            yield Playground(user, re.findall(r"http://\S+", printed)[0], kill, re.findall(r"touch .*", printed)[0])
         deadline = time.monotonic() + 120
         while Path(folder).exists():  # it is deleted after the last process, which runs in the home folder
             assert time.monotonic() < deadline
@@ -81,16 +95,16 @@ def test_the_program_of_the_readme_prints_its_post_and_keeps_reading_through_a_k
 
 def test_the_tutorial_kills_the_leader_and_loses_no_post(playground: Playground) -> None:
     user = playground.user
-    _, activate, follow, read, post, status, explain, _, _ = blocks(TUTORIAL)
+    _, activate, follow, read, post, status, explain, _, _ = STEPS
     assert user.paste(activate + follow).endswith(" ann: hello, eve\n")
-    user.save("reader.py", *blocks(TUTORIAL, ("python",)))
+    user.save("follower.py", *blocks(TUTORIAL, ("python",)))
     # The test takes the place of `sleep`, and lets each post go.
-    with user.running(read) as reader, user.running(f"sleep() {{ read -r; }}\n{post}") as poster:
+    with user.running(read) as follower, user.running(f"sleep() {{ read -r; }}\n{post}") as poster:
         print("\n" * 300, end="", file=poster.input, flush=True)
-        lines = reader.read_until("post 300")
+        lines = follower.read_until("post 300")
         playground.kill_the_leader()
         print("\n" * 300, end="", file=poster.input, flush=True)
-        lines += reader.read_until("post 600")
+        lines += follower.read_until("post 600")
         assert poster.read_until("lines") == ["posted 599 lines"]
     assert lines == ["1 ann: hello, eve", *(f"{n} ann: post {n}" for n in range(2, 601))]
     assert {lines[0], lines[-1]} <= set(inline_code(TUTORIAL))
@@ -98,28 +112,24 @@ def test_the_tutorial_kills_the_leader_and_loses_no_post(playground: Playground)
     assert "SIGKILL" in user.paste(explain)
 
 
-def test_the_tutorial_posts_during_a_cut(playground: Playground) -> None:
+def test_the_tutorial_loses_the_quorum_and_then_posts_during_a_cut(playground: Playground) -> None:
     user, file = playground.user, playground.cut.removeprefix("touch ")
+    for is_on, host in product((False, True), ("h4", "h3")):
+        playground.switch(host, on=is_on)
+    user.paste("sns status")
     user.paste(playground.cut)
     try:
         user.paste(f"until [ -s {file} ]; do sleep 0.1; done")  # the relay has stopped a connection
-        assert "posted at " in user.paste(blocks(TUTORIAL)[-2])
+        assert "posted at " in user.paste(STEPS[-2])
     finally:
         user.paste(f"rm {file}")
 
 
 def test_the_lesson_of_the_tutorial_loses_a_post_only_without_the_rule(playground: Playground) -> None:
-    without, with_rule = " ".join(playground.user.paste(blocks(TUTORIAL)[-1]).split()).split("With the rule")
+    without, with_rule = " ".join(playground.user.paste(STEPS[-1]).split()).split("With the rule")
     assert {"missing", "nothing wrong"} <= set(inline_code(TUTORIAL))
     assert ("missing" in without, "nothing wrong" in without) == (True, False)
     assert ("missing" in with_rule, "nothing wrong" in with_rule) == (False, True)
-
-
-def test_the_commands_for_the_lab_show_a_post_and_the_leader(playground: Playground) -> None:
-    (block,) = (block for block in blocks(README) if "lab/hosts exec sns" in block)
-    output = playground.user.paste(f'lab/hosts() {{ "${{@:2}}"; }}\nsns unfollow bob ann\n{block}')
-    assert "ann: hello, world\n" in output
-    assert " leader " in output
 
 
 def test_the_commands_of_the_user_guide_work(playground: Playground) -> None:

@@ -1,6 +1,7 @@
 """The links, files, make targets, commands and options that the docs name exist."""
 
 import re
+import subprocess
 from itertools import pairwise
 from pathlib import Path
 
@@ -12,7 +13,8 @@ from tests.docs.pages import PAGES, ROOT, blocks, inline_code, tokens
 
 MANUAL = [page for page in PAGES if page != "CHANGELOG.md"]  # the changelog also names things that were removed
 PROGRAMS = {"sns": tinysns.cli.__main__.main, "sns-chaos": chaos.cli.cli}
-CREATED_BY_THE_READER = {"chaos/faults/route.py"}
+CREATED_BY_THE_USER = {"chaos/faults/route.py"}
+MAX_WORDS = 26_000  # as `wc -w` counts them
 
 
 def links(page: str) -> list[str]:
@@ -23,6 +25,11 @@ def links(page: str) -> list[str]:
 def anchors(page: Path) -> set[str]:
     headings = (text.content for start, text in pairwise(tokens(page)) if start.type == "heading_open")
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def sources(*patterns: str) -> str:
+    """Return the text of all files in git that match these patterns."""
+    return subprocess.check_output(("git", "grep", "-hI", "", "--", *patterns), cwd=ROOT, text=True)
 
 
 def code(page: str) -> str:
@@ -46,7 +53,7 @@ def test_the_readme_links_to_every_page() -> None:
 def test_source_files_scripts_and_playbooks_exist(page: str) -> None:
     pattern = r"(?<![\w/.-])((?:\w+/)+\w+\.(?:py|rs|proto|j2)|(?:playbooks|roles|scripts|monitoring)/[\w/.]+)"
     bases = [ROOT / folder for folder in ("", "src/tinysns", "chaos", "proto", "proto/tinysns/wire")]
-    named = set(re.findall(pattern, code(page))) - CREATED_BY_THE_READER
+    named = set(re.findall(pattern, code(page))) - CREATED_BY_THE_USER
     assert [name for name in sorted(named) if not any((base / name).exists() for base in bases)] == []
 
 
@@ -58,3 +65,25 @@ def test_make_targets_commands_and_options_exist(page: str) -> None:
         assert name in PROGRAMS[program].commands, f"{program} {name}"
         known = {flag for p in PROGRAMS[program].commands[name].params for flag in (*p.opts, *p.secondary_opts)}
         assert set(re.findall(r" (--?[a-z][\w-]*)", arguments)) <= known | {"--help"}, f"{program} {name}{arguments}"
+
+
+def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
+    named = set(re.findall(r"""(?:['"]([A-Z][\w ]+)\\?['"] (?:in|of) )?(docs/[\w-]+\.md)""", sources(":!*.md")))
+    assert ("Full disks", "docs/operations.md") in named
+    assert [page for _, page in named if page not in PAGES] == []
+    assert [name for name, page in named if name and f"# {name}\n" not in (ROOT / page).read_text()] == []
+
+
+def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
+    """Such a variable is read with a fallback, but nothing sets it. Or a text tells the user to pass it with `-e`."""
+    text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/inventory.py")
+    optional = set(re.findall(r"(?<![\w.])([a-z]+_\w+) *(?:\| *default\(|is (?:not )?(?:un)?defined)", text))
+    defined = {*re.findall(r"(?m)^[ -]*(\w+):", text), *re.findall(r"(?:register: |vars: \{)(\w+)", text)}
+    passed = set(re.findall(r" -e ([a-z]\w+)=", sources("*.md", "playbooks", "roles", "plugins", "src")))
+    variables = {name for name in (optional - defined) | passed if not name.startswith("ansible_")}
+    assert {"backup_folder", "chaos_cluster", "remove_hosts"} <= variables
+    assert variables - set(inline_code("docs/reference.md")) == set()
+
+
+def test_the_manual_stays_short() -> None:
+    assert sum(len((ROOT / page).read_text().split()) for page in PAGES) <= MAX_WORDS

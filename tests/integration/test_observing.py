@@ -23,7 +23,7 @@ REPOSITORY = Path(__file__).parents[2]
 MONITORING = REPOSITORY / "monitoring"
 PROGRAMS = REPOSITORY / "build/prometheus/usr/bin"  # `scripts/setup test` puts them there
 
-_ROW = re.compile(r"^\| `(tinysns_\w+)` \| (.+) \|$", re.MULTILINE)
+_ROW = re.compile(r"^- `(tinysns_\w+)`: (.+)$", re.MULTILINE)
 _HELP = re.compile(r"^# HELP (tinysns_\w+) (.+)$", re.MULTILINE)
 CLUSTER = {"hosts": 3, "metrics": True}
 
@@ -85,7 +85,7 @@ async def test_prometheus_finds_what_the_dashboard_asks_for_and_no_alert_fires(
 
 def test_all_metrics_are_documented_and_named_by_the_conventions(told: dict[str, str]) -> None:
     texts = [get(told[process]) for process in ("h1/router", "h1/slave", "h1/master")]
-    assert dict(_HELP.findall("".join(texts))) == dict(_ROW.findall((REPOSITORY / "docs/metrics.md").read_text()))
+    assert dict(_HELP.findall("".join(texts))) == dict(_ROW.findall((REPOSITORY / "docs/reference.md").read_text()))
     for text in texts:
         subprocess.run([PROGRAMS / "promtool", "check", "metrics"], input=text, text=True, check=True)
 

@@ -82,7 +82,7 @@ async def test_an_early_disconnect_leaves_no_traceback(
 async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_process(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    scraped = re.search(r"scrape_interval: (\d+)s", (Path(__file__).parents[2] / "docs/metrics.md").read_text())
+    scraped = re.search(r"scrape_interval: (\d+)s", (Path(__file__).parents[2] / "docs/operations.md").read_text())
     assert scraped
     assert int(scraped[1]) > 2 * scrapes._READ_SECONDS, "Prometheus waits for no longer than the interval"
 

@@ -120,7 +120,8 @@ def _obstacle(wish: Wish, facts: Mapping[str, Mapping[str, Any]], may_change: bo
     if absent := [name for name in wish.masters if name not in facts]:
         return (
             f"A change of members needs all masters, and this deploy leaves {listed(absent)} out. Run it without"
-            " --limit, with all hosts up. Take a host that is lost for good out of the inventory: see docs/hosts.md."
+            " --limit, with all hosts up. Take a host that is lost for good out of the inventory:"
+            " see 'Change the hosts' in docs/deploying.md."
         )
     if any(found["founded"] == "invited" for name, found in facts.items() if name not in wish.replace):
         return "A first deploy or a restore was interrupted: finish it with the old inventory first."
@@ -132,7 +133,7 @@ def _obstacle(wish: Wish, facts: Mapping[str, Mapping[str, Any]], may_change: bo
 def _no_leader(answer: Mapping[str, Any]) -> str:
     return (
         "A change of members needs a quorum of masters: start the others first. If they are lost for good, see"
-        f" docs/backups.md. ({_reason(answer)})"
+        f" 'Backups' in docs/operations.md. ({_reason(answer)})"
     )
 
 

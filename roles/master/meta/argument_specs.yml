@@ -10,7 +10,7 @@ argument_specs:
       master_reserve_mb:
         type: int
         default: 64
-        description: Free disk space in MiB that a master needs to lead (16 to 1000000)
+        description: Free disk space in MiB that a master needs to lead; less than 48 acts as 48 (16 to 1000000)
         example: 32
       master_retention_posts:
         type: int
@@ -50,8 +50,8 @@ argument_specs:
       master_heartbeat_ms:
         type: float
         description: >-
-          Milliseconds between heartbeats of the leader; 100 by default, and at most a third of `master_election_ms`
-          (50 to 20000)
+          Milliseconds between Raft's heartbeats; 100 by default, and at most a third of `master_election_ms`. In
+          between, the leader sends pulses, four for each `master_suspect_ms` (50 to 20000)
         example: 110
       master_disk_stall_ms:
         type: float

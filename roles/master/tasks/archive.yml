@@ -35,6 +35,6 @@
   ansible.builtin.debug:
     msg:
       - "folder    {{ master_archives }}, with one archive for each master"
-      - "next      deploy.yml upgrades the cluster; docs/backups.md describes the way back"
+      - "next      deploy.yml upgrades the cluster; CHANGELOG.md describes the way back"
   run_once: true
   when: groups['masters'] is subset(ansible_play_hosts)

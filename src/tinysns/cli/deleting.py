@@ -13,7 +13,7 @@ from tinysns.cli import client_config, options, running
 def delete(user: str, position: int, operator: bool, routers: tuple[str, ...]) -> None:
     """Delete the post of USER at POSITION. `sns posts USER --json` shows the positions.
 
-    All voters must be running.
+    In a cluster whose level is below 3, all voters must be running.
     """
     from tinysns.cli.members_table import to_masters
     from tinysns.client import Client

@@ -78,7 +78,7 @@ def fail_to_import(command: str, error: ImportError) -> NoReturn:
     elif (client_config.CONFIG.parent / "slave.toml").exists():  # an upgrade of the system has replaced Python
         fail(failed_starts.no_library(error), EXIT_UNKNOWN)
     elif error.name == "raftnode":
-        sentence = f"`{command}` needs the servers, which are not installed; see docs/installing.md"
+        sentence = f"`{command}` needs the servers, which are not installed; see 'Install' in docs/start.md"
     else:
         sentence = f"`{command}` cannot load a library: {error}; install Tiny SNS again"
     fail(sentence, EXIT_USAGE)

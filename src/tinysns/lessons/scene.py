@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack
 from typing import Any, TypeVar
 
 from chaos.checks.delivery import Delivered, check_delivery
-from chaos.history import Delivery, ReaderHistory, Result, Write, WriterHistory
+from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory
 from tinysns.client import Client, Limits, Session, TimelinePost
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators.status import transfer_leadership
@@ -123,7 +123,7 @@ class Scene:
     def check(self) -> Delivered:
         """Compare ann's acknowledgements with bob's posts, as a chaos run does."""
         writer = WriterHistory(ANN, ANN, self._writes, ended=True)
-        return check_delivery([writer], [ReaderHistory(BOB, self._received, ended=True)])
+        return check_delivery([writer], [ReceiverHistory(BOB, self._received, ended=True)])
 
 
 async def is_answered(call: "asyncio.Task[T]") -> bool:

@@ -34,9 +34,9 @@ from tinysns.local.published import on_all_addresses, with_fixed_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
 from tinysns.runtime import pidlock
+from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Tls
-from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import readable
 from tinysns.wire.v1 import master_pb2, router_pb2
 

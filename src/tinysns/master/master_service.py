@@ -193,7 +193,7 @@ def _resident_bytes() -> int:
 
 
 def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
-    """Yield the metrics of masters that docs/metrics.md lists."""
+    """Yield the metrics of a master."""
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")

@@ -50,7 +50,7 @@ class Damaged(CannotStart):
             f" -e replace_host={settings.name} -e replace_discard=yes"
         )
         if len(settings.members) == 1:
-            remedy = "no other master has the data, so restore a backup: see docs/backups.md"
+            remedy = "no other master has the data, so restore a backup: see 'Restore' in docs/operations.md"
         super().__init__(f"the data in {settings.data} cannot be used, and must not vote: {why}; {remedy}")
 
 

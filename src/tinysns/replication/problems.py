@@ -137,4 +137,4 @@ class Problems:
             return ""
         if not voters:
             return f"{self._name} waits to be added to the cluster; if this lasts, run ansible-playbook deploy.yml"
-        return f"{self._name} was removed from the cluster; see docs/hosts.md"
+        return f"{self._name} was removed from the cluster; see 'Change the hosts' in docs/deploying.md"

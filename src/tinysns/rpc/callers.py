@@ -2,7 +2,7 @@
 
 A method that is not in the table is not available. Processes of the cluster and operators prove their role with a
 certificate (rpc/tls.py). Without certificates, `Guard` checks only that a call comes from an IP address of the cluster.
-It cannot tell the hosts apart, and an attacker on the same network can take over such an address (docs/security.md).
+It cannot tell the hosts apart, and an attacker on the same network can take over such an address.
 """
 
 import importlib

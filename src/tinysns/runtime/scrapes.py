@@ -22,7 +22,7 @@ log = logging.getLogger(__name__)
 Sample = tuple[str, float, str]  # name, value and help text
 Read = Callable[[], Iterable[Sample]]
 
-_READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by docs/metrics.md
+_READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by docs/operations.md
 _SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
 
 

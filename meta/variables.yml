@@ -1,0 +1,22 @@
+# The variables that playbooks and sns-chaos read, and that no role declares. scripts/write_references lists them.
+backup_folder: {default: backups, description: Folder on the control machine to which `backup.yml` saves}
+backup_room:
+  default: /var/tmp
+  description: Folder on the host that holds the copy during a backup; your SSH user must be able to write to it
+chaos_cluster: {description: Id of the cluster into which `sns-chaos` may inject faults}
+collect_logs_folder: {default: build/logs, description: Folder on the control machine to which `collect_logs.yml` saves}
+collect_logs_since: {default: -1h, description: 'Start of the collected logs, as a time for `journalctl`'}
+destroy_confirm: {description: '`yes` lets `destroy.yml` delete the service and its data'}
+move_hosts: {description: Hosts that a deploy may move between `masters` and `readers`}
+power_off: {description: 'Command on the control machine that switches this host off, for `sns-chaos`'}
+power_off_all: {description: Command that switches all hosts off at one instant}
+power_on: {description: Command that switches this host on}
+remove_hosts: {description: 'Hosts that a deploy may remove, with their data'}
+replace_discard: {description: '`yes` lets `replace.yml` delete data that cannot be used'}
+replace_host: {description: Hosts that `replace.yml` replaces}
+restore_from: {description: Backup that `restore.yml` restores}
+restore_replaces: {description: Id of the cluster whose data `restore.yml` may replace}
+rotate_until: {description: '`introduce` ends `rotate_certificates.yml` when all processes also trust the new CA'}
+skip_unreachable: {default: false, description: Continue without hosts that do not answer}
+upgrade_budget_ms: {default: 5000, description: Longest pause of a client in ms before `upgrade.yml` rolls back}
+verify_seconds: {default: 60, description: Seconds that a playbook waits at its end for a healthy cluster}
