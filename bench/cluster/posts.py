@@ -24,7 +24,7 @@ def single_posts(session: BenchContext, per_second: int = 100) -> None:
     masters = [name for name in servers if is_master(name)]
     fsyncs, fsync_begin_ns, fsync_end_ns = None, 0, 0
     with posting(session, f"lone-{per_second}", one_author(1000 / per_second)) as run:
-        time.sleep(_WARM_SECONDS)
+        time.sleep(_WARM_SECONDS)  # the first posts fill caches, and no event marks the end of that
         span = accounting.watch(servers | run.pids(), session.effort.posting_seconds)
         if masters:  # afterwards, because counting takes CPU time
             fsync_begin_ns = time.monotonic_ns()
@@ -49,8 +49,8 @@ def single_posts(session: BenchContext, per_second: int = 100) -> None:
     waits = [(arrivals[write.text] - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     answers = [(write.answered_ns - write.invoked_ns) / 1e6 for write in acknowledged if write.invoked_ns in span]
     suffix = "" if per_second == 100 else f"_{per_second}"
-    sink.add(f"post_acknowledged_ms{suffix}", "ms", answers, of="floor_echo")
-    sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="floor_echo")
+    sink.add(f"post_acknowledged_ms{suffix}", "ms", answers, of="baseline_echo")
+    sink.add(f"post_to_follower_ms{suffix}", "ms", waits, of="baseline_echo")
 
 
 def busy_posts(session: BenchContext) -> None:
@@ -61,7 +61,7 @@ def busy_posts(session: BenchContext) -> None:
     cluster, sink = session.cluster, session.sink
     standbys = [master.address for master in cluster.wait_healthy().masters if not master.leads]
     with posting(session, "busy-posts", _BUSY, standbys) as run:
-        time.sleep(_WARM_SECONDS)
+        time.sleep(_WARM_SECONDS)  # the first posts wait for connections, which would count as latency
         span = accounting.watch(cluster.pids() | run.pids(), session.effort.posting_seconds)
     acknowledged = run.seen.acknowledged
     answered = sum(write.answered_ns in span for write in acknowledged)
@@ -71,8 +71,8 @@ def busy_posts(session: BenchContext) -> None:
     answers = [(write.answered_ns - write.waited_since_ns) / 1e6 for write in due]
     arrivals = [{delivery.text: delivery.at_ns for delivery in follower.deliveries} for follower in run.seen.followers]
     deliveries = [(at_ns[write.text] - write.waited_since_ns) / 1e6 for write in due for at_ns in arrivals]
-    sink.add("busy_posts_acknowledged_ms", "ms", answers, of="floor_echo")
-    sink.add("busy_posts_follower_ms", "ms", deliveries, of="floor_echo")
+    sink.add("busy_posts_acknowledged_ms", "ms", answers, of="baseline_echo")
+    sink.add("busy_posts_follower_ms", "ms", deliveries, of="baseline_echo")
     sink.add("busy_posts_cpu_ms_per_post", "ms", [masters_ms], parts=cpu)
     reached = answered / span.seconds
     sink.add("busy_posts_reached_per_second", "posts/s", [reached])

@@ -11,9 +11,9 @@ from pathlib import Path
 from grpc.aio import StreamStreamCall
 
 import tinysns
+from bench.clients import LibraryCrowd, number_of
 from bench.peers import system
 from bench.peers.system import NODES, Cluster, Writer
-from bench.readers import LibraryCrowd, number_of
 from chaos.cannot_run import CannotRun
 from chaos.waiting import complete
 from tinysns.client import Client, Session
@@ -29,7 +29,7 @@ _TUNED_SUSPECT_MS = 40
 class TinySns(Cluster):
     def conditions(self) -> str:
         if self.tuned:
-            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`, and otherwise like Tiny SNS."
+            return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`. Otherwise like Tiny SNS."
         return (
             f"Version {tinysns.__version__} with default settings, and TLS on all links. "
             "CPU time and memory include the router and the three slaves. A slave restarts a killed master at once. "

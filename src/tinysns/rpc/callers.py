@@ -2,7 +2,7 @@
 
 A method that is not in the table is not available. Processes of the cluster and operators prove their role with a
 certificate (rpc/tls.py). Without certificates, `Guard` checks only that a call comes from an IP address of the cluster.
-It cannot tell the hosts apart, and an attacker on the same network can take over such an address (docs/security.md).
+It cannot tell the hosts apart, and an attacker on the same network can take over such an address.
 """
 
 import importlib
@@ -26,8 +26,8 @@ log = logging.getLogger(__name__)
 ANYBODY, NOBODY = "anybody", "nobody"
 HOST = "host"  # any process on a host of the cluster, checked by IP address
 
-# Limit for a request that opens a response stream. The request stays in memory until the stream ends, and anyone can
-# open thousands of streams.
+# A longer request that opens a response stream is rejected. It would stay in memory until the stream ends, and anyone
+# can open thousands of streams.
 MAX_REQUEST_BYTES = 1024
 
 _TABLE = (
