@@ -84,7 +84,7 @@ async def test_data_of_an_earlier_release_is_served_whole(
         assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, new]
         await digests_agree(service)
 
-        if release.startswith("0.3.0"):
+        if release >= "0.3.0":
             service.kill_host("h2")
         assert await client.delete_post("u3", new.position)
 

@@ -6,7 +6,7 @@ the key `registered`, with their tokens.
 
 The data of 0.3.0 also has a reader (h4), deleted posts, and an expiry after a new limit on posts. "0.3.0-members" is
 a second cluster of that release, with a reader, deleted posts and changed members. Its answers also have the keys
-`authors` (the posts of each user) and `members`.
+`authors` (the posts of each user) and `members`. record.py has written the files of later releases.
 """
 
 import json
@@ -18,8 +18,8 @@ from typing import Any
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members")
-READERS = {"0.3.0": 1, "0.3.0-members": 1}  # so many of the last hosts have no vote
+RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0")
+READERS = {"0.3.0": 1, "0.3.0-members": 1, "0.4.0": 1}  # so many of the last hosts have no vote
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 
