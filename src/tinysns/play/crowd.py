@@ -1,4 +1,4 @@
-"""A crowd of clients that keep the reader's timeline open, and how far the newest post has come."""
+"""A crowd of clients that keep bob's timeline open, and how far the newest post has come."""
 
 import asyncio
 import time
@@ -28,7 +28,7 @@ class Crowd:
                 group.create_task(self._run_client(new_client(), self.position))
 
     async def _run_client(self, client: Client, after_position: int) -> None:
-        with suppress(SnsError):  # the page shows how many timelines are open, and why the reader cannot read
+        with suppress(SnsError):  # the page shows how many timelines are open, and why bob cannot read
             async with client, asyncio.TaskGroup() as group:
                 for _ in range(_TIMELINES_OF_A_CLIENT):
                     group.create_task(self._read_timeline(client, after_position))
