@@ -175,3 +175,8 @@ def test_a_locked_state_does_not_count_as_damaged(tmp_path: Path, monkeypatch: p
     monkeypatch.setattr(StateMachine, "open", locked)
     with pytest.raises(CannotStart, match=r"^h1: sqlite3 \(pid 7\) holds a lock on the state"):
         open_member(settings(tmp_path), "c1", 1)
+
+
+def test_a_new_member_leaves_no_database_open(tmp_path: Path) -> None:
+    founding.join(settings(tmp_path), "c1")
+    assert [path.name for path in tmp_path.rglob("sns.db*")] == ["sns.db"]

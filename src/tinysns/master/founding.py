@@ -107,7 +107,7 @@ def _make_state(settings: MasterSettings, cluster_id: str, restored_index: int) 
         if restored_index:
             backups.begin(settings.data, folder)
         else:
-            StateMachine.create(folder, cluster_id)
+            StateMachine.create(folder, cluster_id).close()
         return
     with closing(StateMachine.open(folder, cluster_id)) as state:  # from an interrupted call
         if state.applied_index > restored_index:
