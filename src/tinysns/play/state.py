@@ -38,7 +38,7 @@ class Report:
 class Host:
     """`pids`: of each kind of process on it; 0 while none runs. `silent`: its master did not answer the last query.
 
-    `cut_from`: the hosts with which it cannot exchange data. `is_cut_off`: it is not on the larger side of a cut.
+    `cut_from`: the hosts with which it cannot exchange data. `is_cut_off`: its side of a cut has no quorum.
     """
 
     name: str
