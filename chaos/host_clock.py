@@ -31,7 +31,7 @@ class HostClock:
         return asked_ns, done_ns - asked_ns
 
 
-def own_clock() -> HostClock:
+def _own_clock() -> HostClock:
     """Return the wall clock of this machine."""
     readings = ((time.monotonic_ns(), time.time_ns(), time.monotonic_ns()) for _ in range(3))
     before_ns, wall_ns, _ = min(readings, key=lambda reading: reading[2] - reading[0])  # one without an interruption
@@ -41,11 +41,11 @@ def own_clock() -> HostClock:
 def read_clock(remote: Remote) -> HostClock:
     """Measure the clock of a host, to half of the shortest round trip. Raises RemoteError."""
     if remote.host.playground:
-        return own_clock()
+        return _own_clock()
     running = remote.start(_SCRIPT, "ready")
     try:
         if next(running.output).strip() == _BOOT_ID.read_text().strip():
-            return own_clock()
+            return _own_clock()
         trips = []
         for _ in range(_ROUND_TRIPS):
             asked_ns = time.monotonic_ns()

@@ -15,7 +15,7 @@ from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.faults.base import WRITE_SECONDS
 from chaos.faults.signals import sham
-from chaos.host_clock import HostClock, own_clock, read_clock
+from chaos.host_clock import HostClock, read_clock
 from chaos.plan import Plan, Step, kind_name
 from chaos.record import FaultRecord, RunRecorder
 from chaos.remotes import RemoteError, Remotes
@@ -150,7 +150,7 @@ class FaultWindow:
         try:
             injection = fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS)
             sham_ns, sham_error_ns = _instant(clock, control)
-            signal_ns, error_ns = _instant(clock if fault.runs_on_host else own_clock(), injection)
+            signal_ns, error_ns = _instant(clock, injection) if fault.runs_on_host else (injection.asked_ns, 0)
             record = self._record(fault, victim, injection)
             record = replace(record, signal_ns=signal_ns, sham_ns=sham_ns, clock_error_ns=max(error_ns, sham_error_ns))
             self.recorder.fault(record)

@@ -121,7 +121,7 @@ class BaseFault(ABC):
     kind: ClassVar[str]  # as files have it; plan.kind_name returns the name for people
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
-    runs_on_host: ClassVar[bool] = True  # False: on the runner's machine, whose clock `Injection.host_clock` then is
+    runs_on_host: ClassVar[bool] = True  # False: the runner starts it on its own machine, at `Injection.asked_ns`
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
     needs_standbys: ClassVar[bool] = False  # also if its target is the leader
     checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write

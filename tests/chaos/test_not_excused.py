@@ -75,7 +75,7 @@ class IdleBaseline:
 
 
 def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: float) -> Verdict:
-    """Check a run with one rolling restart, whose playbook runs `script` and fails."""
+    """Check a run with one rolling restart, whose playbook runs `script`, and fails unless that exits."""
     playbook = folder / "ansible-playbook"
     playbook.write_text(f"#!/bin/sh -e\n{script}\necho '[ERROR]: a task failed'\nexit 2\n")
     playbook.chmod(0o755)
@@ -99,6 +99,16 @@ def test_a_playbook_that_fails_and_leaves_a_healthy_cluster_gives_no_verdict(
     verdict = roll(service, tmp_path, "true", recover_seconds=120)
     assert verdict.word is Word.NO_VERDICT
     assert "was not injected: playbooks/restart.yml failed: [ERROR]: a task failed" in verdict.reasons[0]
+
+
+def test_a_fault_that_the_runner_starts_itself_has_an_exact_instant(
+    service: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A wall clock that is rounded down must not look like a jump, whose error would count as downtime."""
+    monkeypatch.setattr("time.time", lambda: time.time_ns() // 10**9)
+    roll(service, tmp_path, "exit 0", recover_seconds=0)
+    (fault,) = read_record(tmp_path).faults
+    assert (fault.evidence, fault.at_ns, fault.clock_error_ns) == ("ran playbooks/restart.yml", fault.asked_ns, 0)
 
 
 def test_a_master_that_never_returns_from_a_rolling_restart_fails(service: LocalCluster, tmp_path: Path) -> None:
