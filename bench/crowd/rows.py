@@ -8,9 +8,9 @@ from bench.tables import cell
 # The label of a row, with fields of Sizes, and its result, with the `value` and the parts of its measure.
 # "Next post" is the time from the fault until the last client has the next post.
 ROWS = {
-    "idle": ("CPU time of all servers for {crowd} idle Python clients", "{value} % of a core"),
+    "idle": ("Extra CPU time of all servers for {crowd} idle Python clients", "{value} % of a core"),
     "kill": ("Next post at {crowd} Python clients, leader killed", "{value} s"),
-    "stop": ("Next post at {crowd} Python clients, leader stopped", "{value} s"),
+    "stop": ("Next post at {crowd} Python clients, leader hangs", "{value} s"),
     "standby": ("Next post at {crowd} Python clients, standby killed", "{value} s"),
     "no_router": ("Next post at {crowd} Python clients, leader killed 5 s after the router", "{value} s"),
     "course": ("Next post at {course_clients} course clients, leader killed", "{value} s"),
@@ -26,7 +26,7 @@ ROWS = {
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
     "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
-    "large_calls": ("CPU time of a call, against {users} users", "at most {value} times as much"),
+    "large_calls": ("CPU time of a call, compared with {users} users", "at most {value} times as much"),
     "large_kill": ("Next post at {crowd} plain clients, leader killed", "{value} s"),
     "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
     "large_rebuild": ("Rebuild of a master on an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),

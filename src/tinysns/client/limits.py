@@ -7,7 +7,7 @@ from dataclasses import dataclass
 class Limits:
     """Limits for the calls of a client. The defaults suit people and programs alike."""
 
-    # For a whole call; math.inf: no limit. A failover takes some 10 ms, an election by timeout less than 1 s.
+    # For a whole call; math.inf: no limit. A failover takes less than 1 s, also after an election timeout.
     deadline_seconds: float = 10.0
     try_seconds: float = 0.2  # silence of a master after which the next one is tried
     connect_seconds: float = 3.0  # until a router answers; longer than the restart of a router

@@ -1,6 +1,6 @@
 """Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
-A failover takes milliseconds, and causes no notice. A longer outage causes one, however many calls and timelines wait.
+A failover is too short to cause a notice. A longer outage causes one, however many calls and timelines wait.
 """
 
 import asyncio
