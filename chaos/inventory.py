@@ -171,7 +171,7 @@ def read_inventory(path: Path) -> Inventory:
     try:
         done = subprocess.run(arguments, capture_output=True, text=True, timeout=_ANSIBLE_SECONDS, env=environment)
     except OSError as e:
-        raise CannotRun(f"cannot execute {command} to read {path}: {e.strerror}; `make setup-chaos` installs it") from e
+        raise CannotRun(f"cannot execute {command} to read {path}: {e.strerror}; `make setup` installs it") from e
     except subprocess.TimeoutExpired as e:
         raise CannotRun(f"ansible did not read {path} within {_ANSIBLE_SECONDS} s") from e
     if done.returncode != 0:

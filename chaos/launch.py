@@ -12,7 +12,7 @@ def main() -> None:
         try:
             from chaos import cli
         except ModuleNotFoundError as e:
-            problem = f"{e.name} is not installed; in a checkout, run `pip install '.[chaos]'` or `make setup-chaos`"
+            problem = f"{e.name} is not installed; in a checkout, run `pip install '.[chaos]'` or `make setup`"
         else:
             cli.main()
             return

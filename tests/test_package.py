@@ -186,6 +186,6 @@ def test_the_programs_set_the_variables_of_grpc_before_they_import_it(program: s
 
 
 def test_the_locks_name_no_address() -> None:
-    locks = list(ROOT.glob("requirements/*.txt"))
+    locks = list(ROOT.glob("requirements/**/*.txt"))
     assert locks
     assert [lock for lock in locks if "://" in lock.read_text()] == []

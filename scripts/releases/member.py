@@ -23,6 +23,7 @@ NATIVE = ROOT / "native"
 CRATES = ("member", "node", "raftnode", "wire")  # the crates of raftnode
 MEMBER = ROOT / "src" / "raftnode.abi3.so"  # it has the stable ABI, so Python 3.11 and all later ones can load it
 ZIGBUILD = ROOT / ".venv" / "bin" / "cargo-zigbuild"
+TOOLS = ROOT / "build" / "tools" / "bin"  # the compilers that scripts/setup has fetched
 OLDEST_RUST = (1, 85)  # rust-version in native/Cargo.toml
 GLIBC_MINOR = 28  # hosts need glibc 2.28
 
@@ -46,19 +47,22 @@ def is_current(*, for_hosts: bool) -> bool:
     return MEMBER.exists() and MEMBER.read_bytes().endswith((label(for_hosts=True), label(for_hosts=for_hosts)))
 
 
+def _environment() -> dict[str, str]:
+    return os.environ | {"PATH": os.pathsep.join((str(TOOLS), *os.get_exec_path()))}
+
+
 def missing_tool() -> str:
     """Return what this machine lacks to compile the member, or an empty string."""
     if sys.platform != "linux":
         return "Linux"
     version = ""
     with contextlib.suppress(OSError):
-        version = subprocess.run(("cargo", "--version"), capture_output=True, text=True, check=False).stdout
+        version = subprocess.run(("cargo", "--version"), env=_environment(), capture_output=True, text=True).stdout
     found = re.match(r"cargo (\d+)\.(\d+)", version)
     if not found or (int(found[1]), int(found[2])) < OLDEST_RUST:
         instead = f", not {found[1]}.{found[2]}" if found else ""
-        where = "from rustup; Debian 13: cargo; Debian 12: cargo-web"
-        return f"Rust {OLDEST_RUST[0]}.{OLDEST_RUST[1]} or newer{instead} ({where})"
-    return "" if shutil.which("cc") else "a C compiler (Debian: gcc and libc6-dev)"
+        return f"Rust {OLDEST_RUST[0]}.{OLDEST_RUST[1]} or newer{instead}"
+    return "" if shutil.which("cc", path=_environment()["PATH"]) else "a C compiler"
 
 
 def ensure(*, for_hosts: bool) -> Path:
@@ -66,7 +70,7 @@ def ensure(*, for_hosts: bool) -> Path:
     if is_current(for_hosts=for_hosts):
         return MEMBER
     if missing := missing_tool():
-        raise BuildError(f"cannot compile the consensus member: it needs {missing}")
+        raise BuildError(f"cannot compile the consensus member: it needs {missing}; install that, or run `make setup`")
     if for_hosts and not ZIGBUILD.exists():
         raise BuildError("cannot link the consensus member for the hosts: zig is not in .venv; run `make setup`")
     print("==> compiling the consensus member (Rust; a few minutes the first time)", file=sys.stderr)
@@ -81,12 +85,14 @@ def ensure(*, for_hosts: bool) -> Path:
 
 def _compile(for_hosts: bool) -> Path:
     """Compile with cargo, and return its file. Only the last link uses zig, so tests share all compiled crates."""
-    cargo = ["cargo", "rustc", "--quiet", "--release", "--locked", "--manifest-path", str(NATIVE / "Cargo.toml")]
+    cargo = ["cargo", "rustc", "--release", "--locked", "--manifest-path", str(NATIVE / "Cargo.toml")]
     cargo += ["--package", "raftnode", "--lib", "--message-format", "json-render-diagnostics"]
+    if not sys.stderr.isatty():  # a terminal shows the progress
+        cargo += ["--quiet"]
     if for_hosts:
-        cargo += ["--", "-C", f"linker={Path(__file__).with_name('zig-cc')}"]
+        cargo += ["--", "-C", f"linker={Path(__file__).parent / 'zig/cc'}"]
     target = {"ZIG_TARGET": f"{platform.machine()}-linux-gnu.2.{GLIBC_MINOR}"}
-    messages = map(json.loads, run(cargo, os.environ | target).splitlines())
+    messages = map(json.loads, run(cargo, _environment() | target).splitlines())
     return next(Path(name) for one in messages for name in one.get("filenames", ()) if name.endswith("libraftnode.so"))
 
 

@@ -119,21 +119,19 @@ def test_a_release_file_reaches_the_host_and_leaves_no_temporary_file(project: P
 def test_the_oldest_control_machine_has_the_lowest_versions_that_are_declared() -> None:
     python = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["requires-python"]
     ansible = yaml.safe_load((REPOSITORY / "meta/runtime.yml").read_text())["requires_ansible"]
-    assert f"\npython=={python.removeprefix('>=')}.0=" in (CONTROL_LOCKS / "oldest-python.txt").read_text()
+    assert f"/python-{python.removeprefix('>=')}.0-" in (CONTROL_LOCKS / "oldest-python.txt").read_text()
     assert f"\nansible-core=={ansible.removeprefix('>=')} " in (CONTROL_LOCKS / "oldest-ansible.txt").read_text()
 
 
-@pytest.mark.skipif(not shutil.which("micromamba"), reason="micromamba is missing; it fetches the Pythons")
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the Pythons are locked for x86_64")
 @pytest.mark.parametrize("machine", ["oldest", "newest"])
 def test_the_oldest_and_the_newest_control_machine_install_a_release_file(
     machine: str, project: Path, tmp_path: Path
 ) -> None:
-    """scripts/lock_control has their versions."""
+    """scripts/lock_tools has their versions."""
     programs = tmp_path / "python/bin"
-    conda = ("create", "--yes", "--no-deps", "--override-channels", "--channel=conda-forge")
-    places = (f"--root-prefix={tmp_path.parent}/conda", f"--prefix={programs.parent}")
-    subprocess.run(("micromamba", *conda, *places, f"--file={CONTROL_LOCKS}/{machine}-python.txt"), check=True)
+    install = (sys.executable, REPOSITORY / "scripts/conda_forge", "install")
+    subprocess.run((*install, CONTROL_LOCKS / f"{machine}-python.txt", programs.parent), check=True)
     pip = (sys.executable, "-m", "uv", "--system-certs", "pip", "install", "--require-hashes")
     locked = f"--requirements={CONTROL_LOCKS}/{machine}-ansible.txt"
     subprocess.run((*pip, f"--python={programs}/python", locked), check=True)
