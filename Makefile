@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 VENV := .venv/bin
-export PATH := $(CURDIR)/$(VENV):$(PATH)
+export PATH := $(CURDIR)/$(VENV):$(CURDIR)/build/tools/bin:$(PATH)
 export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 WINDOWS ?= 12
 WINDOW_SECONDS ?= 8
@@ -34,19 +34,15 @@ web:  ## start the example site for a running playground (WEB="--bind 127.0.0.1:
 	@scripts/setup web
 	@exec build/web/bin/gunicorn --config examples/web/gunicorn.conf.py --chdir examples/web $(WEB) app:app
 
-demo: export ANSIBLE_INVENTORY := inventory/lab.yml
-demo: setup-lab  ## start four hosts, deploy, kill processes while clients post, and write a report
-	@echo "==> four hosts"; lab/hosts up
-	@echo "==> deploy"; ansible-playbook deploy.yml
-	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
-	lab/hosts exec $(VENV)/sns-chaos run --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
+demo:  ## start four hosts, deploy, kill processes, and write a report; without a lab, on local processes
+	@scripts/demo $(WINDOWS) $(WINDOW_SECONDS)
 
 chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
 	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
 
 ##@ Deploy
 
-setup:  ## install what a deploy needs
+setup:  ## install what a deploy and sns-chaos need
 	@scripts/setup run
 
 lab: setup-lab  ## boot the four hosts of the lab
@@ -96,7 +92,7 @@ demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	  --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
 	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
 
-chaos-hour: setup-lab  ## kill a random process every 30 s for an hour, as the assignment specifies
+chaos-hour: setup-lab  ## kill a random process every 30 s for an hour
 	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 $(window_options) $(CHAOS)
 
 deploy-profile: setup  ## deploy, and show which tasks took longest
@@ -124,13 +120,13 @@ fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 ti
 bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
 	lab/hosts exec $(VENV)/python -m bench cluster $(BENCH)
 
-bench-loopback: setup-chaos  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
+bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench cluster --loopback $(BENCH)
 
-bench-crowd: setup-chaos  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
+bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m bench crowd $(BENCH)
 
-bench-scale: setup-chaos  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
+bench-scale: setup  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
 	$(VENV)/python -m bench scale $(BENCH)
 
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
@@ -139,7 +135,7 @@ bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-serv
 evaluation: setup-lab  ## run the assignment's evaluation and write it to build/evaluation (about two minutes)
 	lab/hosts exec $(VENV)/python -m bench evaluation $(EVALUATION)
 
-figures: setup-chaos  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
+figures: setup  ## measure the figures in the docs, and write them there (FIGURES="--only peers")
 	$(VENV)/python -m bench figures $(FIGURES)
 
 animation: setup-test  ## record docs/failover.gif from the page of a playground
@@ -147,8 +143,7 @@ animation: setup-test  ## record docs/failover.gif from the page of a playground
 
 ##@ Set up
 
-setup-chaos:  ## install what a deploy and sns-chaos need
-	@scripts/setup chaos
+setup-chaos: setup  ## do the same as `make setup`
 
 setup-peers:  ## install what bench-peers needs; etcd is only unpacked into build/etcd, and no service starts
 	@scripts/setup peers

@@ -18,13 +18,15 @@ _CALLS = {
 }
 # Keys of `Run.downtimes`. These faults kill the leader as well, but their downtime is not that of one kill.
 _OTHER_LEADER_KILLS = ("kill-again available", "minority available", "power available", "blackout available")
+_LOCAL = "The hosts were processes on one machine: Ansible and SSH were not used."
 
 
 def summary(run: Run) -> list[str]:
     """Return whether the guarantees held, what faults cost, the same without a fault, elections and longest wait."""
+    place = [_LOCAL] if run.record.local else []
     if not run.verdict.faults:
-        return [_result(run), "No fault was injected."]
-    return [_result(run), _faults(run), _shams(run), _elections(run), _longest(run)]
+        return [_result(run), "No fault was injected.", *place]
+    return [_result(run), _faults(run), _shams(run), _elections(run), _longest(run), *place]
 
 
 def _result(run: Run) -> str:

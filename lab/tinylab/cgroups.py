@@ -15,6 +15,10 @@ UNIFIED = (CGROUP_ROOT / "cgroup.controllers").exists()  # cgroup v2
 REMOVE_SECONDS = 5.0
 
 
+def can_create(lab: Lab) -> bool:
+    return all(os.access(group.parent, os.W_OK) for group in _of(lab, lab.hosts[0]))
+
+
 def create(lab: Lab, host: Host) -> list[Path]:
     """Create the host's group in every hierarchy, and return the groups that the host must enter.
 

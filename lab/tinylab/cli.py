@@ -21,7 +21,8 @@ def main(arguments: list[str]) -> int:
     """Run one command, and return the exit code. Errors are one sentence on standard error, with code 1."""
     options = _parser().parse_args(arguments)
     try:
-        preflight.check_root()
+        if options.command != "check":
+            preflight.check_root()
         status = _dispatch(from_environment(os.environ), options)
         sys.stdout.flush()
         return status
@@ -41,6 +42,8 @@ def main(arguments: list[str]) -> int:
 
 def _dispatch(lab: Lab, options: argparse.Namespace) -> int:
     match options.command:
+        case "check":
+            return commands.check(lab)
         case "status":
             return commands.status(lab)
         case "ssh":
@@ -91,6 +94,7 @@ def _parser() -> argparse.ArgumentParser:
     def verb(name: str, text: str) -> argparse.ArgumentParser:
         return verbs.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
 
+    verb("check", "check whether this machine can run the lab; exit code 3 if it cannot")
     up = verb("up", "create and boot the hosts that are not running")
     up.add_argument(
         "--hosts",

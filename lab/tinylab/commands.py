@@ -17,6 +17,20 @@ from .settings import MAX_HOSTS, Host, Lab
 
 ANSWER_SECONDS = 300.0  # a host boots in three, but this machine may be busy
 EXIT_NOT_ALL_ANSWER = 3
+EXIT_CANNOT_RUN_HERE = 3
+
+
+def check(lab: Lab) -> int:
+    """Print whether this machine can run the lab once it has the packages. Return the exit code: 3 if it cannot."""
+    try:
+        preflight.check_root()
+        preflight.check_system(lab)
+        preflight.check_kernel(lab)
+    except (LabError, OSError) as error:  # OSError: a basic program is missing, or the disk is read-only
+        print(f"lab: cannot run here: {error}")
+        return EXIT_CANNOT_RUN_HERE
+    print("lab: can run here")
+    return 0
 
 
 def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:

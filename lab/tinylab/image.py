@@ -47,7 +47,7 @@ def recipe() -> str:
 
 def default_suite(lab: Lab) -> str:
     """Return the default suite of hosts: the first one of LAB_APT, else that of this machine."""
-    return _suite_of(lab.apt_lines[0]) if lab.apt_lines else _own_release()["VERSION_CODENAME"]
+    return _suite_of(lab.apt_lines[0]) if lab.apt_lines else own_release()["VERSION_CODENAME"]
 
 
 def base_of(lab: Lab, suite: str) -> Path:
@@ -123,7 +123,8 @@ def _suite_of(line: str) -> str:
     return words[0]
 
 
-def _own_release() -> dict[str, str]:
+def own_release() -> dict[str, str]:
+    """Return the fields of this machine's /etc/os-release."""
     lines = Path("/etc/os-release").read_text().splitlines()
     found = {name: value.strip('"') for name, _, value in (line.partition("=") for line in lines)}
     return {"ID": "", "VERSION_CODENAME": ""} | found
@@ -131,7 +132,7 @@ def _own_release() -> dict[str, str]:
 
 def _own_sources(suite: str) -> list[str]:
     """Return the apt sources of this machine (main and universe), for another suite."""
-    release = _own_release()
+    release = own_release()
     own, distribution = release["VERSION_CODENAME"], release["ID"]
     keyring = Path(f"/usr/share/keyrings/{distribution}-archive-keyring.gpg")
     option = f"[signed-by={keyring}] " if keyring.exists() else ""

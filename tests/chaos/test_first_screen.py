@@ -77,8 +77,9 @@ def test_each_sentence_says_what_happened(run: tuple[Raw, str], page: Page) -> N
         f"[...document.querySelectorAll('.verdict > *')].filter(e => e.getBoundingClientRect().bottom < {_HEIGHT})"
     )
     sentences = page.value(f"{visible}.map(e => e.innerText)")
-    assert sentences == printed.splitlines()[-5:]
-    verdict, kills, shams, elections, slowest = sentences
+    assert sentences == printed.splitlines()[-6:]
+    verdict, kills, shams, elections, slowest, place = sentences
+    assert "Ansible and SSH were not used" in place
     of_leader = raw.faults[:2]
     assert verdict == "Passed: 3 faults, and no acknowledged post was lost."
     assert kills == f"The leader was killed 2 times. Writers {raw.waits([f['signal_ns'] for f in of_leader])}"
