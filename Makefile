@@ -60,10 +60,11 @@ test-quick:  ## run the quick tests: under a minute, with only Python and withou
 	@scripts/setup python
 	scripts/run_tests quick
 
-test: setup-test  ## run the main tests: local ones, the rules of consensus, and one cluster's life on a lab
+test:  ## run the main tests, on any Linux and without root: also real kills, a chaos run and a deploy to stand-ins
+	@scripts/setup main
 	scripts/run_tests main
 
-test-long: setup-test  ## run all tests that `make test` leaves out
+test-long: setup-test  ## run the tests that `make test` and .ci/run leave out (Debian, root)
 	scripts/run_tests long
 
 lint: setup-test  ## run all linters
@@ -102,7 +103,7 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 
 ##@ More tests
 
-test-local: setup-test  ## run the tests of both tiers that need no lab
+test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
 
 test-old-hosts: setup-lab  ## deploy to three lab hosts with Debian 11, and kill processes there (needs micromamba)
@@ -112,7 +113,7 @@ sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)
 
 fuzz: export FUZZ ?= 60
-fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as `make test`)
+fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as .ci/run)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_fuzz.py
 
 ##@ Measure

@@ -5,18 +5,13 @@ import importlib
 import logging
 import os
 import signal
-import sys
 from collections.abc import Generator
-from pathlib import Path
 
 import hypothesis
 import pytest
 
-from tests.slow import is_long, is_slow, place_in_long
+pytest_plugins = ("tests.progress", "tests.tiers")
 
-pytest_plugins = ("tests.progress",)
-
-_TESTS = Path(__file__).parent
 
 # Tests run in the environment of a user's program. Our commands silence gRPC when they are imported, and tests import
 # them. A module runs only once, so the variable stays unset after this.
@@ -35,45 +30,6 @@ hypothesis.settings.register_profile(
     "patient", hypothesis.settings(), deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("patient")
-
-
-class _WithoutMember:
-    """An import hook that makes every checkout look like one in which nothing is compiled."""
-
-    def find_spec(self, name: str, *_: object) -> None:
-        if name == "raftnode":
-            raise ModuleNotFoundError("a quick test must not import raftnode; list it in tests/slow.py", name=name)
-
-
-def _only_quick(config: pytest.Config) -> bool:
-    return config.getoption("markexpr") == "not slow"
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "long: left to `make test-long`; tests/slow.py lists them")
-    config.addinivalue_line("markers", "slow: left out by `make test-quick`; tests/slow.py lists them")
-    if _only_quick(config):
-        sys.meta_path.insert(0, _WithoutMember())
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Do not even import slow files in a quick run. None leaves the decision to pytest."""
-    return (_only_quick(config) and is_slow(os.path.relpath(collection_path, _TESTS))) or None
-
-
-def pytest_itemcollected(item: pytest.Function) -> None:
-    if is_slow(_name(item)):
-        item.add_marker(pytest.mark.slow)
-    if is_long(_name(item)):
-        item.add_marker(pytest.mark.long)
-
-
-def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
-    items.sort(key=lambda item: place_in_long(_name(item)))
-
-
-def _name(item: pytest.Function) -> str:
-    return f"{os.path.relpath(item.path, _TESTS)}::{item.originalname}"
 
 
 def pytest_collection_finish() -> None:

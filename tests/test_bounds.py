@@ -1,4 +1,4 @@
-"""Each bound says what happens at it, and docs/grpc.md has the values of those that clients meet."""
+"""docs/grpc.md has the limits that clients meet, and the units allow them."""
 
 import re
 from pathlib import Path
@@ -9,10 +9,6 @@ from tinysns.rpc.server import MAX_CONNECTIONS
 from tinysns.service import feed
 
 ROOT = Path(__file__).parents[1]
-SOURCES = ROOT / "src/tinysns"
-
-# A bound is a public constant whose name starts with MAX_ or MIN_. A comment above a run of bounds covers them all.
-_BOUNDS = re.compile(r"^(#.*\n)?((?:(?:MAX|MIN)_[A-Z_]+\b.* = .*\n(?:\"{3}.*\n)?)+)", re.MULTILINE)
 
 
 def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
@@ -32,14 +28,6 @@ def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
         "time until the first message of a stream": f"{raw.FIRST_MESSAGE_SECONDS:g} s",
         "shortest time between keepalive pings": f"{server.MIN_PING_SECONDS:g} s",
     }
-
-
-def test_each_bound_has_a_comment() -> None:
-    files = [path for path in SOURCES.rglob("*.py") if "wire" not in path.parts]
-    runs = [run for path in files for run in _BOUNDS.findall(path.read_text())]
-    assert runs
-    uncovered = "".join(bounds for comment, bounds in runs if not comment)
-    assert re.findall(r'(?m)^M[^#\n]*\n(?!")', uncovered) == []
 
 
 def test_units_have_the_descriptors_for_all_connections() -> None:

@@ -14,6 +14,8 @@ import pytest
 
 from tests.play.running import Playground
 
+pytestmark = pytest.mark.downloads
+
 ROOT = Path(__file__).parents[1]
 OWN_CRATES = ("raftnode", "tinysns-member", "tinysns-node", "tinysns-wire")
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")

@@ -13,13 +13,15 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.seconds
+
 TESTS = Path(__file__).parent
 NOT_ALL_ANSWER = 3  # of `lab/hosts status`
 PROGRAMS = sorted(path for path in TESTS.rglob("*.py") if '__name__ == "__main__"' in path.read_text())
 
 
 def test_the_search_for_programs_finds_a_known_one() -> None:
-    assert TESTS / "lab" / "crowd.py" in PROGRAMS
+    assert TESTS / "lab" / "inside.py" in PROGRAMS
 
 
 @pytest.mark.parametrize("path", PROGRAMS, ids=lambda path: str(path.relative_to(TESTS)))

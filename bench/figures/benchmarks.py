@@ -5,7 +5,7 @@ import shutil
 from collections.abc import Iterator, Sequence
 
 from bench.crowd.rows import label_of, result_of
-from bench.figures.pages import FIGURES, README, Block
+from bench.figures.pages import FIGURES, Block
 from bench.figures.results import Result
 from bench.peers import table as peers_table
 from bench.results import Results, number
@@ -21,7 +21,6 @@ def peers(result: Result) -> Iterator[Block]:
     found = result.results
     text = paragraphs(result.stamp.code, peers_table.comparison(found), peers_table.versions(found))
     yield Block(FIGURES, "peers", text)
-    yield Block(README, "peers", peers_table.medians(found))
 
 
 def lab(result: Result) -> Iterator[Block]:

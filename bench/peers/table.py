@@ -1,7 +1,7 @@
 """The sizes of a run, and its Markdown: a table, and its conditions. Measures are called "SYSTEM/NAME"."""
 
 import textwrap
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -56,15 +56,6 @@ _ROWS = {
     "single_cpu_ms": "one writer, CPU per post, ms",
     "memory_mib": "one writer, memory (PSS), MiB",
 }
-# The README has only these, with shorter labels.
-_MAIN_SYSTEMS = ("tiny", "etcd", "etcd-tuned", "nats")
-_MAIN_ROWS = {
-    "kill_ms": "lone writer's downtime, leader killed, ms",
-    "stop_ms": "lone writer's downtime, leader hangs, ms",
-    "posts_per_second": "posts/s of {writers} writers",
-    "deliveries_per_cpu_second": "deliveries per CPU-second",
-    "memory_mib": "memory of all servers, MiB",
-}
 
 
 def markdown(results: Results) -> str:
@@ -73,17 +64,11 @@ def markdown(results: Results) -> str:
 
 def comparison(results: Results) -> str:
     """Return a column for each system, and a row for each measured figure."""
-    columns = _columns(results, TITLES)
-    rows = _rows(results, columns, _ROWS, _cell)
+    columns = {title: found for system, title in TITLES.items() if (found := results.group(system))}
+    rows = _rows(results, columns)
     counts = ([f"{column[name].p50:,.0f}" for name in COUNTS if name in column] for column in columns.values())
     rows["all faults, posts lost/duplicated/acknowledged"] = [*map("/".join, counts)]
     return _table("median (maximum; samples)", columns, rows)
-
-
-def medians(results: Results) -> str:
-    """Return the main figures of the main systems, as plain numbers."""
-    columns = _columns(results, _MAIN_SYSTEMS)
-    return _table("median", columns, _rows(results, columns, _MAIN_ROWS, lambda entry: number(entry.p50)))
 
 
 def versions(results: Results) -> str:
@@ -92,17 +77,11 @@ def versions(results: Results) -> str:
     return _bullets(note.partition(". ")[0].removesuffix(".") + "." for note in of_systems)
 
 
-def _columns(results: Results, systems: Iterable[str]) -> _Columns:
-    return {TITLES[system]: found for system in systems if (found := results.group(system))}
-
-
-def _rows(
-    results: Results, columns: _Columns, labels: Mapping[str, str], show: Callable[[Entry], str]
-) -> dict[str, list[str]]:
+def _rows(results: Results, columns: _Columns) -> dict[str, list[str]]:
     """Return the cells of each row, by its label. A cell is empty if its system lacks the measure."""
     return {
-        label.format_map(results.settings): [show(one[name]) if name in one else "" for one in columns.values()]
-        for name, label in labels.items()
+        label.format_map(results.settings): [_cell(one[name]) if name in one else "" for one in columns.values()]
+        for name, label in _ROWS.items()
     }
 
 

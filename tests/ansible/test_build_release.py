@@ -18,6 +18,8 @@ from releases import BuildError, archive, member, release_file
 from tests.ansible.playbook import REPOSITORY
 from tinysns import __version__
 
+pytestmark = pytest.mark.downloads
+
 HERE = archive.Hosts(archive.THIS_PYTHON, platform.machine())
 
 

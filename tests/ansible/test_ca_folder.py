@@ -25,6 +25,7 @@ def unrecorded(tmp_path: Path) -> Path:
     return tmp_path / "pki/hosts"
 
 
+@pytest.mark.ansible
 def test_inventories_of_one_checkout_get_one_ca_each_whatever_their_files(tmp_path: Path) -> None:
     for folder in ("collections", "playbooks"):
         shutil.copytree(REPOSITORY / folder, tmp_path / folder, symlinks=True)

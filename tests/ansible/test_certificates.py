@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
 from cryptography import x509
 
 from tests import certificates
+
+pytestmark = pytest.mark.seconds
 
 
 def contents(folder: Path) -> dict[str, bytes]:

@@ -17,6 +17,8 @@ from tests.ansible import collection
 from tests.ansible.playbook import BIN, REPOSITORY, play
 from tinysns import __version__
 
+pytestmark = pytest.mark.ansible
+
 CONTROL_LOCKS = REPOSITORY / "requirements/control"
 # The steps of a deploy that make files on the control machine, and use them in later tasks. The host is a folder.
 USES_LOCAL_FILES = """
@@ -52,6 +54,7 @@ def test_the_collection_has_the_version_of_the_package() -> None:
     assert yaml.safe_load((REPOSITORY / "galaxy.yml").read_text())["version"].replace("-", ".") == __version__
 
 
+@pytest.mark.git
 def test_git_and_an_archive_install_the_same_files(project: Path, tmp_path: Path) -> None:
     """So the archive has no file that git ignores, such as a CA or a backup."""
     clone = tmp_path / "clone"
@@ -123,6 +126,7 @@ def test_the_oldest_control_machine_has_the_lowest_versions_that_are_declared() 
     assert f"\nansible-core=={ansible.removeprefix('>=')} " in (CONTROL_LOCKS / "oldest-ansible.txt").read_text()
 
 
+@pytest.mark.downloads
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the Pythons are locked for x86_64")
 @pytest.mark.parametrize("machine", ["oldest", "newest"])
 def test_the_oldest_and_the_newest_control_machine_install_a_release_file(

@@ -8,6 +8,8 @@ import yaml
 from tests.ansible import collection
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 
+pytestmark = pytest.mark.ansible
+
 HOSTS = "web1\n[router]\nh1\n[masters]\nh1 ansible_host=127.0.0.1 ansible_port=1 slave_port=1\n[slaves]\nh1\n"
 
 

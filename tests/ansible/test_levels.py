@@ -6,6 +6,8 @@ import pytest
 
 from tests.ansible.stand_ins import RELEASE, StandIns
 
+pytestmark = pytest.mark.ansible
+
 RISE, SET_ASIDE = "sns raise-level", "mv previous.tar earlier.tar"
 
 

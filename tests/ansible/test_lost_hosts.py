@@ -6,6 +6,8 @@ import pytest
 
 from tests.ansible.stand_ins import DELETION, StandIns
 
+pytestmark = pytest.mark.ansible
+
 RESTART = '"state": "restarted"'
 
 
@@ -31,6 +33,7 @@ def test_a_restore_creates_no_cluster(tmp_path: Path) -> None:
     assert_no_run_gets_to("sns restore confirm", hosts, "playbooks/restore.yml", "-e", f"restore_from={__file__}")
 
 
+@pytest.mark.minutes
 @pytest.mark.parametrize("playbook", ["upgrade", "rollback", "rotate_certificates"])
 def test_new_files_cause_no_restart(tmp_path: Path, playbook: str) -> None:
     settings: dict[str, object] = {"tinysns_mutual_tls": playbook == "rotate_certificates"}

@@ -6,6 +6,8 @@ import pytest
 
 from tests.ansible.stand_ins import Run, StandIns
 
+pytestmark = [pytest.mark.ansible, pytest.mark.minutes]
+
 ANNOUNCEMENT = "the service will stop on all hosts"
 UNITS = ("m1", "m1", "m2", "m3")  # the machines of the router and the slaves
 STOP, START, RESTART = (f'"state": "{state}"' for state in ("stopped", "started", "restarted"))

@@ -17,6 +17,8 @@ import pytest
 
 from tests.ansible.playbook import REPOSITORY
 
+pytestmark = pytest.mark.seconds
+
 RECORDING = """
 import sys
 from tinysns.runtime.process import run

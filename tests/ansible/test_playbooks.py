@@ -18,6 +18,8 @@ from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import DELETION, StandIns
 from tinysns.storage.schema import write_empty
 
+pytestmark = pytest.mark.ansible
+
 INVOCATION = str(REPOSITORY / "playbooks/parts/check_invocation.yml")
 HOSTS = {host: f"127.0.0.{n}" for n, host in enumerate("abcd", 1)}
 
@@ -106,6 +108,15 @@ def test_a_play_that_must_not_fail_also_ends_the_playbook() -> None:
         for one in yaml.safe_load(file.read_text()):
             if one.get("any_errors_fatal"):
                 assert (one.get("max_fail_percentage"), one.get("serial")) == (0, None), (file, one["name"])
+
+
+@pytest.mark.tier("main")
+def test_a_deploy_restarts_each_outdated_slave_once_and_the_leader_last(tmp_path: Path) -> None:
+    run = StandIns(tmp_path, voters=3, masters="123", is_outdated=True).run("deploy.yml")
+    run.outcome.succeeded()
+    restarts = [machine for machine, text in run.commands if '"restarted"' in text and '"tinysns-slave"' in text]
+    assert restarts == ["m2", "m3", "m1"]
+    assert run.machines(DELETION) == set()
 
 
 def test_a_removed_name_at_the_address_of_a_voter_is_refused(tmp_path: Path) -> None:

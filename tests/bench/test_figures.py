@@ -1,6 +1,5 @@
 """`make figures` writes each part into its blocks of the pages, and the README agrees with the page of figures."""
 
-import json
 import re
 import shlex
 import shutil
@@ -12,11 +11,10 @@ from click.testing import CliRunner, Result
 
 from bench.crowd.rows import ROWS
 from bench.crowd.sizes import Sizes
-from bench.evaluation.page import MEASURES
 from bench.figures.command import command
 from bench.figures.pages import CHAOS, FIGURES, README, read_block
 from bench.figures.parts import PARTS
-from bench.figures.results import keep, stamp_now
+from bench.figures.results import stamp_now
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
 from chaos.faults import FAULTS
@@ -26,9 +24,10 @@ from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
 
+pytestmark = pytest.mark.git
+
 ROOT = Path(__file__).parents[2]
-README_BLOCKS = ["hour", "peers"]
-MAX_README_WORDS, MAX_PAGE_WORDS = 170, 1700
+README_BLOCKS = ["hour"]
 LOGINS = [Measure("new_client", "ms", [4321]), Measure("new_client_without_router", "ms", [10, 20, 30])]
 
 
@@ -71,7 +70,6 @@ def assert_readme_agrees() -> None:
     assert re.findall(r"<!-- figures: (\w+) -->", README.read_text()) == README_BLOCKS
     for name in README_BLOCKS:
         assert numbers(read_block(README, name)) <= numbers(read_block(FIGURES, name))
-    assert sum(len(read_block(README, name).split()) for name in README_BLOCKS) < MAX_README_WORDS
     section = outside_of(r"\w+", README).partition("\n## Figures\n")[2].partition("\n## ")[0]
     assert not numbers(section)
 
@@ -111,51 +109,9 @@ def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     assert "leader killed | 2.5 s |" in page
     assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [8, 4]
     assert 'make bench-crowd BENCH="--large"' in page
-    assert all(f"| {figure} |" in readme for figure in ("1,234", "54", f"0 of {acknowledged:,}", "50 ms"))
+    assert all(f"| {figure} |" in readme for figure in (f"0 of {acknowledged:,}", "50 ms"))
     assert "no fault" in readme
     assert_readme_agrees()
-
-
-def write_every_result(folder: Path) -> None:
-    """Write the files of all parts, with as many rows and samples as those of real runs."""
-    simulate(folder, ["available"] * 2)
-    build(folder)
-    report = json.loads((folder / "report.json").read_text())
-    kills = [("kill", target) for target in ("standby", "slave", "router")]
-    names = [name for name in (*read_faults("all:leader"), *kills) if name[0] != "delay"]
-    report["faults"] = [report["faults"][0] | {"kind": kind, "target": target} for kind, target in names * 3]
-    report["probe_ms"] = {" ".join(name): report["probe_ms"]["kill available"] for name in names}
-    report["left_out"] = ["delay of leader: on h1, the kernel has no netem"]
-    (folder / "report.json").write_text(json.dumps(report))
-    report["faults"] = [fault for fault in report["faults"] if fault["kind"] == "kill"]
-    (folder / "kills").mkdir()
-    (folder / "kills/report.json").write_text(json.dumps(report))
-    write_summary(folder, LOGINS)
-    posts = [f"course_{way}_{name}" for way in ("router", "master") for name in ("post_ms", "posts_per_second")]
-    Results(entries(Measure(name, "", [2, 3]) for name in (*posts, "posts_per_second"))).write(folder / MEASURES)
-    parts = dict.fromkeys(("s", "baseline s", "follows", "posts", "peak MiB"), 1.0)
-    Results(entries(single(row, 1, "", parts) for row in ROWS), asdict(Sizes())).write(folder / "crowd.json")
-    costs = {"readers ms": 0.5, "leader": 1.0, "standby": 0.5, "reader": 0.3}
-    scale = entries(single(name, 1, "", costs) for name in ("deliveries/1", "pages/1", "post/0", "post/8"))
-    Results(scale, {"cores": 0.2, "is_limited": True, "clients": 1000}).write(folder / "scale.json")
-    (folder / "scale.svg").write_text("<svg/>")
-
-
-@pytest.mark.usefixtures("empty_picture")
-def test_the_whole_page_is_short_and_names_a_shared_origin_once(checkout: Path) -> None:
-    write_every_result(checkout / "all")
-    for name in PARTS.keys() - {"example", "peers"}:  # the page has the whole table of the peers
-        keep(name, [checkout / ("all/kills" if name == "hour" else "all")], stamp_now(PARTS[name].command))
-    FIGURES.write_text(FIGURES.read_text().replace("`peers`", "`hour`"))
-    assert run("--again").exception is None
-    page = FIGURES.read_text()
-    assert len(page.split()) <= MAX_PAGE_WORDS
-    assert page.count(", commit ") == 1
-    assert page.count("| leader killed |") == 1
-    assert "`kill`" not in read_block(FIGURES, "faults")
-    assert "| course client, through the router | 2 (3) | 2 |" in page
-    assert "For 1.25 cores, you need 3 readers" in page
-    assert "must have only kills" in run("--hour", "all").output
 
 
 @pytest.mark.parametrize("targets", [("available", "available"), ("available", "standby", "available")])

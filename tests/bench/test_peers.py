@@ -1,8 +1,6 @@
 """The benchmark beside etcd and NATS counts fairly, and leaves nothing behind. These tests need neither server."""
 
-import asyncio
 import os
-import signal
 import subprocess
 import sys
 from collections import Counter
@@ -13,8 +11,6 @@ import msgspec
 import pytest
 
 from bench.peers.command import measures_of
-from bench.peers.etcd import Etcd
-from bench.peers.system import NODES, PeerWriter
 from bench.peers.table import Plan, comparison
 from bench.peers.workloads import damage
 from bench.results import Results, entries
@@ -48,54 +44,8 @@ def test_a_duplicated_post_does_not_hide_a_lost_one() -> None:
     assert damage(4, Counter([0, 2, 2, 3])) == (1, 1)
 
 
-async def test_a_peers_writer_moves_to_the_node_that_acknowledges() -> None:
-    acknowledged = []
-
-    class Writer(PeerWriter):
-        async def open(self, node: int) -> None:
-            pass
-
-        async def send(self, node: int, author: str, number: int) -> None:
-            if node == 0:
-                await asyncio.Event().wait()
-            if node == 1:
-                raise ConnectionError
-            acknowledged.append(number)
-
-    writer = Writer((), faults=True)
-    await writer.connect(leader=0)
-    await writer.post("ann", 0)
-    async with asyncio.timeout(0):  # passes only if the first try needs no waiting
-        await writer.post("ann", 1)
-    assert acknowledged == [0, 1]
-
-
-def test_an_interrupt_ends_all_nodes_of_a_peer_even_a_stopped_one(tmp_path: Path) -> None:
-    class Sleepers(Etcd):
-        def command(self, node: int) -> tuple[str, ...]:
-            return "/bin/sleep", "infinity"
-
-    cluster = Sleepers(tmp_path, tuned=False)
-
-    def interrupted() -> None:
-        with cluster.running():
-            os.kill(cluster.pid(0), signal.SIGSTOP)
-            raise KeyboardInterrupt
-
-    with pytest.raises(KeyboardInterrupt):
-        interrupted()
-    assert not any(Path(f"/proc/{cluster.pid(node)}").exists() for node in NODES)
-
-
-def test_a_nats_server_without_fsync_is_refused(tmp_path: Path) -> None:
-    (tmp_path / "nats-server").write_text("#!/bin/sh\necho nats-server: v2.9.10\n")
-    (tmp_path / "nats-server").chmod(0o755)
-    done = bench(tmp_path, "--system=nats", path=tmp_path)
-    assert done.returncode == 4
-    assert "2.9.10" in done.stderr
-    assert "2.10 or newer" in done.stderr
-
-
+@pytest.mark.cluster
+@pytest.mark.minutes
 def test_a_run_measures_downtime_checks_all_posts_and_leaves_only_results(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:

@@ -14,6 +14,8 @@ from chaos.report.summary import summary
 from tests.chaos.factories import MS, S
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, WINDOW_NS, simulate
 
+pytestmark = pytest.mark.seconds
+
 
 def report_of(folder: Path, **options: object) -> dict:
     simulate(folder, **options)
@@ -98,6 +100,7 @@ def cost_of_checks(folder: Path, windows: int) -> tuple[int, int]:
         tracemalloc.stop()
 
 
+@pytest.mark.minutes
 @pytest.mark.usefixtures("empty_picture")
 def test_ten_times_the_length_takes_ten_times_the_work_and_little_more_memory(tmp_path: Path) -> None:
     report_of(tmp_path / "imports")

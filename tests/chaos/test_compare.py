@@ -11,6 +11,8 @@ from chaos.checks.bootstrap import Trend, difference
 from chaos.cli import cli
 from chaos.report.json import VERSION
 
+pytestmark = pytest.mark.seconds
+
 
 def waits(seed: int, factor: float = 1.0, count: int = 12) -> list[float]:
     """As failovers have them, in ms."""

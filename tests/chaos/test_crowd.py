@@ -16,6 +16,8 @@ from chaos.plan import Plan
 from chaos.report import build
 from tests.chaos.factories import MS, PLAN, RECORD, S, append, write_run
 
+pytestmark = pytest.mark.seconds
+
 CLIENTS = 5  # in each of two processes
 SENT_MS = {1: 100, 2: 310, 3: 1100, 4: 1310}  # by the number of the post; the faults are at 300 and 1300 ms
 

@@ -13,6 +13,8 @@ import pytest
 from tests.chaos.browser import Page
 from tests.play import running
 
+pytestmark = [pytest.mark.cluster, pytest.mark.browser]
+
 _NAMELESS = 61_235  # other tests find their own playground
 _WIDTH, _HEIGHT = 1366, 768
 

@@ -105,6 +105,7 @@ def fits(order: Sequence[Call]) -> bool:
     return True
 
 
+@pytest.mark.seconds
 @settings(max_examples=500, deadline=None)
 @given(histories())
 def test_the_check_agrees_with_trying_all_orders(calls: list[Call]) -> None:

@@ -8,6 +8,8 @@ import yaml
 from chaos.cannot_run import CannotRun
 from chaos.inventory import read_inventory
 
+pytestmark = pytest.mark.ansible
+
 ROOT = Path(__file__).resolve().parents[2]
 
 

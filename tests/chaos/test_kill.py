@@ -21,6 +21,8 @@ from chaos.remotes import RemoteError
 from tests.chaos.fake_hosts import HOSTS, FakeHosts, cluster
 from tinysns.operators.status import MasterState, RouterState, SlaveState
 
+pytestmark = pytest.mark.seconds
+
 
 def like_a_router(settings: str = "x.toml") -> "subprocess.Popen[bytes]":
     """A process whose command line looks like one's."""

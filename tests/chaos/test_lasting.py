@@ -15,6 +15,8 @@ from chaos.remotes import RemoteError
 from tests.chaos.fake_hosts import FakeHosts, cluster
 from tests.namespaces import unshare
 
+pytestmark = pytest.mark.seconds
+
 NAME = "sns-chaos-mark-standby"
 
 
@@ -101,6 +103,7 @@ def test_every_script_has_valid_shell_syntax(name: tuple[str, str]) -> None:
         subprocess.run(("sh", "-n", "-c", f"{fault.prelude(place.host)}\n{script}"), check=True)
 
 
+@pytest.mark.root
 def test_the_example_fault_in_the_docs_works() -> None:
     (code,) = re.findall("```python\n(.*?)```", (Path(__file__).parents[2] / "docs/chaos.md").read_text(), re.DOTALL)
     assert len(code.splitlines()) < 40

@@ -18,6 +18,8 @@ from tests.play import running
 _NAMELESS = 61_234  # a user without an entry in /etc/passwd, as in containers; other tests find their own playground
 
 
+@pytest.mark.cluster
+@pytest.mark.tier("main")
 def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() == 0:
         monkeypatch.setattr(running, "USER_ID", _NAMELESS)
@@ -30,7 +32,9 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
         run = f"sns-chaos run --local --faults {faults} --windows 6 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
-        assert "sns-chaos run --local --plan " in (output / "latest/report.html").read_text()
+        page = (output / "latest/report.html").read_text()
+    assert "sns-chaos run --local --plan " in page
+    assert all("Ansible and SSH were not used" in text for text in (printed, page))
     assert report["verdict"] == "pass", printed
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
     kinds = ("kill", "pause", "restart", "minority", "partition", "split")

@@ -22,6 +22,8 @@ from chaos.waiting import NotYet, retry
 from chaos.window import FaultWindow
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = pytest.mark.cluster
+
 
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
@@ -93,6 +95,7 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     return check_run(plan, read_record(folder), read_histories(folder))
 
 
+@pytest.mark.ansible
 def test_a_playbook_that_fails_and_leaves_a_healthy_cluster_gives_no_verdict(
     service: LocalCluster, tmp_path: Path
 ) -> None:
@@ -101,6 +104,7 @@ def test_a_playbook_that_fails_and_leaves_a_healthy_cluster_gives_no_verdict(
     assert "was not injected: playbooks/restart.yml failed: [ERROR]: a task failed" in verdict.reasons[0]
 
 
+@pytest.mark.ansible
 def test_a_fault_that_the_runner_starts_itself_has_an_exact_instant(
     service: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -111,6 +115,7 @@ def test_a_fault_that_the_runner_starts_itself_has_an_exact_instant(
     assert (fault.evidence, fault.at_ns, fault.clock_error_ns) == ("ran playbooks/restart.yml", fault.asked_ns, 0)
 
 
+@pytest.mark.ansible
 def test_a_master_that_never_returns_from_a_rolling_restart_fails(service: LocalCluster, tmp_path: Path) -> None:
     """It leaves the cluster without the master of h3, so it is the last test of this file."""
     host = service.folder / "h3"

@@ -8,6 +8,8 @@ import pytest
 
 from tests.chaos.browser import Page
 
+pytestmark = pytest.mark.browser
+
 
 @pytest.fixture(scope="module")
 def page(reported: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:

@@ -18,6 +18,8 @@ from chaos.waiting import retry
 from tinysns.lessons.broken import UNLUCKY
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = pytest.mark.cluster
+
 RUN = "planted"
 CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
 

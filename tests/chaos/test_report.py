@@ -21,6 +21,8 @@ from tests.chaos.factories import MS, PLAN, RECORD, append, write_run
 from tests.chaos.fake_hosts import cluster
 from tinysns.domain.events import Elected
 
+pytestmark = pytest.mark.seconds
+
 
 def test_report_json_has_the_fields_that_programs_need(reported: Path) -> None:
     report = json.loads((reported / "report.json").read_text())

@@ -14,6 +14,8 @@ from chaos.remotes import ProgramRemote
 from chaos.ssh import connect, find_settings
 from tests.chaos.fake_hosts import HOSTS
 
+pytestmark = pytest.mark.programs
+
 PASS_ON = """\
 import socket, sys
 connection = socket.create_connection(("127.0.0.1", int(sys.argv[1])))

@@ -18,6 +18,8 @@ from tests.chaos.factories import PLAN, RECORD, SEEN, S
 from tests.waiting import until
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = pytest.mark.seconds
+
 
 @pytest.mark.parametrize(
     ("received", "host", "cut_off_ns", "word"),
@@ -40,6 +42,7 @@ def test_the_verdict_depends_on_what_the_stopped_follower_received(
     assert check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,))).word is word
 
 
+@pytest.mark.cluster
 def test_a_real_follower_is_stopped_and_catches_up(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
     def posts() -> int:
         return len(read_histories(tmp_path).writers[0].acknowledged)
@@ -64,6 +67,7 @@ def test_a_real_follower_is_stopped_and_catches_up(tmp_path_factory: pytest.Temp
     assert list(check_stopped_followers(RunRecord(), seen)) == []
 
 
+@pytest.mark.cluster
 def test_no_follower_is_stopped_with_single_login(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
     printed: list[str] = []
     with LocalCluster(tmp_path_factory.mktemp("service"), 3, settings={"master": {"single_login": True}}) as service:

@@ -19,6 +19,8 @@ from tests.waiting import until
 from tinysns.client import Limits
 from tinysns.local.ports import free_ports
 
+pytestmark = pytest.mark.seconds
+
 LOAD = Load(writers=2, followers=2, pace=Pace(every_ms=5), mixers=1, visitors=1)
 POSTS = 150  # of each writer, under faults
 

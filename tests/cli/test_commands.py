@@ -114,6 +114,7 @@ def test_errors_are_one_sentence_and_a_status(
     assert result.stdout == ""
 
 
+@pytest.mark.seconds
 @pytest.mark.parametrize("command", [("list", "ada"), ("status",)])
 def test_the_hint_about_the_lab_appears_only_without_a_better_reason(
     service: Service, sns: Sns, command: tuple[str, ...]

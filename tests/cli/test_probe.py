@@ -6,10 +6,14 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.cli.probing import probe
 from tinysns.client import Client, Limits
+
+pytestmark = pytest.mark.seconds
 
 
 async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:

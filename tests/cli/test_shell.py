@@ -100,6 +100,7 @@ def test_timeline_shows_the_last_20_newest_first_and_posts_each_line(sns: Sns, f
     assert [p.text for p in friends.cluster.model.posts if p.author == "bob"] == ["one", "two", "three"]
 
 
+@pytest.mark.seconds
 def test_many_posts_are_acknowledged_before_the_end(sns: Sns, service: Service) -> None:
     lines = [f"post {n}" for n in range(1000)]
     result = sns("shell", "bob", input="\n".join(["TIMELINE", *lines]).encode())
@@ -145,6 +146,7 @@ def test_an_invalid_name_ends_the_shell_before_the_title(sns: Sns, service: Serv
     assert errors(result.stderr).startswith("sns: a user name has 1 to 64 of")
 
 
+@pytest.mark.seconds
 def test_an_unreachable_service_ends_the_shell_with_a_sentence(sns: Sns) -> None:
     result = sns("shell", "bob", "--router", NOWHERE, input=b"LIST\n")
     assert (result.exit_code, result.stdout) == (3, "")

@@ -10,6 +10,8 @@ from tests.client.double import Service
 from tests.waiting import until
 from tinysns.domain.writes import Login, Post
 
+pytestmark = pytest.mark.seconds
+
 
 @pytest.fixture
 def bob(service: Service, tmp_path: Path) -> Iterator[Callable[[], Terminal]]:

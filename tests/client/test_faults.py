@@ -9,6 +9,8 @@ from tests.client.double import Cluster
 from tinysns.client import Client, Limits, Session
 from tinysns.domain.writes import Follow, Login, Outcome, Post
 
+pytestmark = pytest.mark.seconds
+
 AUTHORS, FOLLOWERS = ("ada", "bob"), ("follower", "other")
 POSTS_EACH = 600
 PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so many problems, and no write may fail

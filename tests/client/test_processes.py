@@ -10,6 +10,8 @@ import pytest
 
 from tests.client.double import Service
 
+pytestmark = pytest.mark.seconds
+
 _CHILDREN = 60
 _STARTS_CHILDREN = f"""
 import multiprocessing, sys

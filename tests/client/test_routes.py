@@ -168,6 +168,7 @@ async def test_under_balanced_all_calls_stay_with_the_primary_while_it_serves(cl
         assert session.master in (leader.address, other.address)
 
 
+@pytest.mark.seconds
 async def test_the_error_names_the_problem_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
 

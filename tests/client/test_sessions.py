@@ -299,6 +299,7 @@ async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Clus
     assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
 
+@pytest.mark.seconds
 async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client: Client) -> None:
     session = client.session(window=4)
     await session.login("ada")

@@ -162,6 +162,7 @@ async def test_a_cursor_ahead_of_the_service_is_an_error_of_its_own(client: Clie
     assert [p.text for p in await client.history("bob", last)] == []
 
 
+@pytest.mark.seconds
 async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
     cluster: Cluster, client: Client, session: Session
 ) -> None:

@@ -84,6 +84,7 @@ async def test_a_post_waits_for_the_end_of_an_overload(master: Member, friends: 
         assert await follower.read(1) == ["x"]
 
 
+@pytest.mark.seconds
 @pytest.mark.parametrize("method", ["Timeline", CHAT])
 async def test_a_slow_client_is_bounded_and_catches_up(
     master: Member, monkeypatch: pytest.MonkeyPatch, friends: None, method: str

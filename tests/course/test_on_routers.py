@@ -220,6 +220,7 @@ async def test_a_single_login_is_refused_on_whichever_master_its_user_reads(
     assert await client.ask("Login", "ann") == KNOWN.format("ann"), "a master of an older release cannot tell"
 
 
+@pytest.mark.seconds
 @pytest.mark.parametrize("seed", range(3))
 @impatient
 async def test_posts_take_effect_once_and_in_order_whatever_masters_and_answers_are_lost(
@@ -274,6 +275,7 @@ async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stre
             await until(lambda text=text: cluster.posted[-1:] == [text])
 
 
+@pytest.mark.seconds
 async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: Cluster, client: CourseClient) -> None:
     async with client.timeline("follower") as slow, client.timeline("follower") as other:
         texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]

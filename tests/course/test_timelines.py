@@ -193,6 +193,7 @@ async def test_a_client_that_ends_its_side_before_the_timeline_opens_loses_nothi
     assert await follower.read(1) == [f"live{end}"]
 
 
+@pytest.mark.seconds
 @both_kinds
 async def test_a_client_that_ends_its_side_without_a_post_reads_on(
     master: Member, port: Port, method: str, end: str

@@ -18,6 +18,8 @@ from tests.docs.newcomer import Newcomer, newcomer
 from tests.docs.pages import blocks, inline_code
 from tinysns.rpc import calls  # noqa: F401  # registers the messages
 
+pytestmark = pytest.mark.downloads
+
 README, TUTORIAL, USING, GRPC = "README.md", "docs/start.md", "docs/using.md", "docs/grpc.md"
 STEPS = blocks(TUTORIAL)[:9]  # the rest of that page is about the container and pip
 ACTIVATE = ". build/play/bin/activate"
@@ -55,7 +57,7 @@ class Playground:
 
 @pytest.fixture(scope="module")
 def _playground() -> Iterator[Playground]:
-    start = blocks(README)[0].splitlines()[0]
+    start = blocks(README)[-1].strip()
     assert start.partition("#")[0].split() == STEPS[0].split()
     with newcomer() as user:
         with user.running(start) as play:

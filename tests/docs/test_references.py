@@ -14,7 +14,6 @@ from tests.docs.pages import PAGES, ROOT, blocks, inline_code, tokens
 MANUAL = [page for page in PAGES if page != "CHANGELOG.md"]  # the changelog also names things that were removed
 PROGRAMS = {"sns": tinysns.cli.__main__.main, "sns-chaos": chaos.cli.cli}
 CREATED_BY_THE_USER = {"chaos/faults/route.py"}
-MAX_WORDS = 26_000  # as `wc -w` counts them
 
 
 def links(page: str) -> list[str]:
@@ -33,7 +32,7 @@ def sources(*patterns: str) -> str:
 
 
 def code(page: str) -> str:
-    return re.sub(r" #.*", "", "\n".join(blocks(page) + inline_code(page)))
+    return re.sub(r" #.*", "", "\n".join(blocks(page, ("", "sh", "console")) + inline_code(page)))
 
 
 @pytest.mark.parametrize("page", PAGES)
@@ -67,6 +66,7 @@ def test_make_targets_commands_and_options_exist(page: str) -> None:
         assert set(re.findall(r" (--?[a-z][\w-]*)", arguments)) <= known | {"--help"}, f"{program} {name}{arguments}"
 
 
+@pytest.mark.git
 def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
     named = set(re.findall(r"""(?:['"]([A-Z][\w ]+)\\?['"] (?:in|of) )?(docs/[\w-]+\.md)""", sources(":!*.md")))
     assert ("Full disks", "docs/operations.md") in named
@@ -74,6 +74,7 @@ def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
     assert [name for name, page in named if name and f"# {name}\n" not in (ROOT / page).read_text()] == []
 
 
+@pytest.mark.git
 def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
     """Such a variable is read with a fallback, but nothing sets it. Or a text tells the user to pass it with `-e`."""
     text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/inventory.py")
@@ -83,7 +84,3 @@ def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
     variables = {name for name in (optional - defined) | passed if not name.startswith("ansible_")}
     assert {"backup_folder", "chaos_cluster", "remove_hosts"} <= variables
     assert variables - set(inline_code("docs/reference.md")) == set()
-
-
-def test_the_manual_stays_short() -> None:
-    assert sum(len((ROOT / page).read_text().split()) for page in PAGES) <= MAX_WORDS

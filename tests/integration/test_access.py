@@ -13,6 +13,8 @@ from tinysns.rpc.channels import open_channel
 from tinysns.rpc.tls import opener_for_clients
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
+pytestmark = pytest.mark.cluster
+
 ROLES = ("master", "router", "operator")
 HEALTH = "/grpc.health.v1.Health/Check"
 CLUSTER = {"hosts": 2, "metrics": True}

@@ -5,12 +5,15 @@ import socket
 from collections.abc import Callable, Iterable
 
 import grpc
+import pytest
 
 from tests.integration.traffic import Traffic
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators.status import cluster_status
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
+
+pytestmark = pytest.mark.cluster
 
 
 async def everybody_names(service: LocalCluster, routers: Iterable[str], leader: str) -> None:

@@ -15,6 +15,8 @@ from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import sns_pb2 as v1
 from tinysns.wire.v1 import sns_pb2_grpc as v1_grpc
 
+pytestmark = pytest.mark.cluster
+
 CLUSTER = conftest.CLUSTER | {"hosts": 1}
 
 

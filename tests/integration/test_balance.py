@@ -21,6 +21,8 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
+pytestmark = pytest.mark.cluster
+
 TIMELINES, FEWEST, MOST = 400, 50, 200
 RELAYED = 80
 FOLLOWER = "follower"

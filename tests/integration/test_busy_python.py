@@ -7,11 +7,15 @@ import signal
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+import pytest
+
 from tests.integration.crashes import crashable_cluster
 from tests.integration.faulty_master import GATE
 from tests.signpost import Signpost
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import LocalCluster, until
+
+pytestmark = pytest.mark.cluster
 
 POSTS = 50
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0)  # the answers are to come from the standby that was asked

@@ -14,6 +14,8 @@ from tinysns.client import Client, Definite, DeletedPost, Indefinite, Reason, Sn
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.service.timeline import FIRST_PAGE_POSTS
 
+pytestmark = pytest.mark.cluster
+
 CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 600.0}}}
 SECONDS = 120.0
 

@@ -14,6 +14,8 @@ from tinysns.client._links import timing
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators.status import transfer_leadership
 
+pytestmark = pytest.mark.cluster
+
 # The slave of a stopped master kills it only after that, so that here the client is on its own.
 PATIENT = {"silence_seconds": 600.0}
 CLUSTER = {"hosts": 3, "settings": {"slave": PATIENT}, "run_slave": FORGIVING}

@@ -15,6 +15,8 @@ from tests.integration.course_clients import EDITION2026, MESSENGER, SNS, Interf
 from tests.integration.course_scenarios import users
 from tinysns.local.local_cluster import LocalCluster, until
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 # Only clients that log in twice notice this setting.
 CLUSTER = {"hosts": 3, "settings": {kind: {"single_login": True} for kind in ("master", "router")}}
 

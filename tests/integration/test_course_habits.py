@@ -28,6 +28,8 @@ from tests.integration.course_scenarios import reply_table, users
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.server import VANISHED_SECONDS
 
+pytestmark = pytest.mark.cluster
+
 CLUSTER = conftest.CLUSTER | {"hosts": 3}
 LINES = [f"{n:0250}" for n in range(2000)]
 _numbers = itertools.count()

@@ -14,6 +14,8 @@ from tests.integration import course_scenarios
 from tests.integration.course_clients import MESSENGER, SNS, Interface
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = pytest.mark.cluster
+
 ADDRESSES = ("available", "standby", "router", "backup")
 INTERFACES = ((SNS, "spring2019"), (MESSENGER, "hw2"))
 # A backup router is a router's wiring in another process, so each of the two has one interface to relay.

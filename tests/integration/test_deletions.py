@@ -11,6 +11,8 @@ from tests.integration.checks import digests_agree
 from tinysns.client import Client, Definite, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 CLUSTER = {"hosts": 3}
 
 

@@ -28,6 +28,8 @@ from tests.integration.subscribers import (
 from tinysns.client import Client, Definite
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 BELL = "bell"
 ROUND_WRITES = 25
 MAX_BATCH_POSTS = 4

@@ -22,6 +22,8 @@ from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 # The answers are to come from the standby that waits for the next leader, however slow this machine is.
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0, connect_seconds=60.0)
 ROUNDS = 24

@@ -19,6 +19,8 @@ from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
 
+pytestmark = pytest.mark.cluster
+
 USERS = 8
 POSTS = 60
 TYPING_SECONDS = 0.001  # for each line. A stream packs what comes at once into one write: here there are to be several

@@ -5,12 +5,15 @@ from collections.abc import Callable
 from pathlib import Path
 
 import grpc
+import pytest
 
 from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.traffic import Traffic
 from tests.replication.bad_disks import failing_disk
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, slave_pb2, slave_pb2_grpc
+
+pytestmark = [pytest.mark.cluster, pytest.mark.root]
 
 
 async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(

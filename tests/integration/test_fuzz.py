@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import grpc
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -17,6 +18,8 @@ from tests.integration.messages import MESSAGES
 from tests.integration.methods import METHODS, answers, certified
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.channels import open_channel
+
+pytestmark = pytest.mark.cluster
 
 LISTEN_SECONDS = 0.5  # to streams that stay open
 MAX_MIB = 64  # by which a process may grow

@@ -12,6 +12,8 @@ from tests.integration.traffic import Traffic
 from tinysns.cli import why
 from tinysns.local.local_cluster import LocalCluster, until
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 
 async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:

@@ -16,6 +16,8 @@ from tinysns.course.held_posts import MAX_TOTAL_HELD_BYTES
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438.sns_pb2 import Message
 
+pytestmark = [pytest.mark.cluster, pytest.mark.minutes]
+
 CLUSTER = conftest.CLUSTER | {"hosts": 1}
 CLIENTS = 4000
 at_both_ports = pytest.mark.parametrize("process", ["router", "master"])

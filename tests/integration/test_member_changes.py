@@ -19,6 +19,8 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.local_settings import Table, to_toml
 from tinysns.operators import members, status
 
+pytestmark = pytest.mark.cluster
+
 CLUSTER = conftest.CLUSTER | {"hosts": 3, "readers": 2}
 HOWEVER_SLOW_SECONDS = 300.0
 

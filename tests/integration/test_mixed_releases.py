@@ -15,6 +15,8 @@ from tests.integration.posting_program import LAST
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
 
+pytestmark = [pytest.mark.cluster, pytest.mark.git]
+
 PROGRAM = Path(__file__).with_name("posting_program.py")
 POSTS = 100  # of each author, before and after the kill
 

@@ -19,6 +19,8 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.ports import free_ports
 from tinysns.runtime import recent_log
 
+pytestmark = [pytest.mark.cluster, pytest.mark.programs]
+
 REPOSITORY = Path(__file__).parents[2]
 MONITORING = REPOSITORY / "monitoring"
 PROGRAMS = REPOSITORY / "build/prometheus/usr/bin"  # `scripts/setup test` puts them there

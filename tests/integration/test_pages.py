@@ -16,6 +16,8 @@ from tinysns.client import BlockingClient, Client, CursorAhead, Definite, PostPa
 from tinysns.domain.writes import Follow, Login
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
+pytestmark = pytest.mark.cluster
+
 CLUSTER = {"hosts": 2}
 
 

@@ -16,6 +16,8 @@ from tests.integration.course_clients import CALL_SECONDS, MESSENGER, SNS, Inter
 from tests.integration.forgiving_slave import FORGIVING
 from tinysns.local.local_cluster import LocalCluster, until
 
+pytestmark = pytest.mark.cluster
+
 WRITERS = 8
 WORDS = {SNS: ("Follow Successful", "UnFollow Successful"), MESSENGER: ("Join Successful", "Leave Successful")}
 LINES = 60

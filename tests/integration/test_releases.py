@@ -16,6 +16,8 @@ from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
 from tinysns.storage.layout import database_in_force
 
+pytestmark = pytest.mark.cluster
+
 # These releases did not store their limit. They can hold far more posts than it, if it was set late.
 LIMITS = {"0.1.1": 100, "0.2.0": 100}
 

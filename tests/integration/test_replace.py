@@ -17,6 +17,8 @@ from tinysns.client import Definite
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members, status
 
+pytestmark = pytest.mark.cluster
+
 HOWEVER_SLOW_SECONDS = 300.0
 
 

@@ -5,7 +5,11 @@ import os
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+import pytest
+
 from tinysns.local.local_cluster import LocalCluster, until
+
+pytestmark = pytest.mark.cluster
 
 TIMELINES = 240
 

@@ -18,6 +18,8 @@ from tinysns.wire.csce438 import sns_pb2 as course_pb2
 from tinysns.wire.csce438 import sns_pb2_grpc as course_pb2_grpc
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
 
+pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+
 CLUSTER = {"hosts": 2}
 
 

@@ -19,6 +19,8 @@ from tinysns.domain import levels
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members
 
+pytestmark = [pytest.mark.cluster, pytest.mark.git]
+
 LIMIT = 300
 # Runs the code in the folder `release` beside the settings, if there is one.
 RUN_MASTER = """

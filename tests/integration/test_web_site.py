@@ -19,6 +19,8 @@ from tests.play.visitor import Visitor
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 
+pytestmark = [pytest.mark.cluster, pytest.mark.browser]
+
 SITE = Path(__file__).parents[2] / "examples/web"
 MARKUP = "<img src=x onerror=document.title='run'>"
 THREADS = 8  # of each worker: far fewer than the tabs that are closed

@@ -17,6 +17,8 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.ports import free_ports
 from tinysns.router.zookeeper import ZooKeeperNodes
 
+pytestmark = [pytest.mark.cluster, pytest.mark.minutes]
+
 PARENT = "/services/TinySNS-service"
 OURS, THEIRS = "192.0.2.1:3010", "192.0.2.2:3010"  # only the content of nodes
 JAVA = ("java", "-XX:TieredStopAtLevel=1", "-Xmx128m", "-cp", "/usr/share/java/zookeeper.jar")

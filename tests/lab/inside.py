@@ -12,15 +12,12 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-import grpc
 import msgspec
 import uvloop
 
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Outcome, Post
 from tinysns.operators.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
-from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
-from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
 ADDRESSES = {f"h{number}": f"10.67.0.{10 + number}" for number in range(1, 7)}
 MASTERS = {name: f"{address}:3011" for name, address in ADDRESSES.items()}
@@ -31,7 +28,6 @@ _WINDOW = 64
 _FLOOD_WINDOW = 8  # each round trip makes a log entry, however many posts are in it
 _WRITE_SECONDS = 240.0  # longer than anything that a test does to the service: no write may fail
 _LAST_POSTS_SECONDS = 120.0
-_COURSE_SECONDS = 60.0
 # A try that is given up leads to another master, and some tests say that clients stay where they are.
 _HOWEVER_SLOW = Limits(deadline_seconds=120.0, try_seconds=3.0, connect_seconds=60.0)
 _HEARTBEAT_MS = 1000  # three of them are a silence
@@ -170,22 +166,6 @@ class _Inside:
         async with Client([self._router], limits=_HOWEVER_SLOW) as client:
             return [post.text for post in await client.history(f"{run}-follower", only=[MASTERS[master]])]
 
-    async def course(self, master: str, user: str) -> object:
-        """A client of the course's interface on this master: (answer to Login, users that List shows)."""
-        async with grpc.aio.insecure_channel(MASTERS[master]) as channel:
-            stub, request = sns_pb2_grpc.SNSServiceStub(channel), sns_pb2.Request(username=user)
-            reply = await stub.Login(request, timeout=_COURSE_SECONDS)
-            lists = await stub.List(request, timeout=_COURSE_SECONDS)
-            return reply.msg, list(lists.all_users)
-
-    async def newcomer(self, user: str) -> object:
-        """A new client of ours, and one that asks each backup router for the Available master:
-        (outcome of login, answers)."""
-        routers = [ROUTERS[host] for host in self._hosts]
-        async with Client(routers, limits=_HOWEVER_SLOW) as client:
-            outcome = (await client.session().login(user)).outcome.name
-        return outcome, [await _available(address) for address in routers[1:]]
-
     async def begin(self, run: str, reads_from: str, posts_per_second: int) -> object:
         self._load = _Load(await Client([self._router], limits=_HOWEVER_SLOW).__aenter__(), run)
         await self._load.begin(reads_from=reads_from, posts_per_second=posts_per_second)
@@ -204,13 +184,6 @@ class _Inside:
         if self._load is None:
             raise Definite("no load has begun")
         return self._load
-
-
-async def _available(router: str) -> str:
-    """Not by GetAvailable: that one names a proxy, as it is for clients of the course."""
-    async with grpc.aio.insecure_channel(router) as channel:
-        reply = await router_pb2_grpc.RouterStub(channel).GetRoute(router_pb2.RouteRequest(), timeout=_COURSE_SECONDS)
-        return str(reply.leader)
 
 
 async def _main() -> None:

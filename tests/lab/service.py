@@ -224,14 +224,6 @@ class Service:
         """What a new client reads from the master of this host."""
         return msgspec.convert(self._inside.ask("history", master=host, run=load.run), list[str])
 
-    def course(self, host: str, user: str) -> tuple[str, list[str]]:
-        """What a client of the course's interface gets from this master: the answer to Login, and all users of List."""
-        return msgspec.convert(self._inside.ask("course", master=host, user=user), tuple[str, list[str]])
-
-    def newcomer(self, user: str) -> tuple[str, list[str]]:
-        """A new client logs in; (what came of it, the Available master as each backup router names it)."""
-        return msgspec.convert(self._inside.ask("newcomer", user=user), tuple[str, list[str]])
-
     # -- doing -------------------------------------------------------------------------------------------------------
 
     def on(self, host: str, script: str) -> str:

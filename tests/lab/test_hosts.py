@@ -156,6 +156,7 @@ class TestUpAndDown:
 
 
 class TestPowerCut:
+    @pytest.mark.tier("ci")  # test_life.py relies on it
     def test_a_power_cut_keeps_only_synced_data(self, two_hosts: None) -> None:
         # A file system writes by itself after some seconds, which a slow machine needs to cut the power.
         on_host("h1", "sudo mount -o remount,commit=600 /srv/data")

@@ -1,6 +1,6 @@
 """One cluster from its first deploy to its removal, while clients post and read.
 
-This is the only deployed service of `make test`. A check that needs a deploy of its own belongs in another file.
+This is the only deployed service of `.ci/run`. A check that needs a deploy of its own belongs in another file.
 """
 
 import json
@@ -18,7 +18,7 @@ from tests.lab.own_lab import Lab
 from tests.lab.release_file import release_file, releases
 from tests.lab.service import DATA, FEW, HOSTS, SLAVE, Load, Service
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.tier("ci"), pytest.mark.timeout(3600)]
 
 
 def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, step: Callable[[str], None]) -> None:

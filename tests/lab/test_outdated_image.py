@@ -10,6 +10,8 @@ from tinylab.settings import Lab, from_environment
 
 from tests.namespaces import unshare
 
+pytestmark = pytest.mark.root
+
 
 @pytest.fixture
 def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:

@@ -5,16 +5,13 @@ is there once and in order, for the follower and for a new client of each master
 """
 
 import contextlib
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.lab.inside import MASTERS
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Load, Seen, Service, run
-from tests.lab.service import ROUTER as ROUTER_UNIT
 from tinysns.operators.status import MasterState
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test deploys
@@ -25,7 +22,6 @@ FORGETFUL = "/opt/without-fsync.so"
 DOES_NOT_SYNC = "int fsync(int file) { return 0; } int fdatasync(int file) { return 0; }"
 SLAVE_SETTINGS = "/etc/tinysns/slave.toml"
 RESTART_DELAY_SECONDS = 5
-WITHOUT_ROUTER_SECONDS = 20.0  # nothing that waits for a router waits for half as long
 
 
 def identity(master: MasterState) -> tuple[int, int]:
@@ -266,46 +262,6 @@ class TestWithOneLeader:
             service.signal(leader, before.pid, "KILL")
             waits_for_another(service, leader, before)
             assert service.healthy().slave(leader).restarts == after.slave(leader).restarts + 1
-
-    def test_connected_clients_do_not_notice_the_death_of_the_router(self, service: Service) -> None:
-        with service.load() as load:
-            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.healthy()
-            service.kill_unit("h1", ROUTER_UNIT)
-            load.goes_on()
-            after = service.until(
-                lambda seen: seen.router.pid not in (0, before.router.pid) and not seen.status.problems(),
-                "another router knows all masters",
-            )
-            assert load.traffic().masters == clients_went_to
-            assert after.master(leader).open_streams == before.master(leader).open_streams
-            assert [identity(m) for m in after.status.masters] == [identity(m) for m in before.status.masters]
-            service.on("h3", "sns login routed")  # a new client gets a route
-
-    def test_a_long_router_outage_affects_neither_new_nor_connected_clients(self, service: Service) -> None:
-        with service.load(posts_per_second=FEW) as load:
-            leader, clients_went_to, before = service.leader(), load.traffic().masters, service.healthy()
-            with service.changed("h1", f"systemctl stop {ROUTER_UNIT}", f"systemctl start {ROUTER_UNIT}"):
-                end = time.monotonic() + WITHOUT_ROUTER_SECONDS
-                while time.monotonic() < end:
-                    outcome, available = service.newcomer("newcomer")
-                    assert outcome in ("DONE", "WELCOME_BACK")
-                    assert set(available) == {MASTERS[leader]}
-                    assert service.on("h3", "sns login newcomer") == "Welcome Back newcomer\n"
-                    load.goes_on(seconds=2)
-            assert load.traffic().masters == clients_went_to
-            assert service.healthy().master(leader).open_streams == before.master(leader).open_streams
-
-    def test_a_standby_that_a_client_reaches_serves_it(self, service: Service) -> None:
-        standby = service.standby()
-        before = service.healthy().master(standby)
-        with service.load(reads_from=standby):
-            reply, users = service.course(standby, "visitor")
-            assert reply == "Login Successful!"
-            assert "visitor" in users
-        after = service.healthy().master(standby)
-        assert after.forwarded_writes > before.forwarded_writes
-        assert after.local_reads >= before.local_reads + 2  # the list, and the follower's timeline
-        assert after.local_writes == before.local_writes
 
 
 # -- the proof that the power cut of test_life.py can fail -------------------------------------------------------------

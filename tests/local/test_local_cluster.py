@@ -16,6 +16,8 @@ from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.local_settings import to_toml
 from tinysns.runtime.process import CannotStart
 
+pytestmark = pytest.mark.cluster
+
 PLAY = """
 import asyncio, select, sys
 from pathlib import Path

@@ -17,10 +17,14 @@ USER_ID = 65534  # nobody
 
 
 def as_user(*command: str) -> tuple[str, ...]:
-    """Make root run a command as USER_ID. That user may read all files, because the checkout can be in /root."""
+    """Run a command as USER_ID, who may read all files, because the checkout can be in /root.
+
+    Other users than root, and root in a container, cannot grant that. They run the command themselves.
+    """
     may_read = "--inh-caps +dac_read_search --ambient-caps +dac_read_search"
     setpriv = f"setpriv --reuid {USER_ID} --regid {USER_ID} --clear-groups {may_read}"
-    return (*setpriv.split(), *command) if os.getuid() == 0 else command
+    is_allowed = subprocess.run(("sh", "-c", f"{setpriv} true"), capture_output=True).returncode == 0
+    return (*setpriv.split(), *command) if is_allowed else command
 
 
 class Playground:

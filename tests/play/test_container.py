@@ -8,6 +8,8 @@ import sys
 from itertools import pairwise
 from pathlib import Path
 
+import pytest
+
 from tests.docs.pages import PAGES, ROOT, blocks
 from tests.namespaces import unshare
 from tests.play.running import as_user
@@ -38,6 +40,7 @@ def published_by(arguments: list[str]) -> list[str]:
     return [value for option, value in pairwise(arguments) if option == "-p"]
 
 
+@pytest.mark.root
 def test_programs_outside_use_only_published_ports_and_survive_the_loss_of_h1() -> None:
     assert seen("--in-container", "--hosts", "3") == {
         "open": [*range(3009, 3019)],
@@ -47,10 +50,12 @@ def test_programs_outside_use_only_published_ports_and_survive_the_loss_of_h1() 
     }
 
 
+@pytest.mark.root
 def test_without_the_option_no_port_is_open_on_all_addresses() -> None:
     assert seen("--hosts", "1") == {"open": [], "status": 0}
 
 
+@pytest.mark.root
 def test_a_published_port_that_is_in_use_ends_the_start() -> None:
     program = "import socket, tinysns.cli.play as cli; s = socket.create_server(('127.0.0.1', 3014)); cli.play()"
     done = alone(sys.executable, "-c", program, "--in-container")

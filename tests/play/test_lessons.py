@@ -14,6 +14,8 @@ import tinysns
 from tinysns.lessons.catalog import LESSONS
 from tinysns.local import keeper
 
+pytestmark = pytest.mark.cluster
+
 PACKAGE = Path(tinysns.__file__).parent
 LESSON = (sys.executable, "-m", "tinysns.cli", "lesson")
 

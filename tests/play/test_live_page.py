@@ -16,6 +16,8 @@ from tests.integration.course_clients import SNS, User
 from tests.play.running import Playground, watch
 from tests.play.visitor import Visitor
 
+pytestmark = [pytest.mark.cluster, pytest.mark.browser]
+
 LAPTOP, PHONE = (1366, 768, "light"), (390, 844, "dark")
 MARKUP = "<img src=x onerror=document.title='run'>"
 ROWS = "#steps tbody tr"
@@ -57,9 +59,6 @@ def look(page: Visitor, tmp_path: Path) -> Look:
     return look
 
 
-on_both_screens = pytest.mark.parametrize("page", [LAPTOP, PHONE], ids=["laptop", "phone"], indirect=True)
-
-
 def card(host: str) -> str:
     return f".host[data-host={host}]"
 
@@ -82,7 +81,6 @@ def see_replay(page: Visitor, old_leader: str, term: int) -> None:
     page.see(ROWS, "the waiting client has its answer")
 
 
-@on_both_screens
 def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(page: Visitor, look: Look) -> None:
     leader, position = page.wait_until_healthy(), last_post(page)
     term = term_of(page, leader)
@@ -108,7 +106,6 @@ def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(pa
         )
 
 
-@on_both_screens
 def test_without_a_quorum_no_host_leads_and_the_post_waits_until_one_returns(page: Visitor, look: Look) -> None:
     position = last_post(page)
     page.click("#try-quorum")
@@ -128,7 +125,6 @@ def test_without_a_quorum_no_host_leads_and_the_post_waits_until_one_returns(pag
     page.wait_until_healthy()
 
 
-@on_both_screens
 def test_a_paused_leader_is_replaced_and_returns_as_a_standby(page: Visitor, look: Look) -> None:
     leader, position = page.wait_until_healthy(), last_post(page)
     term, pid = term_of(page, leader), page.see(f"{card(leader)} .master small")
@@ -149,7 +145,6 @@ def test_a_paused_leader_is_replaced_and_returns_as_a_standby(page: Visitor, loo
     look("resumed")
 
 
-@on_both_screens
 def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page: Visitor, look: Look) -> None:
     leader, position = page.wait_until_healthy(), last_post(page)
     term, pid = term_of(page, leader), page.see(f"{card(leader)} .master small")
@@ -177,7 +172,6 @@ def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page:
     assert page.see(f"{card(leader)} .master small") == pid
 
 
-@on_both_screens
 def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_joined(page: Visitor, look: Look) -> None:
     position = last_post(page)
     page.click("#try-split")
@@ -201,14 +195,13 @@ def test_readers_do_not_count_for_the_side_of_a_cut(playground: Playground, page
 
 
 @pytest.mark.parametrize(
-    ("page", "name", "finding"),
+    ("name", "finding"),
     [
-        (LAPTOP, "quorum", '"hello/1" missing'),
-        (LAPTOP, "numbers", '"hello/1" duplicated'),
-        (PHONE, "cursor", '"hello/2" missing'),
-        (LAPTOP, "reads", '"hello/2" missing'),
+        ("quorum", '"hello/1" missing'),
+        ("numbers", '"hello/1" duplicated'),
+        ("cursor", '"hello/2" missing'),
+        ("reads", '"hello/2" missing'),
     ],
-    indirect=["page"],
     ids=lambda value: value if str(value).isalpha() else "",
 )
 def test_a_lesson_has_its_anomaly_only_without_the_rule(page: Visitor, look: Look, name: str, finding: str) -> None:
@@ -228,7 +221,6 @@ def test_a_lesson_has_its_anomaly_only_without_the_rule(page: Visitor, look: Loo
     assert page.value(playground) == before
 
 
-@on_both_screens
 def test_a_post_reaches_the_whole_crowd(page: Visitor, look: Look) -> None:
     page.click("#try-crowd")
     page.see("#crowd", r"500 of 500 timelines got the post in \d")

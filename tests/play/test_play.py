@@ -18,6 +18,7 @@ from tinysns.runtime import discovery
 from tinysns.runtime.process import CannotStart
 
 
+@pytest.mark.cluster
 def test_a_killed_playground_leaves_nothing_running() -> None:
     with Playground("--hosts", "1") as running:
         assert "1 host is running" in running.output
@@ -26,6 +27,7 @@ def test_a_killed_playground_leaves_nothing_running() -> None:
         running.wait_until_nothing_is_left()
 
 
+@pytest.mark.cluster
 def test_the_end_of_the_relay_ends_the_playground_with_one_line(capfd: pytest.CaptureFixture[str]) -> None:
     with Playground("--hosts", "1") as running:
         relay = f"local.network\0{running.folder}\0".encode()

@@ -250,6 +250,7 @@ def disk(tmp_path: Path) -> Iterator[SmallDisk]:
         yield disk
 
 
+@pytest.mark.root
 async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Path, disk: SmallDisk) -> None:
     async with running(tmp_path, logs={1: tmp_path / "h1/disk/log"}, disk_stall_ms=1000) as cluster:
         leader = await cluster.lead(1)
@@ -267,6 +268,7 @@ async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Pa
         await cluster.equal()
 
 
+@pytest.mark.root
 async def test_a_member_with_a_nearly_full_disk_gives_leadership_back(tmp_path: Path, disk: SmallDisk) -> None:
     async with running(tmp_path, logs={1: tmp_path / "h1/disk/log"}, reserve_bytes=40 << 20) as cluster:
         leader = await cluster.lead(1)

@@ -29,6 +29,8 @@ from tests.storage.logs import CLUSTER, Log
 from tinysns.local.ports import free_ports
 from tinysns.storage.state import StateMachine
 
+pytestmark = pytest.mark.root
+
 
 @pytest.fixture
 def disk_at(tmp_path: Path) -> Path:

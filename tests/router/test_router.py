@@ -224,6 +224,7 @@ async def test_a_master_lost_by_most_others_is_removed_before_its_stream_ends(ro
         assert (route.primary, list(route.dead)) == ("10.0.0.2:3011", ["10.0.0.1:3011"])
 
 
+@pytest.mark.seconds
 async def test_a_silent_master_is_removed_from_the_route() -> None:
     async with running(silence_seconds=4.0) as router, group(router.address):
         watch = Watcher(router.stub)

@@ -120,6 +120,7 @@ async def test_a_stopped_health_watcher_does_not_block_the_others() -> None:
     await asyncio.gather(*watching, return_exceptions=True)
 
 
+@pytest.mark.root
 async def test_a_client_stays_connected_exactly_as_long_as_its_host_answers() -> None:
     unshared = unshare("--net")
 
@@ -154,6 +155,7 @@ async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch:
         assert [await call for call in calls if call is not refused] == [b"done"] * 3
 
 
+@pytest.mark.seconds
 async def test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -47,6 +47,7 @@ class Openings:
         return delayed
 
 
+@pytest.mark.seconds
 @pytest.mark.parametrize("seconds", [0.0, 1.5])
 async def test_after_a_kill_the_openings_are_at_most_twice_the_clients(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seconds: float
@@ -111,6 +112,7 @@ async def test_a_master_does_no_work_for_clients_that_left_while_they_waited(mas
     assert openings.count < 50
 
 
+@pytest.mark.seconds
 async def test_the_heartbeats_of_all_streams_share_one_budget(master: Member) -> None:
     await master.login("follower")
     request = sns_pb2.TimelineRequest(user="follower", quiet=True, heartbeat_ms=20).SerializeToString()

@@ -153,6 +153,7 @@ async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Membe
         assert await history.read(31) == expected
 
 
+@pytest.mark.seconds
 @pytest.mark.parametrize("seed", range(6))
 async def test_random_reconnects_on_random_members_while_posting_and_following(tmp_path: Path, seed: int) -> None:
     """The follower sees the posts whose authors it followed at their place in the log, in order."""
@@ -201,6 +202,7 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
         await asyncio.gather(*work)
 
 
+@pytest.mark.seconds
 async def test_a_slow_client_is_bounded_and_catches_up(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     limit = 64 * 1024
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)

@@ -10,6 +10,8 @@ from tests.slave.support import SILENCE_SECONDS, Host, is_alive
 from tests.waiting import until
 from tinysns.runtime import pidlock
 
+pytestmark = pytest.mark.cluster
+
 
 async def test_a_new_slave_adopts_the_master_and_replaces_it_when_it_dies(host: Host) -> None:
     first = await host.start()

@@ -3,10 +3,14 @@
 import signal
 import time
 
+import pytest
+
 from tests.slave.support import Host, is_alive
 from tests.waiting import until
 from tinysns.domain.events import Ended
 from tinysns.runtime import recent_log
+
+pytestmark = pytest.mark.cluster
 
 
 async def test_an_orderly_stop_ends_slave_and_master(host: Host) -> None:

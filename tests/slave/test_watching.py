@@ -6,8 +6,12 @@ import socket
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.slave.support import SILENCE_SECONDS, Host
 from tests.waiting import until
+
+pytestmark = pytest.mark.cluster
 
 
 def environment_of(pid: int) -> list[str]:

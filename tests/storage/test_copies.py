@@ -104,6 +104,7 @@ def test_a_query_never_answers_from_a_replaced_file(source: StateMachine, receiv
     lookups.close()
 
 
+@pytest.mark.seconds
 def test_a_copy_made_while_entries_are_applied_is_one_state_of_the_log(
     machine: StateMachine, receiver: StateMachine, tmp_path: Path
 ) -> None:

@@ -16,6 +16,7 @@ from tinysns.storage.schema import ForeignState, StateError, UnknownSchema
 from tinysns.storage.state import StateMachine
 
 
+@pytest.mark.seconds
 def test_a_replay_after_a_kill_at_any_moment_gives_the_same_state(tmp_path: Path, machine: StateMachine) -> None:
     folder = tmp_path / "killed"
     StateMachine.create(folder, CLUSTER).close()

@@ -18,6 +18,8 @@ from tinysns.storage import state
 from tinysns.storage.schema import StateLocked, connect
 from tinysns.storage.state import StateMachine
 
+pytestmark = pytest.mark.seconds
+
 _SOMEBODY = """
 import sqlite3, sys
 database = sqlite3.connect(sys.argv[1], isolation_level=None)

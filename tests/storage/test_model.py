@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -125,6 +126,7 @@ def empty_state() -> Iterator[StateMachine]:
             machine.close()
 
 
+@pytest.mark.seconds
 @settings(max_examples=150, deadline=None)
 @given(LOGS)
 def test_every_log_has_the_answers_and_the_timelines_of_the_model(drawn: Drawn) -> None:
@@ -147,6 +149,7 @@ def test_every_log_has_the_answers_and_the_timelines_of_the_model(drawn: Drawn) 
         lookups.close()
 
 
+@pytest.mark.seconds
 @settings(max_examples=60, deadline=None)
 @given(LOGS, st.data())
 def test_batches_and_restarts_change_nothing(drawn: Drawn, data: st.DataObject) -> None:

@@ -58,6 +58,7 @@ def posts(batches: list[tuple[str, int]], keep: int) -> tuple[list[str], list[Co
     return texts, commands
 
 
+@pytest.mark.seconds
 @settings(max_examples=40, deadline=None)
 @given(BATCHES, st.integers(1, 40), st.sampled_from((OLDEST, REMOVALS, NEWEST)), st.data())
 def test_all_members_keep_the_same_newest_posts(
@@ -239,6 +240,7 @@ def test_an_idle_state_frees_its_log_and_the_space_of_dropped_posts(tmp_path: Pa
     machine.close()
 
 
+@pytest.mark.seconds
 def test_the_sweeper_keeps_up_with_many_small_authors(machine: StateMachine) -> None:
     authors, keep = [f"user{number}" for number in range(5000)], 200
     machine.apply([entry(1, *(Command(1, number, Login(name)) for number, name in enumerate(authors, 1)))], 1)

@@ -43,6 +43,7 @@ def written(drawn: Drawn) -> list[tuple[int, list[Command]]]:
     return log
 
 
+@pytest.mark.seconds
 @settings(max_examples=500, deadline=None)
 @given(LOGS)
 def test_no_write_is_executed_twice_and_definite_failures_are_true(drawn: Drawn) -> None:
@@ -59,6 +60,7 @@ def test_no_write_is_executed_twice_and_definite_failures_are_true(drawn: Drawn)
         assert len(ledger.sessions) <= FEW
 
 
+@pytest.mark.seconds
 @settings(max_examples=50, deadline=None)
 @given(LOGS, st.data())
 def test_members_drop_the_same_sessions_whatever_their_batches(drawn: Drawn, data: st.DataObject) -> None:

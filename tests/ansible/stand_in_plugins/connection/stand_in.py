@@ -78,16 +78,20 @@ class Connection(ConnectionBase):
         for words, answer in self._world["answers"].items():
             if words in arguments:
                 result["stdout"] = answer if isinstance(answer, str) else json.dumps(answer)
-        if '"compare"' in arguments and self._is_stopped(re.findall(r"tinysns-(?:slave|router)", arguments)[0]):
-            result["stdout"] = "stopped"
+        if '"compare"' in arguments:
+            change = self._last_change(re.findall(r"tinysns-(?:slave|router)", arguments)[0])
+            if '"state": "stopped"' in change:
+                result["stdout"] = "stopped"
+            elif '"state": "restarted"' in change:
+                result["stdout"] = ""  # it is not outdated
         if "sns members --json" in arguments:
             result |= self._members()
         return 0, json.dumps(result)
 
-    def _is_stopped(self, unit: str) -> bool:
+    def _last_change(self, unit: str) -> str:
         commands = map(json.loads, (self._folder / "commands").read_text().splitlines())
         changes = [text for machine, text in commands if machine == self._machine and f'"name": "{unit}"' in text]
-        return bool(changes) and '"state": "stopped"' in changes[-1]
+        return changes[-1] if changes else ""
 
     def _members(self) -> dict[str, object]:
         removed = [int(node) for node in re.findall(r"--dismiss (\d+)", (self._folder / "commands").read_text())]

@@ -1,0 +1,57 @@
+"""Only the check of the lab makes the demo use local processes."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from tinylab import cli, image
+
+ROOT = Path(__file__).parents[2]
+LOCAL = "Ansible and SSH were not used"
+
+
+def demo(checkout: Path, check_status: int) -> subprocess.CompletedProcess[str]:
+    """Run the demo in a checkout that is set up, with a lab that cannot start."""
+    scripts = {"scripts/setup": "true", "lab/hosts": f'test "$1" = check && exit {check_status}; exit 1'}
+    for name, text in scripts.items():
+        (checkout / name).parent.mkdir()
+        (checkout / name).write_text(f"#!/bin/sh\n{text}\n")
+        (checkout / name).chmod(0o755)
+    (checkout / ".venv").symlink_to(sys.prefix)
+    script = shutil.copy(ROOT / "scripts/demo", checkout / "scripts")
+    return subprocess.run(("bash", script, "2", "2"), capture_output=True, text=True)
+
+
+@pytest.mark.cluster
+def test_without_a_lab_the_demo_kills_local_processes_and_says_so(tmp_path: Path) -> None:
+    done = demo(tmp_path, check_status=3)
+    assert (done.returncode, LOCAL in done.stdout) == (0, True), done.stdout + done.stderr
+    assert LOCAL in (tmp_path / "build/chaos/latest/report.html").read_text()
+
+
+@pytest.mark.parametrize("check_status", [0, 1], ids=["hosts do not start", "wrong setting"])
+def test_a_lab_that_fails_is_an_error(tmp_path: Path, check_status: int) -> None:
+    done = demo(tmp_path, check_status)
+    assert (done.returncode, "local" in done.stdout) == (1, False)
+
+
+@pytest.mark.parametrize(
+    ("user", "system", "version", "reason"),
+    [
+        (1000, "debian", "12", "root"),
+        (0, "fedora", "43", "apt-get"),
+        (0, "ubuntu", "22.04", "ubuntu 22.04"),
+        (0, "debian", "11", "debian 11"),
+    ],
+)
+def test_the_check_names_its_reason_in_one_line(user, system, version, reason, monkeypatch, capsys) -> None:
+    monkeypatch.delenv("LAB_APT", raising=False)
+    monkeypatch.setattr(os, "geteuid", lambda: user)
+    monkeypatch.setattr(shutil, "which", lambda _: system != "fedora")
+    monkeypatch.setattr(image, "own_release", lambda: {"ID": system, "VERSION_ID": version})
+    assert cli.main(["check"]) == 3
+    (line,) = capsys.readouterr().out.splitlines()
+    assert reason in line
