@@ -157,6 +157,12 @@ def test_posts_after_a_follow_with_an_unknown_outcome_are_not_checked() -> None:
     assert len(check_follows([mixer(100, 150, (*CHANGES, lost))], WRITERS)) == 49  # posts 151 to 199
 
 
+def test_a_follow_with_an_unknown_outcome_excuses_no_post_of_another_author() -> None:
+    lost = Change(WRITERS[1].author, True, 200 * EVERY_NS, 0)
+    found = check_follows([mixer(100, 298, (*CHANGES, lost))], WRITERS)
+    assert [finding.text for finding in found] == ["r/w0/299"]
+
+
 def test_a_master_that_lists_an_ended_follow_is_named() -> None:
     stale = FollowList("h3:3011", 299 * EVERY_NS + 9, 300 * EVERY_NS + 9, frozenset())
     late = dataclasses.replace(stale, invoked_ns=POSTS * EVERY_NS, answered_ns=POSTS * EVERY_NS + 1)

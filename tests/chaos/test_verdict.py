@@ -164,6 +164,12 @@ def test_clients_that_waited_for_too_long_exceed_the_budget_of_that_kind() -> No
     assert check_run(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS
 
 
+def test_an_exceeded_budget_outweighs_missing_evidence_but_hides_no_failure() -> None:
+    plan = Plan(1, 1.0, PLAN.steps, {"kill": 4.0})
+    assert check_run(plan, changed(finished=False), SEEN).word is Word.TOO_SLOW
+    assert check_run(plan, changed(leaders=(Leader(5, 2, 2), Leader(5, 3, 3))), SEEN).word is Word.FAIL
+
+
 def check_typing(
     stored: tuple[int, ...], thrown_out_ns: int = 0, healed_ns: int = 0, fault: str = "kill:router", host: str = "h1"
 ) -> Verdict:

@@ -7,10 +7,11 @@ from dataclasses import replace
 import pytest
 
 from tests.client.conftest import PATIENT, SOON_SECONDS
-from tests.client.double import Cluster
+from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import BlockingClient, Client, Definite, Reason, Unreachable, UpgradeNeeded
 from tinysns.domain.writes import Follow, Login, Post
+from tinysns.wire.v1 import sns_pb2
 
 
 @pytest.fixture(autouse=True)
@@ -37,6 +38,25 @@ async def test_polling_without_a_wait_gets_the_posts(cluster: Cluster, client: C
         while (post := await posts.get(0)) is None:  # noqa: ASYNC110  # that is the test
             await asyncio.sleep(0.001)
     assert (post.text, posts.cursor) == ("a", post.position)
+
+
+async def test_the_cursor_of_an_unread_timeline_is_before_its_first_post(cluster: Cluster, client: Client) -> None:
+    cluster.write(Post("ada", ("a", "b", "c")))
+    async with client.timeline("bob", newest=2) as posts:
+        assert [post.text for post in await client.history("bob", posts.cursor)] == ["b", "c"]
+
+
+async def test_a_deletion_does_not_move_the_cursor_back(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    first, second = (sns_pb2.TimelinePost(position=position, author="ada") for position in (1, 2))
+
+    async def post_and_delete(*_: object) -> AsyncGenerator[sns_pb2.Posts]:
+        yield sns_pb2.Posts(posts=[first, second], deletions_cursor=1)
+        yield sns_pb2.Posts(deleted=[first], deletions_cursor=2)
+
+    monkeypatch.setattr(Master, "posts_of", post_and_delete)
+    async with client.timeline("bob", deletions=True) as posts:
+        assert [(await anext(posts)).deleted for _ in range(3)] == [False, False, True]
+        assert posts.cursor == second.position
 
 
 @pytest.mark.parametrize("how", ["close", "aclose", "drop", "drop after a timeout"])

@@ -7,13 +7,14 @@ from contextlib import aclosing
 
 import pytest
 
-from tests.client.conftest import PATIENT, SOON_SECONDS
+from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client.results import TimelinePost
 from tinysns.domain import pace
+from tinysns.domain.writes import Post
 
 
 async def _pair(session: Session) -> None:
@@ -73,6 +74,19 @@ async def test_a_timeline_continues_on_another_master(how: str) -> None:
             await session.post("ada", ["after"])
             async with asyncio.timeout(SOON_SECONDS):
                 assert (await anext(posts)).text == "after"
+
+
+@patient
+async def test_a_timeline_that_starts_with_the_newest_posts_skips_none_in_a_failover(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    await session.post("ada", ["old", "newest"])
+    async with client.timeline("bob", newest=1) as posts, asyncio.timeout(SOON_SECONDS):
+        assert (await anext(posts)).text == "newest"
+        cluster.leader.refusing = "no contact with a leader"
+        cluster.write(Post("ada", ("1", "2", "3")))
+        for text in "123":
+            assert (await anext(posts)).text == text
 
 
 async def _posts(client: Client, heartbeat_ms: int) -> AsyncGenerator[TimelinePost]:

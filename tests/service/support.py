@@ -19,7 +19,7 @@ from tests.client.double import Process
 from tests.course.clients import CourseClient
 from tests.router.support import free_address
 from tests.storage.logs import entry
-from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Unfollow, Write
+from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Register, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
 from tinysns.rpc.channels import open_channel
 from tinysns.rpc.failures import info
@@ -238,6 +238,10 @@ class Member(Process):
 
     async def login(self, *users: str) -> None:
         await self._write([Login(user) for user in users])
+
+    async def register(self, user: str) -> None:
+        """Give the name a token that no client has."""
+        await self._write([Register(user, b"\1" * 32)])
 
     async def follow(self, user: str, *targets: str) -> None:
         await self._write([Follow(user, target) for target in targets])

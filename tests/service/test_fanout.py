@@ -316,6 +316,14 @@ async def test_a_retried_post_is_shown_once(world: World, shown: Shown) -> None:
     assert await shown.ends_with("end") == ["once", "end"]
 
 
+async def test_a_denied_post_is_not_shown(world: World, shown: Shown) -> None:
+    world.apply_and_notify(Register("ann", b"\1" * 32), Follow("follower", "bob"), Post("bob", ("start",)))
+    shown.start()
+    await shown.ends_with("start")
+    world.apply_and_notify(Post("ann", ("without the token",)), Post("bob", ("end",)))
+    assert await shown.ends_with("end") == ["start", "end"]
+
+
 async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
     world: World, shown: Shown, monkeypatch: pytest.MonkeyPatch
 ) -> None:

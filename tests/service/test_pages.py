@@ -85,6 +85,14 @@ async def test_unknown_users_and_foreign_cursors_are_errors(master: Member) -> N
         assert await fails(call, "OUT_OF_RANGE") == ("CURSOR_AHEAD", True)
 
 
+async def test_the_timeline_of_a_registered_name_needs_its_token_but_its_own_posts_do_not(master: Member) -> None:
+    await master.login("ann")
+    await master.post("ann", "hello")
+    await master.register("ann")
+    await fails(master.sns.GetPosts(PostsRequest(timeline_of="ann")), "PERMISSION_DENIED", "ann")
+    assert [post.text for post in await all_pages(master, author="ann")] == ["hello"]
+
+
 async def test_a_page_takes_one_transaction_and_no_report_to_routers(master: Member) -> None:
     await master.login("ann", "bob")
     await master.follow("ann", "bob")

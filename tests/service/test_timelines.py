@@ -463,3 +463,16 @@ async def test_a_history_ends_for_a_program_that_reads_slower_than_others_post(m
         await tasks.stop()
     assert texts[: len(LONG_TEXTS)] == LONG_TEXTS
     assert not crashes
+
+
+@pytest.mark.parametrize("until_now", [False, True], ids=["live", "history"])
+async def test_the_timeline_of_a_registered_name_does_not_open_without_its_token(
+    master: Member, until_now: bool
+) -> None:
+    await master.login("author", "owner")
+    await master.follow("owner", "author")
+    await master.post("author", "hello")
+    await master.register("owner")
+    async with NativeTimeline(master, "owner", until_now=until_now) as timeline:
+        with pytest.raises(grpc.aio.AioRpcError, match="PERMISSION_DENIED"):
+            await timeline.read(1)

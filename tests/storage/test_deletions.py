@@ -31,6 +31,18 @@ def test_only_an_earlier_post_is_deleted(tmp_path: Path, position: int, kept: in
         opened.close()
 
 
+def test_a_timeline_gets_only_the_deletions_of_posts_between_follow_and_unfollow(log: Log, lookups: Lookups) -> None:
+    log.login("ann", "bob")
+    before = log.post("ann", "before")
+    log.follow("bob", "ann")
+    between = log.post("ann", "between")
+    log.unfollow("bob", "ann")
+    after = log.post("ann", "after")
+    for index, position in enumerate((before, between, after), log.machine.applied_index + 1):
+        log.machine.apply([item_entry(index, Deletion("ann", position))], index)
+    assert lookups.deletions("bob", 0, log.machine.applied_index) == [(between, "ann")]
+
+
 @pytest.mark.parametrize("length", [40, 20_000], ids=["within a page", "on pages of its own"])
 def test_a_later_backup_does_not_contain_the_deleted_text(log: Log, tmp_path: Path, length: int) -> None:
     log.login("ann")

@@ -208,6 +208,23 @@ def test_an_expiry_brings_no_post_back_and_drops_no_later_one(machine: StateMach
     assert seen(machine) == ["5"]
 
 
+def test_an_old_cursor_finds_no_dropped_post_whose_row_is_still_there(machine: StateMachine, lookups: Lookups) -> None:
+    begin(machine)
+    first = Log(machine, 2).post("ann", *map(str, range(1000)))
+    apply_item(machine, machine.plan_expiry(2))
+    assert [post.text for post in lookups.timeline("eve", first, 10).posts] == ["998", "999"]
+    assert machine.has_dropped_rows
+
+
+def test_a_late_expiry_brings_back_no_post_whose_row_is_still_there(machine: StateMachine) -> None:
+    begin(machine)
+    Log(machine, 2).post("ann", *map(str, range(1000)))
+    for expiry in (machine.plan_expiry(2), machine.plan_expiry(4)):
+        apply_item(machine, expiry)
+    assert seen(machine) == ["998", "999"]
+    assert machine.has_dropped_rows
+
+
 def test_a_member_that_has_skipped_an_expiry_is_equal_after_two_marks() -> None:
     """A member skips it if it returns to release 0.2.0 before it has applied the entry."""
     _, commands = posts([("ann", 1)] * 40, keep=10)

@@ -3,6 +3,7 @@
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -80,6 +81,34 @@ def test_members_drop_the_same_sessions_whatever_their_batches(drawn: Drawn, dat
         assert digest(other) == digest(first)
         first.close()
         other.close()
+
+
+def first_posts(*sessions: int) -> list[Entry]:
+    """Return a log in which ann logs in, and each of these sessions then sends its first write."""
+    posts = (
+        entry(index, post(session, 1, "ann", "x")._replace(since=index - 1))
+        for index, session in enumerate(sessions, 2)
+    )
+    return [entry(1, Command(99, 1, Login("ann"))), *posts]
+
+
+def test_a_session_in_use_outlasts_newer_idle_ones() -> None:
+    ledger, numbers = Ledger(), Counter[int]()
+    for index, session in enumerate((*range(1, FEW + 1), 1, FEW + 1, 1), 2):
+        numbers[session] += 1
+        command = Command(session, numbers[session], Login(f"user{index}"), since=index - 1)
+        (effect,) = ledger.execute(index, 0, [command], Changes())
+        assert effect.answer.outcome is Outcome.DONE
+
+
+def test_a_session_that_is_dropped_and_begun_again_in_one_batch_survives_a_restart(tmp_path: Path) -> None:
+    log = first_posts(*range(1, FEW + 2), 1)
+    index, last_entry = log[-1]
+    with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
+        *_, original = machine.apply(log, index)
+    with closing(StateMachine.open(tmp_path / "state", CLUSTER)) as machine:
+        (retry,) = machine.apply([(index + 1, last_entry)], index + 1)
+    assert (original.fresh, retry.fresh, retry.answer) == (True, False, original.answer)
 
 
 def test_a_log_of_an_earlier_release_is_read_by_its_rules() -> None:
