@@ -45,6 +45,16 @@ async def digests_agree(cluster: LocalCluster) -> None:
     assert len(found) == 1, f"the masters differ at one position: {found}"
 
 
+async def reported_deletions(client: Client, user: str, after_position: int, master: str) -> list[tuple[str, int]]:
+    """Return author and position of the deletions that a resumed timeline gets, sorted. It must get at least one."""
+    found = set[tuple[str, int]]()
+    async with client.timeline(user, after_position, only=(master,), deletions=True) as timeline:
+        while post := await timeline.get(0.1 if found else 60):  # stored deletions arrive in one message
+            if post.deleted:
+                found.add((post.author, post.position))
+    return sorted(found)
+
+
 async def _check_follows(address: str, model: Model, users: list[str], tag: str) -> None:
     async with grpc.aio.insecure_channel(address) as channel:
         stub = sns_pb2_grpc.SNSServiceStub(channel)

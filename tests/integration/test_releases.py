@@ -7,11 +7,12 @@ from contextlib import closing
 
 import pytest
 
-from tests.integration.checks import digests_agree
+from tests.integration.checks import digests_agree, reported_deletions
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
-from tinysns.client import Client, Definite, UpgradeNeeded
+from tinysns.client import Client, Definite, TimelinePost, UpgradeNeeded
 from tinysns.client._links import retrying
+from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
 from tinysns.storage.layout import database_in_force
@@ -31,62 +32,105 @@ async def limit_is_stored(service: LocalCluster, limit: int) -> None:
     await until(on_all, f"all masters have stored the limit {limit}")
 
 
-async def check_that_only_its_token_opens(name: str, user: releases.User, service: LocalCluster) -> None:
-    def with_token(token: str) -> Client:
-        return Client(service.client_routers, ca=service.ca, token=token, limits=HOWEVER_SLOW)
+async def check_user(service: LocalCluster, client: Client, name: str, user: releases.User) -> None:
+    assert await client.list(name) == user.listing
+    histories = await asyncio.gather(*(client.history(name, only=(one,)) for one in service.client_masters.values()))
+    assert dict(zip(service.names, histories, strict=True)) == dict.fromkeys(service.names, user.timeline), name
 
-    async with with_token(user.token) as owner:
-        assert (await owner.list(name), await owner.history(name)) == (user.listing, user.timeline)
+
+async def check_that_only_its_token_opens(
+    service: LocalCluster, stranger: Client, name: str, user: releases.User
+) -> None:
+    async with Client(service.client_routers, ca=service.ca, token=user.token, limits=HOWEVER_SLOW) as owner:
+        await check_user(service, owner, name, user)
     for token in ("", *user.former_tokens):
-        async with with_token(token) as stranger:
-            with pytest.raises(Definite, match=f"'{name}' is registered"):
-                await stranger.history(name)
+        with pytest.raises(Definite, match=f"'{name}' is registered"):
+            await stranger.user(name, token=token).history()
+
+
+async def check_answers(service: LocalCluster, client: Client, release: str, *deleted_since: TimelinePost) -> None:
+    """Compare with the recorded answers. Repeat writes first: the timelines then show if one took effect twice."""
+    details, masters = releases.details(release), service.client_masters.values()
+    for post in details.keys:
+        assert await client.user(post.author, token=post.token).post(post.texts, key=post.key) == post.position
+    for name, token in details.sign_ups:
+        await client.user(name, token=token).register(token, new=True)  # only a repetition is not refused
+    for name, user in releases.users(release).items():
+        await (check_that_only_its_token_opens if user.token else check_user)(service, client, name, user)
+    for author, posts in releases.posts_by_author(release).items():
+        assert list((await client.author_page(author, limit=1000, forwards=True)).posts) == posts
+    for author, position in details.deleted:
+        assert await client.get_post(author, position) is None
+    for one in details.resumed:
+        wanted = sorted([*one.deletions, *((post.author, post.position) for post in deleted_since)])
+        found = await asyncio.gather(*(reported_deletions(client, one.user, one.after_position, m) for m in masters))
+        assert found == [wanted] * len(masters)
+
+
+async def check_states(service: LocalCluster, details: releases.Details, level: int | None) -> None:
+    await digests_agree(service)
+    for host in service.names:
+        master = await service.master_status(host, 60.0)
+        if details.members is not None:
+            assert releases.Members([*master.voters], [*master.learners], master.next_node) == details.members
+        if level is not None:
+            assert master.level == level
+    if details.limit_posts is not None:
+        await limit_is_stored(service, details.limit_posts)
+
+
+async def post_and_delete(service: LocalCluster, client: Client, release: str) -> list[TimelinePost]:
+    """Check that posts survive a kill, and can be deleted, at the level of the release. Return the posts."""
+    timeline = releases.users(release)["u1"].timeline  # u1 follows u3
+    await client.user("u3").post(["first", "second"])
+    first, second = await client.history("u1", timeline[-1].position)
+    assert [(post.author, post.text) for post in (first, second)] == [("u3", "first"), ("u3", "second")]
+    restarted = await service.leader()
+    if release >= "0.3.0":
+        service.kill_host(restarted)
+    else:
+        service.kill_master(restarted)  # a deletion needs all voters
+        await service.leader()
+    assert await client.delete_post("u3", first.position)
+    service.revive_host(restarted)
+    await service.leader()
+    assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, second]
+    assert await client.delete_post("u3", second.position)
+    await digests_agree(service)
+    return [first, second]
 
 
 @pytest.mark.parametrize("release", releases.RELEASES)
 async def test_data_of_an_earlier_release_is_served_whole(
     release: str, make_service: Callable[..., LocalCluster]
 ) -> None:
-    readers = releases.READERS.get(release, 0)
-    settings = {"master": {"retention_posts": LIMITS.get(release, 0)}}
+    readers, details = releases.readers(release), releases.details(release)
+    settings = {"master": {"retention_posts": details.limit_posts or LIMITS.get(release, 0)}}
     service = make_service(len(releases.HOSTS) - readers, readers=readers, settings=settings)
     releases.unpack(release, service.folder)
     service.start()
     await service.ready()
     if release in LIMITS:
         await limit_is_stored(service, LIMITS[release])
-    users = releases.users(release)
     async with service.client() as client:
-        for name, user in users.items():
-            if user.token:
-                await check_that_only_its_token_opens(name, user, service)
-            else:
-                assert (await client.list(name), await client.history(name)) == (user.listing, user.timeline)
-        for author, posts in releases.posts_by_author(release).items():
-            assert list((await client.author_page(author, limit=1000, forwards=True)).posts) == posts
-        await digests_agree(service)
-        if listed := releases.members(release):
-            for host in service.names:
-                master = await service.master_status(host, 60.0)
-                assert (list(master.voters), list(master.learners), master.next_node) == listed
+        await check_answers(service, client, release)
+        await check_states(service, details, details.level)
+        deleted = await post_and_delete(service, client, release)
 
+    await members.raise_level(service.routers, 120, service.to_master)
+    for host in service.names:
+        service.kill_master(host)
+    await service.ready()
+    async with service.client() as client:
+        await check_answers(service, client, release, *deleted)
         session = client.session()
         await session.login("newcomer")
         await session.follow("newcomer", "u3")
-        await session.post("u3", ["written by this release"])
+        await session.post("u3", ["written at the new level"])
         (new,) = await client.history("newcomer")
-        assert (new.author, new.text) == ("u3", "written by this release")
-
-        restarted = await service.leader()
-        service.kill_master(restarted)
-        await service.ready()
-        timeline = users["u1"].timeline  # u1 follows u3
-        assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, new]
-        await digests_agree(service)
-
-        if release >= "0.3.0":
-            service.kill_host("h2")
-        assert await client.delete_post("u3", new.position)
+        assert (new.author, new.text) == ("u3", "written at the new level")
+        assert await client.history("u1", releases.users(release)["u1"].timeline[-1].position) == [new]
+    await check_states(service, details, levels.NEWEST)
 
 
 async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_rises(

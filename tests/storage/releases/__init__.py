@@ -2,11 +2,16 @@
 
 data-RELEASE.tar.xz holds one folder, with HOST/data of the hosts h1 to h4. answers-RELEASE.json.xz holds the list (all
 users, followers, following) and the timeline (position, author, text, time) of each user. Registered names are under
-the key `registered`, with their tokens.
+the key `registered`, with their tokens. `Details` describes the other keys.
 
-The data of 0.3.0 also has a reader (h4), deleted posts, and an expiry after a new limit on posts. "0.3.0-members" is
-a second cluster of that release, with a reader, deleted posts and changed members. Its answers also have the keys
-`authors` (the posts of each user) and `members`. record.py has written the files of later releases.
+Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and deleted posts. They differ in this:
+
+    0.3.0           an expiry after a new limit on posts
+    0.3.0-members   changed members
+    0.4.0           posts that were dropped as new ones arrived
+    0.4.0-keys      recorded post keys, a sign-up, a rise of the level, and an expiry that the state of h4 lacks
+
+record.py writes the files of a new release.
 """
 
 import json
@@ -16,10 +21,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0")
-READERS = {"0.3.0": 1, "0.3.0-members": 1, "0.4.0": 1}  # so many of the last hosts have no vote
+RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys")
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 
@@ -30,6 +36,47 @@ class User:
     timeline: list[TimelinePost]
     token: str = ""  # empty: the name is not registered
     former_tokens: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Members:
+    voters: list[int]
+    learners: list[int]
+    next_node: int
+
+
+@dataclass(frozen=True)
+class KeyedPost:
+    author: str
+    token: str
+    texts: list[str]
+    key: str
+    position: int
+
+
+@dataclass(frozen=True)
+class ResumedTimeline:
+    user: str
+    after_position: int
+    deletions: list[tuple[str, int]]  # author and position, sorted
+
+
+@dataclass(frozen=True)
+class Details:
+    """Answers that only some releases have recorded."""
+
+    members: Members | None = None
+    keys: tuple[KeyedPost, ...] = ()
+    sign_ups: tuple[tuple[str, str], ...] = ()  # name and token
+    deleted: tuple[tuple[str, int], ...] = ()  # author and position
+    resumed: tuple[ResumedTimeline, ...] = ()
+    level: int | None = None
+    limit_posts: int | None = None
+
+
+def readers(release: str) -> int:
+    """Return how many of the last hosts have no vote."""
+    return int(RELEASES.index(release) >= RELEASES.index("0.3.0"))
 
 
 def unpack(release: str, folder: Path) -> None:
@@ -63,10 +110,8 @@ def posts_by_author(release: str) -> dict[str, list[TimelinePost]]:
     return {name: [TimelinePost(*post) for post in posts] for name, posts in authors.items()}
 
 
-def members(release: str) -> tuple[list[int], list[int], int] | None:
-    """Return the node ids of voters and learners, and the next free one. None if the answers lack them."""
-    found = _answers(release).get("members")
-    return (found["voters"], found["learners"], found["next_node"]) if found else None
+def details(release: str) -> Details:
+    return msgspec.convert(_answers(release), Details)
 
 
 def _answers(release: str) -> Any:

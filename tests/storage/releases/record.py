@@ -1,7 +1,7 @@
 """Record the data and the answers of this checkout's release: python -m tests.storage.releases.record
 
-The cluster has a reader, ended follows, deleted and expired posts, and a replaced token. Its hosts are killed at the
-end, so that the files are those that a crash leaves.
+The cluster has a reader, ended follows, deleted and expired posts, post keys, a sign-up and a replaced token. Its hosts
+are killed at the end, so that the files are those that a crash leaves.
 """
 
 import asyncio
@@ -10,11 +10,11 @@ import lzma
 import random
 import tarfile
 import tempfile
-from dataclasses import astuple
+from dataclasses import asdict, astuple
 from pathlib import Path
 
-from tests.integration.checks import digests_agree
-from tests.storage.releases import HOSTS
+from tests.integration.checks import digests_agree, reported_deletions
+from tests.storage.releases import HOSTS, Details, KeyedPost, Members, ResumedTimeline
 from tinysns import __version__
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
@@ -23,10 +23,17 @@ HERE = Path(__file__).parent
 NAMES = [f"u{n}" for n in range(8)]
 TEXTS = ("hello", "grüße, 世界 🌍", "two\nlines", "'; DROP TABLE posts; --", "long " * 400)
 OWNER, FORMER_TOKEN, TOKEN = "owner", "a former token of the owner", "the token of the owner"
+SIGNED_UP, SIGN_UP_TOKEN = "signed-up", "the token of a sign-up"
 RETENTION_POSTS = 200
+POSTS = 500  # between two marks, so that the posts of a test drop none of these
 
 
-async def write(client: Client) -> None:
+async def post_with_key(client: Client, author: str, texts: list[str], key: str, token: str = "") -> KeyedPost:
+    return KeyedPost(author, token, texts, key, await client.user(author, token=token).post(texts, key=key))
+
+
+async def write(client: Client) -> tuple[list[KeyedPost], list[tuple[str, int]]]:
+    """Return the posts that have a key, and author and position of the deleted ones."""
     chance, users = random.Random(0), {name: client.user(name) for name in NAMES}
     for user in users.values():
         await user.login()
@@ -34,20 +41,47 @@ async def write(client: Client) -> None:
     await client.user(OWNER, token=FORMER_TOKEN).register(TOKEN)
     await client.user(OWNER, token=TOKEN).follow("u3")
     await users["u1"].follow("u3")  # the tests rely on it, so the loop leaves u1 alone
-    follows: set[tuple[str, str]] = set()
-    for n in range(3 * RETENTION_POSTS):
+    await client.user(SIGNED_UP).register(SIGN_UP_TOKEN, new=True)
+    keys, deleted, follows = list[KeyedPost](), list[tuple[str, int]](), set[tuple[str, str]]()
+    for n in range(POSTS):
         name, other = chance.sample(NAMES, 2)
-        position = await users[name].post(f"{n}: {chance.choice(TEXTS)}", key=f"key {n}" if n % 50 == 0 else None)
+        position = await users[name].post(f"{n}: {chance.choice(TEXTS)}")
         if n % 17 == 0:
             await users[name].delete_post(position)
+            deleted.append((name, position))
+        if n % 50 == 0:
+            keys.append(await post_with_key(client, name, chance.sample(TEXTS, 2), f'key "é" {n}'))
         if n % 7 == 0 and name != "u1":
             await (users[name].unfollow if (name, other) in follows else users[name].follow)(other)
             follows ^= {(name, other)}
+    keys.append(await post_with_key(client, OWNER, ["with a token"], "key", TOKEN))
+    keys.append(await post_with_key(client, "u3", ["a repetition must not bring this back"], "key"))
+    await users["u3"].delete_post(keys[-1].position)
+    return keys, [*deleted, ("u3", keys[-1].position)]
 
 
-async def answers(cluster: LocalCluster, client: Client) -> dict[str, object]:
-    owner, status = client.user(OWNER, token=TOKEN), await cluster.master_status(HOSTS[0])
+async def details(
+    cluster: LocalCluster, client: Client, keys: list[KeyedPost], deleted: list[tuple[str, int]]
+) -> Details:
+    status, timeline = await cluster.master_status(HOSTS[0]), await client.history("u1")
     assert status is not None
+    resumed = [
+        ResumedTimeline("u1", cursor, await reported_deletions(client, "u1", cursor, cluster.client_masters[HOSTS[0]]))
+        for cursor in (timeline[0].position, timeline[-1].position)
+    ]
+    return Details(
+        members=Members([*status.voters], [*status.learners], status.next_node),
+        keys=tuple(keys),
+        sign_ups=((SIGNED_UP, SIGN_UP_TOKEN),),
+        deleted=tuple(deleted),
+        resumed=tuple(resumed),
+        level=status.level,
+        limit_posts=RETENTION_POSTS,
+    )
+
+
+async def answers(client: Client) -> dict[str, object]:
+    owner = client.user(OWNER, token=TOKEN)
     pages = {name: await client.author_page(name, limit=1000, forwards=True) for name in NAMES}
     of_owner = {"list": astuple(await client.list(OWNER)), "timeline": [*map(astuple, await owner.history())]}
     return {
@@ -55,7 +89,6 @@ async def answers(cluster: LocalCluster, client: Client) -> dict[str, object]:
         "timelines": {name: [*map(astuple, await client.history(name))] for name in NAMES},
         "authors": {name: [*map(astuple, page.posts)] for name, page in pages.items()},
         "registered": {OWNER: of_owner | {"token": TOKEN, "former_tokens": [FORMER_TOKEN]}},
-        "members": {"voters": [*status.voters], "learners": [*status.learners], "next_node": status.next_node},
     }
 
 
@@ -65,9 +98,9 @@ async def record(folder: Path) -> None:
         cluster.start()
         await cluster.ready()
         async with cluster.client() as client:
-            await write(client)
+            keys, deleted = await write(client)
             await digests_agree(cluster)
-            found = await answers(cluster, client)
+            found = await answers(client) | asdict(await details(cluster, client, keys, deleted))
         for host in HOSTS:
             cluster.kill_host(host)
     (HERE / f"answers-{__version__}.json.xz").write_bytes(lzma.compress(json.dumps(found).encode()))
