@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e"}
+COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e", "0.4.0": "58319429"}
+NEIGHBOURS = ("0.3.0", "0.4.0")  # an upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py
 
 
 def unpack(release: str, folder: Path) -> Path:

@@ -10,7 +10,7 @@ from subprocess import PIPE
 
 import pytest
 
-from tests.integration.earlier_releases import unpack
+from tests.integration.earlier_releases import COMMITS, NEIGHBOURS, unpack
 from tests.integration.posting_program import LAST
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
@@ -19,7 +19,7 @@ PROGRAM = Path(__file__).with_name("posting_program.py")
 POSTS = 100  # of each author, before and after the kill
 
 
-@pytest.mark.parametrize("release", ["0.2.0", "0.3.0"])
+@pytest.mark.parametrize("release", COMMITS)
 async def test_an_earlier_library_works_with_these_servers(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
@@ -73,17 +73,18 @@ class Poster:
                 self.received.append(post.text)
 
 
-async def test_this_library_works_with_the_servers_of_the_previous_release(
-    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
+@pytest.mark.parametrize("release", NEIGHBOURS)
+async def test_this_library_works_with_earlier_servers(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
-    servers = unpack("0.3.0", tmp_path_factory.mktemp("release"))
+    servers = unpack(release, tmp_path_factory.mktemp("release"))
     python = servers / "python"
     python.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {sys.executable} "$@"\n')
     python.chmod(0o755)
     service = make_service(python=python)
     service.start()
     await service.ready()
-    assert {(await service.master_status(name, 60)).release for name in service.names} == {"0.3.0"}
+    assert {(await service.master_status(name, 60)).release for name in service.names} == {release}
 
     async def have_received(counts: list[int]) -> bool:
         return all(len(poster.received) >= count for poster, count in zip(posters, counts, strict=True))

@@ -1,16 +1,15 @@
-"""Masters of release 0.3.0 are replaced one by one while a client posts.
+"""Masters of an earlier release are replaced one by one while a client posts.
 
 The earlier release is its Python code from the repository, around the native member of this checkout.
 """
 
 import asyncio
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
 from tests.integration.checks import digests_agree
-from tests.integration.earlier_releases import unpack
+from tests.integration.earlier_releases import NEIGHBOURS, unpack
 from tests.integration.test_releases import limit_is_stored
 from tests.storage.logs import lower_level
 from tinysns import __version__
@@ -20,17 +19,13 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members
 
 LIMIT = 300
+LEVELS = {"0.3.0": levels.REMOVALS, "0.4.0": levels.ONE_LIMIT}
 # Runs the code in the folder `release` beside the settings, if there is one.
 RUN_MASTER = """
 import os, runpy, sys
 sys.path.insert(0, os.path.join(os.path.dirname(sys.argv[1]), "release"))
 runpy.run_module("tinysns.master", run_name="__main__")
 """
-
-
-@pytest.fixture
-def earlier(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return unpack("0.3.0", tmp_path_factory.mktemp("release"))
 
 
 class Author:
@@ -60,15 +55,18 @@ class Author:
         await until(has_posted, f"{wanted} posts", 600)
 
 
+@pytest.mark.parametrize("earlier", NEIGHBOURS)
 async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollback(
-    make_service: Callable[..., LocalCluster], earlier: Path
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
 ) -> None:
+    code, level_rises = unpack(earlier, tmp_path_factory.mktemp("release")), LEVELS[earlier] < levels.NEWEST
     service = make_service(settings={"master": {"retention_posts": LIMIT}}, run_master=("-c", RUN_MASTER))
     links = {name: service.folder / name / "release" for name in service.names}
     service.create()
     for name, link in links.items():
-        link.symlink_to(earlier)
-        lower_level(service.folder / name / "data/state", levels.REMOVALS)
+        link.symlink_to(code)
+        if level_rises:
+            lower_level(service.folder / name / "data/state", LEVELS[earlier])
     service.start()
     await service.ready()
     await limit_is_stored(service, LIMIT)
@@ -78,7 +76,7 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
 
     async def install(name: str, release: str) -> None:
         service.stop_slave(name)
-        links[name].symlink_to(earlier) if release == "0.3.0" else links[name].unlink()
+        links[name].symlink_to(code) if release == earlier else links[name].unlink()
         service.revive(name)
         await service.leader()
         assert (await service.master_status(name, 60)).release == release
@@ -88,19 +86,22 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
         author = Author(client)
         posting = tasks.create_task(author.post_forever())
         await author.posts(2 * LIMIT + 10)
-        for release in (__version__, "0.3.0", __version__):
+        for release in (__version__, earlier, __version__):
             await install("h1", release)
-            with pytest.raises(Definite):
-                await raise_level()
+            if level_rises:
+                with pytest.raises(Definite):
+                    await raise_level()
             await install("h2", release)
             await install("h3", release)
         await raise_level()
         await author.posts(LIMIT)
         posting.cancel()
     await digests_agree(service)
+    if not level_rises:
+        return
 
     service.stop_slave("h3")
-    links["h3"].symlink_to(earlier)
+    links["h3"].symlink_to(code)
     service.revive("h3")
 
     async def refuses_the_data() -> bool:
