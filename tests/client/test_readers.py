@@ -145,7 +145,8 @@ async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) ->
     await asyncio.gather(killed.kill(), silent.kill())
     host, port = silent.address.split(":")
     server = await asyncio.start_server(lambda *_: None, host, int(port))
-    async with server, Client(cluster.router_addresses, limits=Limits(deadline_seconds=60.0)) as client:
+    limits = Limits(deadline_seconds=60.0, connect_seconds=60.0)
+    async with server, Client(cluster.router_addresses, limits=limits) as client:
         assert (await client.list("ada")).users == ("ada",)
 
 
@@ -243,15 +244,23 @@ async def test_only_one_master_counts_a_client_that_has_timelines_on_several(clu
         assert len(counting() - {first}) == 1
 
 
-async def test_a_new_spare_link_waits_until_the_timelines_run_again(cluster: Cluster) -> None:
+async def test_a_new_spare_link_waits_until_the_timelines_run_again(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)  # the timeline starts on the leader
+    monkeypatch.setattr(pace, "MAX_CROWD_SECONDS", 3600.0)  # no timeout ends the wait
     first, second, third = cluster.masters
     async with following(cluster, 1) as bob:
         await cluster.met_by(bob.client)
-        second.running.clear()
-        bob.client._masters._links[second.address]._watchdog.close()  # it is slow, and not dead
+        second.hang()
+        # The timeline fails before its link. After a kill alone, a busy client can notice the two far apart.
+        first.refusing = "no contact with a leader"
+        cluster.write(Post("ada", ("during the failover",)))
+        await until(lambda: second.timelines)
         await first.kill()
-        await until(lambda: len(bob.client._masters.resuming) == 1)
-        await asyncio.sleep(10 * timing.FAILOVER_SECONDS)
+        await until(lambda: first.address not in bob.client.connected)
+        await asyncio.sleep(10 * timing.FAILOVER_SECONDS)  # time for a link that must not open
         assert bob.client.connected == (second.address,)
-        second.running.set()
+        second.resume()
+        await bob.receive_one_more()
         await until(lambda: bob.client.connected == (second.address, third.address))

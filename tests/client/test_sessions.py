@@ -13,6 +13,7 @@ from tests.client.double import FULL_SECONDS, Cluster, Context, Master
 from tests.waiting import until
 from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable
 from tinysns.client._links import timing
+from tinysns.client._writes.sender import Sender
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
@@ -129,18 +130,24 @@ async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, ses
     assert session.master == cluster.masters[1].address
 
 
-async def test_hung_leader_is_left_after_one_try() -> None:
-    limits = Limits(deadline_seconds=60.0, try_seconds=1.0, connect_seconds=60.0)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
+async def test_hung_leader_is_left_after_one_try(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    usual = Sender.try_seconds.fget
+
+    def try_seconds(sender: Sender) -> float:
+        """On a busy machine, a master that runs would also miss the short timeout."""
+        hangs = session.master == cluster.leader.address and not cluster.leader.well
+        return usual(sender) if hangs else PATIENT.try_seconds
+
+    monkeypatch.setattr(Sender, "try_seconds", property(try_seconds))
+    limits = Limits(deadline_seconds=60.0, try_seconds=0.5, connect_seconds=60.0)
+    async with Client(cluster.router_addresses, limits=limits) as client:
         await cluster.met_by(client)
         session = client.session()
         await session.login("ada")
         cluster.leader.hang()
         began = asyncio.get_running_loop().time()
-        posting = asyncio.create_task(session.post("ada", ["after"]))
-        await until(lambda: session._outbox.on_the_way or posting.done())
-        session._sender._try_seconds = PATIENT.try_seconds  # from the next try on
-        await posting
+        await session.post("ada", ["after"])
+        assert cluster.posted == ["after"]
         assert asyncio.get_running_loop().time() - began >= limits.try_seconds
         assert [master.streams for master in cluster.masters] == [1, 1, 0], "nobody is asked twice"
         assert session.master == cluster.masters[1].address

@@ -1,6 +1,7 @@
 """The asyncio interface of the native member, tested with real members."""
 
 import asyncio
+import contextvars
 import time
 from contextlib import closing
 from pathlib import Path
@@ -38,13 +39,21 @@ async def test_an_answered_write_reaches_the_file_without_a_query_or_checkpoint(
 
 
 async def test_a_command_has_no_task(tmp_path: Path) -> None:
+    # Callbacks inherit this from the commands. The members' own work, which starts tasks at any time, does not.
+    is_for_command, started = contextvars.ContextVar("is_for_command", default=False), list[object]()
+
+    def start_task(loop, work, **options):
+        if is_for_command.get():
+            started.append(work)
+        return asyncio.Task(work, loop=loop, **options)
+
     async with running(tmp_path) as cluster:
         leader = await cluster.settled()
-        before = asyncio.all_tasks()
-        answers = [leader.replica.submit(Command(5, n, Login(f"user{n}"))) for n in range(1, 50)]
-        await asyncio.sleep(0)
-        assert asyncio.all_tasks() == before
-        await asyncio.gather(*answers)
+        asyncio.get_running_loop().set_task_factory(start_task)
+        is_for_command.set(True)
+        answers = await asyncio.gather(*(leader.replica.submit(Command(5, n, Login(f"user{n}"))) for n in range(1, 50)))
+        assert {answer.outcome for answer in answers} == {Outcome.DONE}
+        assert started == []
 
 
 async def test_a_second_submit_of_a_command_waits_for_the_same_answer(tmp_path: Path) -> None:

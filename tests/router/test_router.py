@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import grpc
@@ -140,27 +141,46 @@ async def test_a_new_leader_is_pushed_at_once(router: Router, watch: Watcher, mo
         assert route.primary == "10.0.0.3:3011"
 
 
-async def test_the_first_router_that_runs_gets_news_at_once_and_the_others_soon(
-    router: Router, watch: Watcher, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for pause in ("DUAL_PING_SECONDS", "SOON_SECONDS", "ANSWER_SECONDS"):  # without pings there are no answers
-        monkeypatch.setattr(reporting, pause, 3600.0)
-    master, tasks = FakeMaster(1, leader=1, term=5), Tasks(lambda error: pytest.fail(repr(error)))
-    async with running() as first:
-        links = RouterLinks([first.address, router.address], open_channel, master.report)
+@contextlib.asynccontextmanager
+async def linked(master: FakeMaster, *routers: Router) -> AsyncIterator[RouterLinks]:
+    """Links that send no pings, once each router has answered the first report."""
+    tasks = Tasks(lambda error: pytest.fail(repr(error)))
+    with pytest.MonkeyPatch.context() as patch:
+        for pause in ("DUAL_PING_SECONDS", "ANSWER_SECONDS"):  # without pings there are no answers
+            patch.setattr(reporting, pause, 3600.0)
+        links = RouterLinks([router.address for router in routers], open_channel, master.report)
         links.start(tasks)
-        for watcher in (Watcher(first.stub), watch):
-            route = await watcher.until(lambda r: r.leader != "")
-            assert (route.primary, route.term) == (master.address, 5)
-        await until(lambda: all(link.connected for link in links._links))
+        try:
+            await until(lambda: all(link.connected for link in links._links))
+            yield links
+        finally:
+            await tasks.stop()
+
+
+async def test_all_routers_get_news_without_a_ping(router: Router, watch: Watcher) -> None:
+    master = FakeMaster(1, leader=1, term=5)
+    async with running() as first, linked(master, first, router) as links:
         master.follow(1, 6)
         links.changed()
-        await Watcher(first.stub).until(lambda r: r.term == 6)
-        assert router.routing.table.term == 5
-    await until(lambda: not links._links[0].connected)
-    links.changed()
-    assert (await watch.until(lambda r: r.term == 6)).primary == master.address
-    await tasks.stop()
+        for watcher in (Watcher(first.stub), watch):
+            assert (await watcher.until(lambda r: r.term == 6)).primary == master.address
+
+
+async def test_only_the_first_router_that_runs_gets_news_at_once(router: Router, watch: Watcher) -> None:
+    master = FakeMaster(1, leader=1, term=5)
+    async with contextlib.AsyncExitStack() as stack:
+        async with running() as first:
+            links = await stack.enter_async_context(linked(master, first, router))
+            links.changed_soon = partial(links.changed_soon, 3600.0)
+            assert (await watch.until(lambda r: r.leader != "")).term == 5
+            master.follow(1, 6)
+            links.changed()
+            await Watcher(first.stub).until(lambda r: r.term == 6)
+        await until(lambda: not links._links[0].connected)
+        master.follow(1, 7)
+        links.changed()
+        route = await watch.until(lambda r: r.term > 5)
+        assert (route.primary, route.term) == (master.address, 7)
 
 
 async def test_the_end_of_a_stream_and_the_return_are_pushed(router: Router, watch: Watcher) -> None:
