@@ -11,3 +11,17 @@ async def until(condition: Callable[[], object], seconds: float = 60.0) -> None:
     while not condition():
         assert time.monotonic() < end, f"not within {seconds} s"
         await asyncio.sleep(0.002)
+
+
+async def fast_forward(condition: Callable[[], object], seconds: float) -> None:
+    """Advance the clock of the event loop in small steps until the condition holds, by `seconds` at most.
+
+    Use this for a timeout that must come after an event: make the timeout long, wait for the event, and call this.
+    """
+    loop = asyncio.get_running_loop()
+    clock, steps = loop.time, 0
+    loop.time = lambda: clock() + seconds * steps / 100
+    while steps < 100 and not condition():
+        steps += 1
+        await asyncio.sleep(0.002)
+    await until(condition)

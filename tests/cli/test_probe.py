@@ -11,6 +11,8 @@ from tests.waiting import until
 from tinysns.cli.probing import probe
 from tinysns.client import Client, Limits
 
+PATIENT = Limits(deadline_seconds=60.0, connect_seconds=60.0)
+
 
 async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:
     file = tmp_path / "seen.json"
@@ -20,7 +22,7 @@ async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:
         await until(lambda: file.exists() and json.loads(file.read_text())["answers"] >= count)
         return json.loads(file.read_text())
 
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         probing = asyncio.create_task(probe(client, file))
         before = await answered(3)
         cluster.hang_masters()
@@ -42,7 +44,7 @@ async def test_an_outage_longer_than_the_deadline_of_a_write_is_one_pause(tmp_pa
     def seen(name: str) -> Any:
         return json.loads(file.read_text())[name] if file.exists() else 0
 
-    short = Limits(deadline_seconds=0.02)
+    short = Limits(deadline_seconds=0.02, connect_seconds=60.0)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=short) as client:
         probing = asyncio.create_task(probe(client, file))
         await until(lambda: probing.done() or seen("answers") > 0)

@@ -150,7 +150,7 @@ def test_masters_that_cannot_be_reached_are_named(cluster: Cluster, monkeypatch:
     """A router may tell addresses of a network in which this machine is not."""
     elsewhere = Route((NOWHERE, free_address()), NOWHERE, 1, tuple(cluster.router_addresses))
     monkeypatch.setattr(routes, "decode", lambda _: elsewhere)
-    limits = Limits(deadline_seconds=0.3, try_seconds=0.1)
+    limits = Limits(deadline_seconds=0.3, try_seconds=0.1, connect_seconds=60.0)
     with BlockingClient(cluster.router_addresses, limits=limits) as client:
         for call in (lambda: client.login("ada"), lambda: client.list("ada"), lambda: client.history("ada")):
             with pytest.raises(Definite, match=", ".join(elsewhere.order)):
@@ -181,6 +181,7 @@ def test_on_wait_can_use_a_second_client(cluster: Cluster) -> None:
             second.login("monitor")
         notices.append(wait.over)
 
-    with BlockingClient(cluster.router_addresses, limits=Limits(notice_seconds=0.0), on_wait=on_wait) as client:
+    limits = Limits(deadline_seconds=60.0, connect_seconds=60.0, notice_seconds=0.0)
+    with BlockingClient(cluster.router_addresses, limits=limits, on_wait=on_wait) as client:
         assert notices == [False, True], "connecting was a wait, and both notices came before it returned"
         assert client.list("monitor").users == ("monitor",)

@@ -11,7 +11,8 @@ from tinysns.domain.writes import Follow, Login, Outcome, Post
 
 AUTHORS, FOLLOWERS = ("ada", "bob"), ("follower", "other")
 POSTS_EACH = 600
-PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so many problems, and no write may fail
+# A busy machine needs long for so many problems, and no write may fail.
+PATIENT = Limits(deadline_seconds=120.0, connect_seconds=60.0)
 
 
 @pytest.mark.parametrize("seed", range(6))

@@ -110,13 +110,17 @@ async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(
 
 
 async def test_a_third_link_is_closed_when_it_is_idle(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 0.2)
+    monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 3600.0)  # or the second link can close while the third is in use
     cluster.write(Login("ada"))
     async with Client(cluster.router_addresses, limits=PATIENT) as client:
         await cluster.met_by(client)
         usual = client.connected
         assert await client.history("ada", only=[cluster.masters[2].address]) == []
         assert cluster.masters[2].timelines == 1
+        assert client.connected == (*usual, cluster.masters[2].address)
+        monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 0.2)
+        cluster.term += 1  # a new route makes the client read the duration again
+        cluster.tell_routers()
         await until(lambda: client.connected == usual)
 
 

@@ -5,10 +5,10 @@ import time
 from contextlib import aclosing
 
 from tests.client.double import Cluster
-from tests.waiting import until
-from tinysns.client import Client, Limits, Wait
+from tests.waiting import fast_forward, until
+from tinysns.client import Client, Indefinite, Limits, Wait
 
-LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, notice_seconds=1.0)
+LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, connect_seconds=60.0, notice_seconds=1.0)
 
 
 async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> None:
@@ -35,7 +35,7 @@ async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> 
 async def test_a_failover_causes_no_notice() -> None:
     told: list[Wait] = []
     # A failover that waited for any timeout would be told, one on a busy machine is not.
-    limits = Limits(deadline_seconds=120.0, try_seconds=120.0, notice_seconds=60.0)
+    limits = Limits(deadline_seconds=120.0, try_seconds=120.0, connect_seconds=60.0, notice_seconds=60.0)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits, on_wait=told.append) as client:
         session = client.session()
         await session.login("ada")
@@ -63,12 +63,13 @@ async def test_idle_timelines_sessions_and_consumers_cause_no_notice() -> None:
 
 async def test_a_call_that_gives_up_waits_no_longer() -> None:
     told: list[Wait] = []
-    limits = Limits(deadline_seconds=4.0, try_seconds=0.1, notice_seconds=1.0)
+    limits = Limits(deadline_seconds=60.0, try_seconds=0.1, connect_seconds=60.0, notice_seconds=30.0)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits, on_wait=told.append) as client:
         session = client.session()
         await session.login("ada")
-        told.clear()  # a busy machine may have been slow until here
         cluster.hang_masters()
-        await asyncio.gather(session.login("ada"), return_exceptions=True)
+        writing = asyncio.create_task(session.login("ada"))
+        await fast_forward(writing.done, limits.deadline_seconds + 1)
+        assert isinstance(writing.exception(), Indefinite)
         assert [w.over for w in told] == [False, True]
         assert "does not answer" in told[0].reason

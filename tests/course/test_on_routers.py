@@ -11,7 +11,7 @@ from tests.client.double import Cluster
 from tests.course.clients import CourseClient
 from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
-from tests.waiting import until
+from tests.waiting import fast_forward, until
 from tinysns.client import Session
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
@@ -43,7 +43,7 @@ async def router(
     monkeypatch.setattr(proxy, "_TRY_SECONDS", try_seconds)
     monkeypatch.setattr(proxy, "_ANSWER_SECONDS", try_seconds)
     addresses = [master.address for master in cluster.masters]
-    async with running(addresses, routers=(), hold_seconds=HOLD_SECONDS, **settings) as router:
+    async with running(addresses, routers=(), **{"hold_seconds": HOLD_SECONDS} | settings) as router:
         for rank in (1, 2, 3):
             report(router.routing, rank)
         await router.proxy.connect()
@@ -179,19 +179,24 @@ async def test_a_call_succeeds_although_its_session_has_expired(cluster: Cluster
 @pytest.mark.parametrize(
     ("method", "sent", "had_no_effect"), [("List", True, True), ("Login", True, False), ("Login", False, True)]
 )
+@pytest.mark.parametrize("settings", [{"hold_seconds": 30.0}])
 async def test_a_call_without_a_deadline_times_out_and_reports_if_it_is_definite(
-    cluster: Cluster, client: CourseClient, method: str, sent: bool, had_no_effect: bool
+    cluster: Cluster, router: Router, client: CourseClient, method: str, sent: bool, had_no_effect: bool
 ) -> None:
     for master in cluster.masters:
         if sent:
             master.refusing = "no contact with a leader"
         else:
             await master.kill()
+    await until(lambda: sent or not router.proxy._masters.connected())
     begin = asyncio.get_running_loop().time()
     call = client.call(method, "new", timeout=None)
+    if sent:  # a second try shows that the first refusal has arrived
+        await until(lambda: sum(master.streams + master.course_reads for master in cluster.masters) >= 2)
+    await fast_forward(call.done, 35.0)
     assert await fails(call, "UNAVAILABLE") == ("NO_MASTER", had_no_effect)
     assert ("no contact with a leader" in await call.details()) is sent
-    assert asyncio.get_running_loop().time() - begin >= HOLD_SECONDS - 0.1
+    assert asyncio.get_running_loop().time() - begin >= 29.9
 
 
 async def test_a_call_that_has_ended_leaves_no_work_running(
