@@ -210,7 +210,9 @@ async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(clus
 async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
     answer = session.submit(Post("ada", ("tried twice",)))
-    await until(lambda: session.master not in ("", cluster.masters[0].address))
+    await until(lambda: session.master)
+    first = session.master  # after a slow login, this is not the leader
+    await until(lambda: session.master not in ("", first))
     cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
     cluster.resume_masters()
     with pytest.raises(Indefinite, match="has expired"):
