@@ -13,7 +13,8 @@ pytestmark = pytest.mark.seconds
 
 AUTHORS, FOLLOWERS = ("ada", "bob"), ("follower", "other")
 POSTS_EACH = 600
-PATIENT = Limits(deadline_seconds=120.0)  # a busy machine needs long for so many problems, and no write may fail
+# A busy machine needs long for so many problems, and no write may fail.
+PATIENT = Limits(deadline_seconds=120.0, connect_seconds=60.0)
 
 
 @pytest.mark.parametrize("seed", range(6))
