@@ -9,7 +9,7 @@ import pytest
 
 from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import Cluster
-from tests.waiting import until
+from tests.waiting import fast_forward, until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client.results import TimelinePost
@@ -58,7 +58,7 @@ async def test_a_master_that_is_full_is_left_for_another(cluster: Cluster, clien
 
 @pytest.mark.parametrize("how", ["kill", "hang", "refuse"])
 async def test_a_timeline_continues_on_another_master(how: str) -> None:
-    limits, heartbeat_ms = (Limits(), 200) if how == "hang" else (PATIENT, 120_000)  # of a hung one silence is all
+    limits, heartbeat_ms = (None, 200) if how == "hang" else (PATIENT, 120_000)  # of a hung one silence is all
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
         session = client.session()
         await _pair(session)
@@ -209,7 +209,7 @@ async def test_timelines_get_an_error_when_the_client_closes(cluster: Cluster) -
 
 
 async def test_reads_without_a_deadline_are_answered() -> None:
-    forever = Limits(deadline_seconds=math.inf)
+    forever = Limits(deadline_seconds=math.inf, connect_seconds=60.0)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=forever) as client:
         await _pair(client.session())
         async with asyncio.timeout(SOON_SECONDS):
@@ -217,13 +217,14 @@ async def test_reads_without_a_deadline_are_answered() -> None:
             assert await client.history("bob") == []
 
 
-async def test_the_error_includes_the_reason_of_the_masters(
-    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@patient
+async def test_the_error_includes_the_reason_of_the_masters(cluster: Cluster, client: Client) -> None:
     await client.session().login("ada")
     for master in cluster.masters:
         master.refusing = "there is no contact with a leader"
-    monkeypatch.setattr(client, "_limits", Limits(deadline_seconds=3.0))
-    for error in await asyncio.gather(client.list("ada"), client.history("ada"), return_exceptions=True):
+    reading = asyncio.gather(client.list("ada"), client.history("ada"), return_exceptions=True)
+    await until(lambda: cluster.masters[1].lists and cluster.masters[1].timelines)  # both have the leader's refusal
+    await fast_forward(reading.done, PATIENT.deadline_seconds)
+    for error in await reading:
         assert isinstance(error, Unreachable)
         assert "no contact with a leader" in str(error)
