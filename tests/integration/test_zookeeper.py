@@ -4,7 +4,7 @@ import asyncio
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -74,7 +74,7 @@ async def relay(port: int, connections: list[asyncio.StreamWriter]) -> AsyncIter
         from_server, to_server = await asyncio.open_connection("127.0.0.1", port)
         await asyncio.gather(copy(reader, to_server), copy(from_server, writer))
 
-    async with await asyncio.start_server(forward, "127.0.0.1") as server:
+    with closing(await asyncio.start_server(forward, "127.0.0.1")) as server:
         yield server.sockets[0].getsockname()[1]
 
 

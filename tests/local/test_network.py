@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -88,7 +89,7 @@ def test_a_folder_is_no_cut(cuts: Cuts) -> None:
 
 
 async def test_neither_data_nor_the_end_of_a_connection_crosses_a_cut(pair: Pair) -> None:
-    async with await pair.listen():
+    with closing(await pair.listen()):
         _, writer = await pair.dial()
         reader, _unused = await pair.accept()
         cut = pair.cuts.file(["h1"])
@@ -102,7 +103,7 @@ async def test_neither_data_nor_the_end_of_a_connection_crosses_a_cut(pair: Pair
 
 
 async def test_a_cut_in_one_direction_leaves_the_other(pair: Pair) -> None:
-    async with await pair.listen():
+    with closing(await pair.listen()):
         h1_reader, h1_writer = await pair.dial()
         h2_reader, h2_writer = await pair.accept()
         pair.cuts.file(["h1"], is_one_way=True).touch()
@@ -116,7 +117,7 @@ async def test_a_new_connection_waits_for_its_target_and_for_the_end_of_a_cut(pa
     reader, _unused = await pair.dial()
     assert await is_silent(reader)
     pair.cuts.file(["h2"]).touch()
-    async with await pair.listen():
+    with closing(await pair.listen()):
         assert await is_silent(reader)
         assert pair.accepted.empty()
         pair.cuts.remove_all()

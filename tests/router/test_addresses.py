@@ -42,7 +42,7 @@ async def forwarding(outer: str, inner: str, source: str) -> AsyncIterator[None]
         await asyncio.gather(copy(reader, forth), copy(back, writer))
 
     host, port = outer.split(":")
-    async with await asyncio.start_server(forward, host, int(port)):
+    with closing(await asyncio.start_server(forward, host, int(port))):  # `async with` would wait for all connections
         yield
 
 
