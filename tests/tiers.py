@@ -23,7 +23,7 @@ from tinysns.local.keeper import HOST_VARIABLE
 TIERS = ("quick", "main", "ci", "long")
 NEEDS = {  # marker: its tier, and what the test needs
     "seconds": ("main", "some seconds, for random cases, timeouts or processes"),
-    "cluster": ("ci", "routers, slaves or masters as processes"),
+    "cluster": ("ci", "routers, slaves, masters or members as processes"),
     "ansible": ("ci", "runs of Ansible"),
     "browser": ("ci", "Chromium"),
     "git": ("ci", "git, and a clone"),
@@ -35,7 +35,7 @@ NEEDS = {  # marker: its tier, and what the test needs
 }
 BASIC_PROGRAMS = {Path(sys.executable).name, "bash", "cat", "sh"}
 BASIC_PROGRAMS |= {"journalctl", "setpriv", "systemctl"}  # the product also works without these
-MAX_CPU_SECONDS = 45  # at least three times as much as any such test needs on a slow machine
+MAX_CPU_SECONDS = 20  # several times as much as the longest such test needs on a slow machine
 _REMEDY = "mark the test with what it needs (tests/tiers.py)"
 
 

@@ -19,7 +19,6 @@ _NAMELESS = 61_234  # a user without an entry in /etc/passwd, as in containers; 
 
 
 @pytest.mark.cluster
-@pytest.mark.tier("main")
 def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() == 0:
         monkeypatch.setattr(running, "USER_ID", _NAMELESS)

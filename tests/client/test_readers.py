@@ -3,7 +3,7 @@
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, closing
 
 import pytest
 
@@ -146,8 +146,9 @@ async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) ->
     host, port = silent.address.split(":")
     server = await asyncio.start_server(lambda *_: None, host, int(port))
     limits = Limits(deadline_seconds=60.0, connect_seconds=60.0)
-    async with server, Client(cluster.router_addresses, limits=limits) as client:
-        assert (await client.list("ada")).users == ("ada",)
+    with closing(server):
+        async with Client(cluster.router_addresses, limits=limits) as client:
+            assert (await client.list("ada")).users == ("ada",)
 
 
 async def test_a_crowd_spreads_over_the_voters_and_writes_to_the_leader(cluster: Cluster) -> None:

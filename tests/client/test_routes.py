@@ -1,7 +1,7 @@
 """A client uses the first router that answers, then follows the route with the newest term."""
 
 import asyncio
-from contextlib import aclosing
+from contextlib import aclosing, closing, suppress
 
 import pytest
 
@@ -173,7 +173,9 @@ async def test_the_error_names_the_problem_with_the_routers(monkeypatch: pytest.
     monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known
 
     async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(b"SSH-2.0-OpenSSH_9.2\r\n")
+        with closing(writer), suppress(OSError):  # the end of the server waits for its connections
+            writer.write(b"SSH-2.0-OpenSSH_9.2\r\n")
+            await reader.read()
 
     async with Cluster(routers=2) as cluster, await asyncio.start_server(greet, "127.0.0.1", 0) as other:
         master = cluster.masters[0].address

@@ -76,6 +76,7 @@ async def read_the_digest(channel: grpc.aio.Channel) -> None:
     await master_pb2_grpc.MasterStub(channel).GetDigest(master_pb2.DigestRequest(), timeout=60)
 
 
+@pytest.mark.tier("main")
 @pytest.mark.parametrize(("damage", "read"), [(zero_the_page, read_a_page), (flip_a_bit, read_the_digest)])
 async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
     make_service: Callable[..., LocalCluster], damage, read

@@ -11,7 +11,7 @@ from tests.integration.checks import digests_agree
 from tinysns.client import Client, Definite, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+pytestmark = pytest.mark.cluster
 
 CLUSTER = {"hosts": 3}
 

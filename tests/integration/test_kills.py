@@ -12,9 +12,10 @@ from tests.integration.traffic import Traffic
 from tinysns.cli import why
 from tinysns.local.local_cluster import LocalCluster, until
 
-pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
+pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.tier("main")
 async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         for _ in range(3):
@@ -69,6 +70,7 @@ async def test_kills_of_standbys_are_not_an_outage(service: LocalCluster) -> Non
         assert (await service.master_status(leader)).term == term
 
 
+@pytest.mark.tier("main")
 async def test_a_master_survives_its_slave_and_the_next_slave_restarts_it(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()
@@ -88,6 +90,7 @@ async def test_a_master_survives_its_slave_and_the_next_slave_restarts_it(servic
         await until(restarted, "the new slave restarts the master that it had adopted")
 
 
+@pytest.mark.tier("main")
 async def test_the_death_of_the_router_is_not_noticed_by_connected_clients(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         await traffic.goes_on()
@@ -131,6 +134,7 @@ async def test_an_orderly_stop_takes_the_master_along_and_hands_leadership_over(
         await service.leader()
 
 
+@pytest.mark.tier("main")
 async def test_a_killed_quorum_comes_back_by_itself_with_everything(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         await traffic.goes_on()

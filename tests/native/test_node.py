@@ -14,6 +14,8 @@ from nodes import Member, Process, free_addresses, leader, leading, running, unt
 
 from tests import certificates
 
+pytestmark = pytest.mark.cluster
+
 UNHURRIED = {"election": 1000}  # ms: a busy machine may keep a leader waiting; the tests wait longer
 
 

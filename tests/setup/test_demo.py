@@ -26,6 +26,7 @@ def demo(checkout: Path, check_status: int) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.cluster
+@pytest.mark.tier("main")
 def test_without_a_lab_the_demo_kills_local_processes_and_says_so(tmp_path: Path) -> None:
     done = demo(tmp_path, check_status=3)
     assert (done.returncode, LOCAL in done.stdout) == (0, True), done.stdout + done.stderr
