@@ -109,7 +109,8 @@ test-local: setup-test  ## run the tests of all tiers that need no lab
 test-old-hosts: setup-lab  ## deploy to three lab hosts with Debian 11, and kill processes there (needs micromamba)
 	lab/old-hosts
 
-sim: setup  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
+sim:  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
+	@scripts/setup rust
 	cargo run --quiet --locked --release --manifest-path native/Cargo.toml --bin sim -- run --seeds $(SEEDS)
 
 fuzz: export FUZZ ?= 60
@@ -175,4 +176,4 @@ wheel: setup  ## build a wheel for this machine type in build/wheels
 
 clean:  ## remove build output and .venv; keep the lab
 	rm -rf build .venv native/target src/tinysns.egg-info src/raftnode.abi3.so
-	-git worktree prune
+	-[ ! -e .git ] || git worktree prune

@@ -187,6 +187,7 @@ def test_the_programs_set_the_variables_of_grpc_before_they_import_it(program: s
     assert re.findall(r"(?m) (grpc|tinysns\.runtime\.grpc_defaults)$", imports)[0] != "grpc"
 
 
+@pytest.mark.tier("ci")
 def test_the_locks_name_no_address() -> None:
     locks = list(ROOT.glob("requirements/**/*.txt"))
     assert locks

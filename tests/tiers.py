@@ -8,6 +8,8 @@ Two guards keep slow tests out of `make test`. Unless a test names a need of a l
 
 - if it starts a cluster, or a program that is not in BASIC_PROGRAMS
 - with CI=true, if it uses more CPU time than MAX_CPU_SECONDS
+
+They see neither what a shell starts, nor waiting: a busy machine makes every test wait.
 """
 
 import os

@@ -23,8 +23,8 @@ EXIT_CANNOT_RUN_HERE = 3
 def check(lab: Lab) -> int:
     """Print whether this machine can run the lab once it has the packages. Return the exit code: 3 if it cannot."""
     try:
-        preflight.check_root()
         preflight.check_system(lab)
+        preflight.check_root()
         preflight.check_kernel(lab)
     except (LabError, OSError) as error:  # OSError: a basic program is missing, or the disk is read-only
         print(f"lab: cannot run here: {error}")

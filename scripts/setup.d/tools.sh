@@ -57,7 +57,7 @@ provide_rust() {  # takes further commands that cargo must have
     else
       install_packages cargo ${1:+rust-clippy rustfmt}
     fi
-    return
+    rust_works "$@" && return
   fi
   fetch rust "Rust 1.85 or newer${1:+ with clippy and rustfmt}"
   link_tools $tools/rust/bin/*
@@ -66,6 +66,8 @@ provide_rust() {  # takes further commands that cargo must have
 provide_c_compiler() {
   local program=$'#include <stdlib.h>\nint main(void) { return 0; }' works=true
   mkdir -p $tools
+  rm -f $tools/bin/{ar,cc}  # the machine may have its own by now
+  hash -r
   has ar && cc -x c -o $tools/probe - <<<"$program" &>/dev/null || works=false
   rm -f $tools/probe
   $works && return

@@ -91,6 +91,7 @@ def test_the_member_needs_nothing_but_python_and_glibc_2_28() -> None:
     assert [line for line in unversioned if not re.search(r" w | _?Py\w+$", line)] == []
 
 
+@pytest.mark.tier("ci")
 def test_the_oldest_rust_is_that_of_the_crates() -> None:
     oldest = ".".join(map(str, member.OLDEST_RUST))
     assert f'rust-version = "{oldest}"' in (member.NATIVE / "Cargo.toml").read_text()
@@ -136,6 +137,7 @@ def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
     assert [name for name in names if name.startswith(f"{prefix}/site/tinysns/__pycache__/")]  # byte code is in it
 
 
+@pytest.mark.tier("ci")
 def test_hosts_get_no_server_that_is_broken_on_purpose() -> None:
     with tarfile.open(archive.ensure(HERE, REPOSITORY / "build").path) as tar:
         names = tar.getnames()

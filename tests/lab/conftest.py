@@ -18,7 +18,7 @@ from tests.lab.service import Service
 @pytest.fixture(scope="session")
 def root_file_systems() -> None:
     if os.geteuid():
-        pytest.fail("the lab's tests need root; run them with sudo, or run `make test-local`")
+        pytest.fail("the lab's tests need root; run them with sudo, or run `make test`")
     own_lab.build_root_file_systems()
 
 

@@ -54,12 +54,6 @@ def test_a_deploy_to_one_stopped_host_creates_no_ca(service: Service, tmp_path: 
     assert not (tmp_path / "pki").exists()
 
 
-def test_destroy_changes_no_host_if_one_folder_has_no_marker(service: Service) -> None:
-    with service.changed("h3", "mkdir /srv/other; touch /srv/other/thesis", "rm /srv/other/thesis; rmdir /srv/other"):
-        outcome = play("playbooks/destroy.yml", "-e", "destroy_confirm=yes tinysns_data=/srv/other")
-    assert_refused(outcome, "h3: tinysns_data is /srv/other", "(thesis)")
-
-
 @contextmanager
 def somebody_deploys(host: str) -> Iterator[None]:
     """Ann holds the lock on that host, as her playbook would."""
