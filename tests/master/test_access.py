@@ -18,6 +18,7 @@ NOBODY = 65534
 # Goes the way of a master's start, once for each MODE PATH that the path has meanwhile.
 START = """
 import os, sys
+import urllib.parse  # pathlib imports it late, when this Python may be in a folder that only root can read
 from pathlib import Path
 from tests.master.test_founding import settings
 from tinysns.master import founding
@@ -74,7 +75,8 @@ def test_each_file_that_is_refused_is_named_with_reason_and_remedy(folder: Path)
             os.chown(path, NOBODY, NOBODY)
     arguments = [word for mode, path in cases for word in (mode, str(host.data / path))]
     command = [sys.executable, "-c", START, str(folder), str(NOBODY), *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stderr
     said = done.stdout.splitlines()
     assert [line.partition(";")[0] for line in said] == [
         f"cannot access {host.data / path}: Permission denied" for path in cases.values()
