@@ -81,6 +81,7 @@ class StandIns:
         words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)
         variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
         variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
+        variables["ANSIBLE_REMOTE_TMP"] = str(self.folder / "modules")  # for localhost, whose user may have no home
         return Run.read(play(str(REPOSITORY / playbook), *words, environment=os.environ | variables), folder)
 
     def lose_before_each_play(self, machine: str, playbook: str, *arguments: str, until: str) -> dict[str, Run]:
