@@ -11,19 +11,21 @@
   vars:
     backup_path: "{{ backup_folder | default(cluster_home ~ '/backups') | realpath }}"
     backup_remote_folder: "{{ backup_room | default('/var/tmp') }}"
-    backup_answers: >-
-      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.stdout', 'defined') }}
+    backup_answered: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.stdout', 'defined')
+         | map(attribute='inventory_hostname') }}
+    backup_answers: "{{ backup_answered | map('extract', hostvars, 'backup_status') }}"
     backup_cluster: >-
-      {{ backup_answers | map(attribute='backup_status') | selectattr('stdout', 'match', '{') | first | default({})
+      {{ backup_answers | selectattr('stdout', 'match', '{') | first | default({})
          | tinysns.cluster.health(groups['masters']) }}
     backup_sources: >-  # a master can serve and yet be unreachable from here
-      {{ backup_cluster.serving | select('in', backup_answers | map(attribute='inventory_hostname'))
+      {{ backup_cluster.serving | select('in', backup_answered)
          | reject('eq', backup_cluster.leader if groups['masters'] | length > 1 else '') }}
     backup_host: "{{ backup_sources | last }}"
     backup_found: "{{ master_copied.stdout | from_json }}"
     backup_name: "{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}-{{ backup_found.applied_index }}.db"
     backup_is_offline: >-
-      {{ 'unsupported' in backup_answers | map(attribute='backup_status.stdout') and not backup_cluster.leader }}
+      {{ 'unsupported' in backup_answers | map(attribute='stdout') and not backup_cluster.leader }}
   tasks:
     - name: Read the status on every reachable host
       ansible.builtin.shell: |

@@ -18,10 +18,8 @@
   vars:
     restore_path: "{{ restore_from | default('') | realpath }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
-    restore_hosts: "{{ ansible_play_hosts | map('extract', hostvars) }}"
-    restore_left: >-
-      {{ restore_hosts | map(attribute='restore_held')
-         | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}
+    restore_all_held: "{{ ansible_play_hosts | map('extract', hostvars, 'restore_held') }}"
+    restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"
     restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
   tasks:
     - name: Look for the backup file
@@ -71,7 +69,7 @@
         that: restore_unnamed | length == 0
         fail_msg: >-
           These hosts hold a cluster that has users, and nothing was changed:
-          {{ restore_unnamed | map(attribute='inventory_hostname') | join(', ') }}. To replace that cluster with the
+          {{ restore_unnamed | join(', ') }}. To replace that cluster with the
           backup, add -e restore_replaces={{ restore_names | unique | join(' or ') }}
           (the old data stays on each host, in another folder).
           {{ restore_done if restore_left.clusters | intersect(restore_names) else '' }}
@@ -80,9 +78,9 @@
       vars:
         restore_expected: "{{ restore_left.plans | map(attribute='cluster_id') + [restore_replaces | default('')] }}"
         restore_unnamed: >-
-          {{ restore_hosts | rejectattr('restore_held.users', 'eq', 0)
-             | rejectattr('restore_held.cluster_id', 'in', restore_expected) }}
-        restore_names: "{{ restore_unnamed | map(attribute='restore_held.cluster_id') }}"
+          {{ ansible_play_hosts | map('extract', hostvars) | rejectattr('restore_held.users', 'eq', 0)
+             | rejectattr('restore_held.cluster_id', 'in', restore_expected) | map(attribute='inventory_hostname') }}
+        restore_names: "{{ restore_unnamed | map('extract', hostvars, ['restore_held', 'cluster_id']) }}"
         restore_done: >-
           A restore created that cluster and was interrupted at its end. To keep the cluster, run playbooks/start.yml.
 
@@ -95,7 +93,7 @@
       vars:
         restore_new:
           cluster_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
-          applied_index: "{{ restore_hosts | map(attribute='restore_held.applied_index') | max + 100000 }}"
+          applied_index: "{{ restore_all_held | map(attribute='applied_index') | max + 100000 }}"
 
     - name: Upload the backup
       ansible.builtin.copy:

@@ -46,7 +46,7 @@
           delay: 1
           vars:
             verify_awaits_readers: >-
-              {{ verify_all_healthy and verify_status.rc != 0 and verify_status.attempts < verify_timeout // 6 }}
+              {{ verify_all_healthy and verify_status.rc != 0 and verify_status.attempts < verify_timeout | int // 6 }}
 
         - name: Show the leader
           ansible.builtin.debug:

@@ -10,30 +10,31 @@
   max_fail_percentage: 0
   strategy: linear
   vars:
-    invocation_oldest_ansible: "2.19"
     invocation_no_cluster: >-
       There is no cluster in this inventory: give yours with -i (see inventory/four-hosts.example.yml).
       Ansible reads ansible.cfg only in the current folder, and only if that folder is not world-writable.
     invocation_hosts: >-
       {{ (groups.get('router', []) + groups.get('masters', []) + groups.get('readers', [])) | unique }}
+    invocation_lab: >-
+      {{ hostvars[invocation_hosts[0]].lab_state if 'lab_prefix' in hostvars[invocation_hosts[0]] else '' }}
     invocation_strategy: "{{ lookup('ansible.builtin.config', 'DEFAULT_STRATEGY') }}"
     invocation_is_imported: "{{ query('tinysns.cluster.importers') | length > 0 }}"
     invocation_is_left_out: >-
       {{ ansible_limit is defined and not ansible_play_hosts_all | intersect(invocation_hosts) }}
     invocation_problem: >-
       {% if invocation_is_left_out and invocation_is_imported -%}
-      {%- elif ansible_version.full is version(invocation_oldest_ansible, '<') -%}
-      This is ansible-core {{ ansible_version.full }}, and the playbooks need {{ invocation_oldest_ansible }} or newer:
-      upgrade it. In a checkout, run `make setup`, then `export PATH=$PWD/.venv/bin:$PATH`.
       {%- elif not groups.get('router') and not groups.get('masters') -%}
       {{ invocation_no_cluster }}
+      {%- elif invocation_lab and (invocation_lab ~ '/ssh_config') is not exists -%}
+      There are no hosts yet. For your own, copy inventory/four-hosts.example.yml to inventory/mine.yml, edit it,
+      and add `-i inventory/mine.yml`. For four hosts on this machine, run `make lab` as root.
       {%- elif invocation_is_left_out -%}
       --limit {{ ansible_limit }} selects no host of the cluster: name one of its hosts, or leave it out.
       {%- elif invocation_strategy is search('free|host_pinned') -%}
       The strategy is {{ invocation_strategy }}, and hosts must take each step together: set ANSIBLE_STRATEGY=linear.
       {%- endif %}
   tasks:
-    - name: Check the version of Ansible, the inventory and the strategy
+    - name: Check the inventory and the strategy
       ansible.builtin.assert:
         that: not invocation_problem
         fail_msg: "{{ invocation_problem | default('ok', true) }}"
@@ -48,5 +49,5 @@
       run_once: true
       tags: always
 
-    - name: Find the collection, and complete the inventory  # also if a checkout is imported by its path
+    - name: Complete the inventory  # the lookup checks the version of Ansible, and finds the collection
       ansible.builtin.import_tasks: "{{ lookup('with_this_collection', 'tasks/complete_inventory.yml') }}"

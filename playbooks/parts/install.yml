@@ -79,6 +79,7 @@
       when: inventory_hostname not in groups['router'] and 'tinysns-router' in cluster_seen.units
 
     - name: Flush the new files to disk  # `template` and `unarchive` do not
-      ansible.builtin.raw: sync {{ cluster_written | map('quote') | join(' ') }}
+      tinysns.cluster.run_script:
+        script: sync {{ cluster_written | map('quote') | join(' ') }}
       changed_when: false
       when: cluster_written | length > 0

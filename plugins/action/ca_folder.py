@@ -1,5 +1,7 @@
 """The action `ca_folder`. ../modules/ca_folder.py describes it."""
 
+from __future__ import annotations
+
 import itertools
 import os
 import re

@@ -1,5 +1,7 @@
 """The action `check_root`. ../modules/check_root.py describes it."""
 
+from __future__ import annotations
+
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
@@ -11,7 +13,7 @@ REMEDY = "check sudo there, and add -K if it needs a password. If you log in as 
 class ActionModule(ActionBase):
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
-        pipelining = self._connection.is_pipelining_enabled()
+        pipelining = self._is_pipelining_enabled("new")
         problem = self._problem(with_terminal=not pipelining)
         if not problem:
             return result

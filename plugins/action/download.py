@@ -1,5 +1,7 @@
 """The action `download`. ../modules/download.py describes it."""
 
+from __future__ import annotations
+
 import base64
 import hashlib
 import itertools
@@ -37,13 +39,15 @@ class ActionModule(ActionBase):
     def _save(self, source: str, draft: Path) -> None:
         expected = self._output(f"sha256sum < {source}").split()[0]
         draft.touch(mode=0o600)
-        with draft.open("r+b") as file:
-            file.writelines(self._chunks(source))
+        digest = hashlib.sha256()
+        with draft.open("wb") as file:
+            for chunk in self._chunks(source):
+                file.write(chunk)
+                digest.update(chunk)
             file.flush()
             os.fsync(file.fileno())
-            file.seek(0)
-            if hashlib.file_digest(file, "sha256").hexdigest() != expected:
-                raise AnsibleActionFail(f"the copy of {source} has a wrong checksum; run the playbook again")
+        if digest.hexdigest() != expected:
+            raise AnsibleActionFail(f"the copy of {source} has a wrong checksum; run the playbook again")
 
     def _chunks(self, source: str) -> Iterator[bytes]:
         for index in itertools.count():

@@ -1,5 +1,7 @@
 """The action `hold_lock`. ../modules/hold_lock.py describes it."""
 
+from __future__ import annotations
+
 import contextlib
 import os
 import select
@@ -66,6 +68,9 @@ class ActionModule(ActionBase):
             return read_end
         try:
             os.setsid()
+            # The playbook exists until its caller has waited for it. A caller may first read its output to the end.
+            for descriptor in (1, 2):
+                os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
             threading.Thread(target=_end_with, args=(playbook,), daemon=True).start()
             # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
             holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
@@ -86,8 +91,9 @@ def _refusal(exit_status: bytes, holder: str, host: str, path: str) -> dict[str,
 
 
 def _end_with(playbook: int) -> None:
-    """Kills this process and its SSH connection when the playbook ends. Polls: conda's Python lacks os.pidfd_open."""
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        while "State:\tZ" not in Path(f"/proc/{playbook}/status").read_text():
+    """Kills this process and its SSH connection when the playbook ends. It polls, because that works on any system."""
+    with contextlib.suppress(ProcessLookupError, PermissionError):
+        while True:
+            os.kill(playbook, 0)
             time.sleep(_POLL_SECONDS)
     os.killpg(0, signal.SIGKILL)

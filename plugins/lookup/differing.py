@@ -1,5 +1,7 @@
 """The lookup `differing`."""
 
+from __future__ import annotations
+
 import hashlib
 from collections.abc import Mapping
 from typing import Any

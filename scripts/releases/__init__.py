@@ -5,6 +5,8 @@ archive.py       the archive for hosts of one Python and machine type
 release_file.py  one file with several archives, for control machines that cannot build
 """
 
+from __future__ import annotations
+
 import hashlib
 import subprocess
 from collections.abc import Iterable, Mapping

@@ -10,7 +10,9 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent
+OTHER_ANSIBLE = "TEST_ANSIBLE_BIN"  # this variable can name another folder with ansible-playbook
 
+_FAILURE = re.compile(r"^(?:fatal:|failed:|ERROR!).*(?:\n .*)*", re.MULTILINE)  # before Ansible 2.19
 _RECAP = re.compile(r"^(\S+)\s+: ok=\d+\s+changed=(\d+)\s+unreachable=(\d+)\s+failed=(\d+)", re.MULTILINE)
 
 
@@ -34,7 +36,8 @@ class Outcome:
     @property
     def errors(self) -> str:
         """The error messages, without the lines of source code that Ansible quotes."""
-        return "\n".join(line for line in self.output.splitlines() if line.startswith("[ERROR]"))
+        lines = [line for line in self.output.splitlines() if line.startswith("[ERROR]")]
+        return "\n".join(lines or (" ".join(text.split()) for text in _FAILURE.findall(self.output)))
 
     @property
     def changed(self) -> dict[str, int]:
@@ -53,9 +56,10 @@ def play(
     seconds: float = 1800,
     folder: Path = REPOSITORY,
     environment: Mapping[str, str] = os.environ,
-    programs: Path = BIN,
+    programs: Path | None = None,
 ) -> Outcome:
     """Runs it in `folder`, without a terminal; `seconds` is its deadline, and `programs` has ansible-playbook."""
+    programs = programs or Path(os.environ.get(OTHER_ANSIBLE, BIN))
     command = [str(programs / "ansible-playbook"), playbook, *arguments]
     own = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_FORCE_COLOR": "0"}
     if folder == REPOSITORY:

@@ -16,6 +16,7 @@ The connection plugin in stand_in_plugins/ answers for the machines. It shares t
 A run that loses a machine gets a copy of their folder, with its `output` and its exit `status`.
 """
 
+import datetime
 import json
 import os
 from dataclasses import dataclass, field
@@ -31,6 +32,8 @@ PLUGINS = Path(__file__).with_name("stand_in_plugins")
 RELEASE = {"id": "0123456789ab", "built": False}
 PORTS = {"address": 3011, "peers": 3013}
 DELETION = "remove_folder data /"  # in the command that deletes the data
+# Before 2.19, a template returns text if its result has such values. So no variable may hold those of a whole host.
+OF_OTHER_ROLES = {"bought": datetime.date(2020, 1, 1), "needs_facts": "{{ ansible_facts.fqdn }}"}
 
 
 @dataclass(frozen=True)
@@ -107,6 +110,7 @@ class StandIns:
         groups = {"router": masters[:1], "masters": masters, "readers": readers, "slaves": masters + readers}
         settings = {"ansible_connection": "stand_in", "ansible_become": False}
         settings |= {"tinysns_mutual_tls": False, "pki_folder": str(self.folder / "pki")} | self.settings
+        settings |= OF_OTHER_ROLES
         children = {group: {"hosts": dict.fromkeys(names)} for group, names in groups.items()}
         return {"all": {"hosts": hosts, "children": children, "vars": settings}}
 

@@ -1,12 +1,10 @@
 """The checkout installs as a collection that needs nothing but Ansible. tests/lab/test_life.py deploys with it."""
 
 import json
-import platform
 import shutil
 import subprocess
 import sys
 import tarfile
-import tomllib
 import zipfile
 from pathlib import Path
 
@@ -14,12 +12,12 @@ import pytest
 import yaml
 
 from tests.ansible import collection
+from tests.ansible.control_machines import LOCKS, programs_of
 from tests.ansible.playbook import BIN, REPOSITORY, play
 from tinysns import __version__
 
 pytestmark = pytest.mark.ansible
 
-CONTROL_LOCKS = REPOSITORY / "requirements/control"
 # The steps of a deploy that make files on the control machine, and use them in later tasks. The host is a folder.
 USES_LOCAL_FILES = """
 - hosts: a
@@ -119,26 +117,17 @@ def test_a_release_file_reaches_the_host_and_leaves_no_temporary_file(project: P
     check_release_file(project, tmp_path, BIN)
 
 
-def test_the_oldest_control_machine_has_the_lowest_versions_that_are_declared() -> None:
-    python = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]["requires-python"]
+def test_the_oldest_control_machine_has_the_lowest_version_that_is_declared() -> None:
     ansible = yaml.safe_load((REPOSITORY / "meta/runtime.yml").read_text())["requires_ansible"]
-    assert f"/python-{python.removeprefix('>=')}.0-" in (CONTROL_LOCKS / "oldest-python.txt").read_text()
-    assert f"\nansible-core=={ansible.removeprefix('>=')} " in (CONTROL_LOCKS / "oldest-ansible.txt").read_text()
+    assert f"\nansible-core=={ansible.removeprefix('>=')} " in (LOCKS / "oldest-ansible.txt").read_text()
 
 
 @pytest.mark.downloads
-@pytest.mark.skipif(platform.machine() != "x86_64", reason="the Pythons are locked for x86_64")
-@pytest.mark.parametrize("machine", ["oldest", "newest"])
+@pytest.mark.parametrize("machine", [pytest.param("oldest", marks=pytest.mark.tier("ci")), "newest"])
 def test_the_oldest_and_the_newest_control_machine_install_a_release_file(
     machine: str, project: Path, tmp_path: Path
 ) -> None:
-    """scripts/lock_tools has their versions."""
-    programs = tmp_path / "python/bin"
-    install = (sys.executable, REPOSITORY / "scripts/conda_forge", "install")
-    subprocess.run((*install, CONTROL_LOCKS / f"{machine}-python.txt", programs.parent), check=True)
-    pip = (sys.executable, "-m", "uv", "--system-certs", "pip", "install", "--require-hashes")
-    locked = f"--requirements={CONTROL_LOCKS}/{machine}-ansible.txt"
-    subprocess.run((*pip, f"--python={programs}/python", locked), check=True)
+    programs = programs_of(machine)
     check_release_file(project, tmp_path, programs, MAKES_CERTIFICATES)
     assert (tmp_path / "pki/hosts/a.master.pem").exists()
     words = ("tinysns.cluster.deploy", "--inventory=hosts.ini", "--syntax-check")

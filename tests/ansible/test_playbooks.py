@@ -145,7 +145,6 @@ def test_a_playbook_fails_without_an_inventory(tmp_path: Path, arguments: list[s
         ("--tags=config", "linear", "nothing would run: leave out --tags"),
         ("--limit=web", "linear", "--limit web selects no host of the cluster"),
         ("--limit=all", "free", "The strategy is free, and hosts must take each step together"),
-        ("-einvocation_oldest_ansible=99", "linear", "and the playbooks need 99 or newer: upgrade it"),
     ],
 )
 def test_a_run_that_cannot_work_is_refused(tmp_path: Path, option: str, strategy: str, sentence: str) -> None:

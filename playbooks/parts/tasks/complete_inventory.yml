@@ -5,9 +5,10 @@
     groups: >-
       {{ (['tinysns_hosts'] if item in invocation_hosts else ['tinysns_removed'])
          + (['slaves'] if item in groups.get('readers', []) else []) }}
-    service_ip: "{{ given.service_ip | default(given.ansible_host | default(item), true) }}"
+    service_ip: "{{ hostvars[item].service_ip | default(hostvars[item].ansible_host | default(item), true) }}"
     ansible_python_interpreter: >-
-      {{ given.ansible_python_interpreter | default(given.tinysns_python | default('/usr/bin/python3', true)) }}
+      {{ hostvars[item].ansible_python_interpreter
+         | default(hostvars[item].tinysns_python | default('/usr/bin/python3', true)) }}
     # The folder for the CA, backups and logs. An installed collection has no galaxy.yml, and an update replaces it.
     cluster_home: "{{ root if (root ~ '/galaxy.yml') is file else source | dirname }}"
   loop: "{{ (invocation_hosts + hostvars | tinysns.cluster.removed_hosts(groups)) | unique }}"
@@ -16,6 +17,5 @@
     - not invocation_is_left_out
     - item not in groups.get('tinysns_hosts', []) + groups.get('tinysns_removed', [])
   vars:
-    given: "{{ hostvars[item] }}"
     root: "{{ playbook_dir | realpath | dirname | dirname }}"
     source: "{{ ansible_inventory_sources | select('in', hostvars[invocation_hosts[0]].inventory_file) | first }}"

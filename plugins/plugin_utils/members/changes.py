@@ -171,7 +171,7 @@ class _Planner:
         # Each source overrides those before it: the lists, the leader, the disks, the new ids.
         nodes = {name: member.node for name, member in self._merged_list.items()} | self._node_of_name
         nodes |= {name: host.node for name, host in self._hosts.items()}
-        nodes |= zip(joining, count(max(self._group.next_node, max(seen) + 1)), strict=False)
+        nodes |= zip(joining, count(max(self._group.next_node, max(seen) + 1)))
         if unknown := [name for name in self._wish.hosts if name not in nodes]:
             raise Refused(
                 f"{listed(unknown)} is new, and must answer over SSH to be added: boot it, and leave out --limit."

@@ -4,6 +4,8 @@ The cluster id and the node id in a data folder identify a host. A name or an ad
 claim: names get exchanged, addresses are used again, and disks are copied.
 """
 
+from __future__ import annotations
+
 from collections.abc import Collection, Mapping
 
 from .model import Consensus, Deletion, Host, Refused

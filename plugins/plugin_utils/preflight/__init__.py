@@ -1,5 +1,7 @@
 """Checks a deploy or a destroy before it changes anything. Each problem is a sentence that says what to change."""
 
+from __future__ import annotations
+
 from collections.abc import Collection, Mapping
 from pathlib import Path
 

@@ -10,6 +10,8 @@ The checks have three steps:
 3. The values that must be the same on all hosts.
 """
 
+from __future__ import annotations
+
 import difflib
 import functools
 import ipaddress

@@ -16,10 +16,11 @@
   when: cluster_seen.missing_packages | length > 0  # otherwise, the host needs no apt
 
 - name: Create the missing folders  # in one step, because `file` starts Python once for each folder
-  ansible.builtin.raw: >-
-    {% for folder in base_missing %}
-    install --directory {{ base_data_options if folder == tinysns_data else '--mode=00755' }} {{ folder | quote }} &&
-    {% endfor %} true
+  tinysns.cluster.run_script:
+    script: >-
+      {% for folder in base_missing %}
+      install --directory {{ base_data_options if folder == tinysns_data else '--mode=00755' }} {{ folder | quote }} &&
+      {% endfor %} true
   changed_when: true
   when: base_missing | length > 0
 

@@ -9,6 +9,8 @@ This is a script, because preflight must describe hosts that have nothing instal
 installs the same script in /etc/ansible/facts.d.
 """
 
+from __future__ import annotations
+
 import ast
 import contextlib
 import hashlib
@@ -22,10 +24,11 @@ import socket
 import subprocess
 import sys
 import tarfile
-import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+
+import tomllib
 
 Facts = dict[str, Any]
 
@@ -84,7 +87,7 @@ def network(settings: Facts, endpoints: tuple[str, ...]) -> Facts:
         if ours and (ip in (ours, "0.0.0.0", "*", "[::]") or ours == "0.0.0.0") and "tinysns-" not in group:
             taken.append(f"{port} (by {read(Path('/proc', pid, 'comm')).strip()}, pid {pid})")
     with ThreadPoolExecutor(len(endpoints) or 1) as pool:
-        blocked = [one for one, result in zip(endpoints, pool.map(is_blocked, endpoints), strict=True) if result]
+        blocked = [one for one, result in zip(endpoints, pool.map(is_blocked, endpoints)) if result]
     addresses = run("hostname", "-I").split()
     return {"addresses": addresses, "taken": taken, "blocked": blocked, "has_backup_router": has_backup_router}
 

@@ -1,10 +1,11 @@
 # Runs the script of local facts from this machine, because a host may not have it yet, or may lack Python.
 - name: Inspect the hosts
-  ansible.builtin.raw: |
-    echo  # a login message may lack its line break
-    set -- {{ cluster_endpoints.split() | join(' ')
-              if cluster_probes_ports | default(false) and cluster_endpoints else '' }}
-    {{ lookup('ansible.builtin.template', 'tinysns.fact.j2') }}
+  tinysns.cluster.run_script:
+    script: |
+      echo  # a login message may lack its line break
+      set -- {{ cluster_endpoints.split() | join(' ')
+                if cluster_probes_ports | default(false) and cluster_endpoints else '' }}
+      {{ lookup('ansible.builtin.template', 'tinysns.fact.j2') }}
   register: cluster_inspection
   changed_when: false
   check_mode: false

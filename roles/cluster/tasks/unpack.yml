@@ -15,20 +15,21 @@
       changed_when: false
 
     - name: Move them into place  # tar would delete a file before its replacement is complete
-      ansible.builtin.raw: |
-        set -e
-        new=
-        trap 'rm -rf /run/{{ cluster_staging }} "$new"' EXIT
-        {% for file in cluster_unpacked %}
-        {% set options = '--mode=0%s --owner=%s --group=root' % (file.mode, file.owner) %}
-        {% if 'src' in file %}
-        new={{ file.dest | quote }}.new
-        install {{ options }} /run/{{ cluster_staging }}/{{ loop.index }} "$new"
-        mv -fT "$new" {{ file.dest | quote }}
-        {% else %}
-        install {{ options }} --directory {{ file.dest | quote }}
-        {% endif %}
-        {% endfor %}
+      tinysns.cluster.run_script:
+        script: |
+          set -e
+          new=
+          trap 'rm -rf /run/{{ cluster_staging }} "$new"' EXIT
+          {% for file in cluster_unpacked %}
+          {% set options = '--mode=0%s --owner=%s --group=root' % (file.mode, file.owner) %}
+          {% if 'src' in file %}
+          new={{ file.dest | quote }}.new
+          install {{ options }} /run/{{ cluster_staging }}/{{ loop.index }} "$new"
+          mv -fT "$new" {{ file.dest | quote }}
+          {% else %}
+          install {{ options }} --directory {{ file.dest | quote }}
+          {% endif %}
+          {% endfor %}
       changed_when: true
 
 - name: List the files that a deploy would install  # `unarchive` has no check mode for tar

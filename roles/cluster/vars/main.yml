@@ -41,7 +41,6 @@ cluster_planned: >-
 cluster_units: >-
   {{ (['tinysns-router'] if inventory_hostname in groups['router'] else [])
      + (['tinysns-slave'] if inventory_hostname in groups['slaves'] else []) }}
-cluster_seen_by: "{{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen', 'defined') }}"
 
 # The open ports.
 cluster_router_ports: >-

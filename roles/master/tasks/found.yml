@@ -1,6 +1,6 @@
 # Creates the cluster in two phases: every host stores the same cluster id, and then every host creates its data.
 # An interrupted first deploy can therefore continue, and a host that lost its disk is never taken for a new one. No
-# master starts before all hosts have their data. `raw` is used, because `command` would double the time.
+# master starts before all hosts have their data.
 # preflight has checked that no two hosts have different cluster ids.
 - name: Require all members
   ansible.builtin.assert:
@@ -15,13 +15,15 @@
   run_once: true
 
 - name: Store the cluster id on every master
-  ansible.builtin.raw: "{{ master_found }} --invite {{ master_cluster_id }} {{ tinysns_config }}/master.toml"
+  tinysns.cluster.run_script:
+    script: "{{ master_found }} --invite {{ master_cluster_id }} {{ tinysns_config }}/master.toml"
   changed_when: true
   any_errors_fatal: true
   when: cluster_seen.founded == ''
 
 - name: Create the data of every master
-  ansible.builtin.raw: "{{ master_found }} --confirm {{ tinysns_config }}/master.toml"
+  tinysns.cluster.run_script:
+    script: "{{ master_found }} --confirm {{ tinysns_config }}/master.toml"
   changed_when: true
   any_errors_fatal: true
   when: cluster_seen.founded != 'founded'

@@ -16,6 +16,7 @@
 
 # The new member has no vote, and receives no data, until a later play adds it to the cluster.
 - name: Create an empty log for a new member
-  ansible.builtin.raw: "{{ master_found }} --join {{ members_plan.cluster }} {{ tinysns_config }}/master.toml"
+  tinysns.cluster.run_script:
+    script: "{{ master_found }} --join {{ members_plan.cluster }} {{ tinysns_config }}/master.toml"
   changed_when: true
   when: inventory_hostname in members_plan.joining and not ansible_check_mode

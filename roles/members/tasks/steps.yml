@@ -8,8 +8,10 @@
   changed_when: true
   loop: "{{ members_steps }}"
   loop_control:
+    extended: true
     label: "{{ item.option | replace('admit', 'promote') | replace('dismiss', 'remove') }} {{ item.host }}"
-    break_when: members_step is failed
   register: members_step
+  # A loop goes on after a failure. In it, members_step is the result of the step before, also of a skipped one.
+  when: ansible_loop.first or members_step.rc | default(1) == 0
   run_once: true
   delegate_to: "{{ members_host }}"

@@ -5,6 +5,8 @@
     root: "{{ cluster_home }}/pki"
     inventory_files: "{{ groups['tinysns_hosts'] | map('extract', hostvars, 'inventory_file') }}"
     sources: "{{ ansible_inventory_sources }}"
-    trusted: "{{ cluster_seen_by | map(attribute='cluster_seen.authorities') | flatten }}"
+    trusted: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('cluster_seen.authorities', 'defined')
+         | map(attribute='cluster_seen.authorities') | flatten }}
   register: pki_ca
   run_once: true

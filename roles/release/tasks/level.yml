@@ -9,9 +9,9 @@
 
 - name: Find the levels
   ansible.builtin.set_fact:
-    release_levels:
-      now: "{{ release_reports | map(attribute='level') | max }}"
-      possible: "{{ release_reports | map(attribute='release_level') | min }}"
+    release_levels: >-  # one template, because Ansible before 2.19 turns a single number into text
+      {{ {'now': release_reports | map(attribute='level') | max,
+          'possible': release_reports | map(attribute='release_level') | min} }}
   run_once: true
   vars:
     release_reports: >-

@@ -17,7 +17,11 @@ A step that was taken already changes nothing.
 A certificate names `h1.master.tinysns`, and `master.tinysns` for clients of any master. It names no address. It never
 expires, because clocks are for display (ARCHITECTURE.md, G6): a host that wakes up in 1970 must be trusted, and no
 cluster may stop because a year has passed. A new CA ends a certificate.
+
+It runs with the Python of the user's Ansible, so it uses only what Python 3.9 and cryptography 3.4 have.
 """
+
+from __future__ import annotations
 
 import argparse
 import datetime
@@ -33,8 +37,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-BEGIN = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-NEVER = datetime.datetime(9999, 12, 31, 23, 59, 59, tzinfo=datetime.UTC)  # RFC 5280, 4.1.2.5: no well-defined end
+BEGIN = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
+NEVER = datetime.datetime(9999, 12, 31, 23, 59, 59, tzinfo=datetime.timezone.utc)  # RFC 5280, 4.1.2.5: no end
 
 
 def main() -> int | str:
@@ -74,7 +78,7 @@ def _make() -> None:
 
 def _take(step: str, folder: Path) -> bool:
     """Return whether there was anything to do. ca.pem changes last, so the folder can be used after an interruption."""
-    first, *others = authorities = x509.load_pem_x509_certificates((folder / "ca.pem").read_bytes())
+    first, *others = authorities = _read_authorities(folder)
     new_one_signs = not _is_of(folder / "ca.key", first)
     if step == "introduce" and not others:
         if new_one_signs:  # the last retirement was interrupted
@@ -93,9 +97,11 @@ def _take(step: str, folder: Path) -> bool:
 
 
 def _fits(name: str, authority: x509.Certificate, path: Path) -> bool:
+    signer = authority.public_key()
+    assert isinstance(signer, ec.EllipticCurvePublicKey), "made here"
     try:
         certificate = x509.load_pem_x509_certificate(path.read_bytes())
-        certificate.verify_directly_issued_by(authority)
+        signer.verify(certificate.signature, certificate.tbs_certificate_bytes, ec.ECDSA(hashes.SHA256()))
     except (FileNotFoundError, ValueError, InvalidSignature):
         return False
     names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -114,6 +120,11 @@ def _new_ca(path: Path) -> x509.Certificate:
     return _builder(name, name, key.public_key(), signs=True).sign(key, hashes.SHA256())
 
 
+def _read_authorities(folder: Path) -> list[x509.Certificate]:
+    start = b"-----BEGIN"
+    return [x509.load_pem_x509_certificate(start + pem) for pem in (folder / "ca.pem").read_bytes().split(start)[1:]]
+
+
 def _write_authorities(folder: Path, authorities: Sequence[x509.Certificate]) -> None:
     _write(folder / "ca.pem", b"".join(one.public_bytes(serialization.Encoding.PEM) for one in authorities))
 
@@ -126,7 +137,8 @@ def _read_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 def _is_of(path: Path, authority: x509.Certificate) -> bool:
     """Whether the key in this file belongs to this CA."""
-    return _read_key(path).public_key() == authority.public_key()
+    form = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return _read_key(path).public_key().public_bytes(*form) == authority.public_key().public_bytes(*form)
 
 
 def _make_certificate(folder: Path, name: str, authority: x509.Certificate) -> None:

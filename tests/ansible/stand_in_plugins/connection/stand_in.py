@@ -1,6 +1,9 @@
 """A connection that runs nothing. It records each command, and answers it. ../../stand_ins.py describes the files."""
 
+from __future__ import annotations
+
 import ast
+import base64
 import json
 import os
 import re
@@ -22,11 +25,12 @@ options:
 class Connection(ConnectionBase):
     transport = "stand_in"
     has_pipelining = True
+    always_pipeline_modules = True  # for Ansible before 2.19
 
     def is_pipelining_enabled(self, wrap_async: bool = False) -> bool:
         return True
 
-    def _connect(self) -> "Connection":
+    def _connect(self) -> Connection:
         return self
 
     def put_file(self, in_path: str, out_path: str) -> None:
@@ -41,7 +45,9 @@ class Connection(ConnectionBase):
     def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
         self._folder, self._machine = Path(os.environ["STAND_IN_FOLDER"]), self.get_option("machine")
         self._world = json.loads((self._folder / "world.json").read_text())
-        module = re.search(rb"(?m)^params=(.*),$", in_data or b"")
+        module = re.search(rb"(?m)^(?:params=| +ANSIBALLZ_PARAMS = )('.*'),?$", in_data or b"")
+        if script := re.search(r"echo (\S+) \| base64 -d", cmd):
+            cmd = base64.b64decode(script[1]).decode()
         command = ast.literal_eval(module[1].decode()) if module else cmd
         if self._machine == os.environ.get("STAND_IN_LOST") or self._has_fault("lost_at", command):
             raise AnsibleConnectionFailure(f"{self._machine} is lost")
