@@ -15,6 +15,8 @@
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml
+  vars:
+    lock_defers_problems: true  # the last play refuses them, together with all others
 
 - name: Inspect the hosts to remove
   hosts: "{{ groups['tinysns_removed'] | default(['!all']) }}"
@@ -39,8 +41,3 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.cluster
         tasks_from: hosts.yml
-
-    - name: Check the TLS settings and the CA
-      ansible.builtin.import_role:
-        name: tinysns.cluster.pki
-        tasks_from: preflight.yml

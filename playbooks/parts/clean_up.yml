@@ -41,3 +41,14 @@
              if groups['masters'] | length == 1 else '' }}
         tidy_next: "next       `sns status` and `sns why` on any host; see docs/operations.md"
         tidy_left_out: "left out   {{ groups['left_out'] | default([]) | join(', ') }}: deploy again when they are back"
+
+    - name: Show the command for a chaos test
+      ansible.builtin.debug:
+        msg: |-
+          To kill processes while clients post, and to get a report, run:
+          {{ lookup('tinysns.cluster.chaos_command', tidy_cluster) }}
+      when:  # one master shows it; the runner has clients without TLS
+        - inventory_hostname == groups['masters'] | select('in', ansible_play_hosts) | first | default('')
+        - tinysns_plaintext | bool and not ansible_check_mode
+      vars:
+        tidy_cluster: "{{ master_cluster_id | default(members_plan.cluster or cluster_seen.cluster) }}"

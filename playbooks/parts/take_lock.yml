@@ -22,18 +22,25 @@
       any_errors_fatal: false
       when: not ansible_check_mode
 
-    - name: Require the lock
-      ansible.builtin.assert:
-        that: lock_held == [] and lock_problems == []
-        fail_msg: "{{ lock_busy if lock_held else lock_problems | map(attribute='problem') | join('\n') }}"
-        quiet: true
+    - name: Record who holds the lock, and the hosts that cannot take it
+      ansible.builtin.set_fact:
+        lock_held: "{{ lock_answers | selectattr('holder', 'defined') }}"
+        lock_problems: >-
+          {{ lock_answers | selectattr('problem', 'defined') | selectattr('item', 'in', lock_needed)
+             | items2dict('item', 'problem') }}
       run_once: true
       vars:
         lock_answers: "{{ ansible_play_hosts | map('extract', hostvars, ['lock_taken', 'results']) | flatten }}"
-        lock_held: "{{ lock_answers | selectattr('holder', 'defined') }}"
         # A broken reader must not block the others, and --limit can leave a broken voter out.
         lock_needed: "{{ (groups['router'] + groups['masters']) | intersect(ansible_play_hosts) }}"
-        lock_problems: "{{ lock_answers | selectattr('problem', 'defined') | selectattr('item', 'in', lock_needed) }}"
+
+    - name: Require the lock
+      ansible.builtin.assert:
+        that: lock_held == [] and (lock_problems == {} or lock_defers_problems is defined)
+        fail_msg: "{{ lock_busy if lock_held else lock_problems.items() | map('join', ': ') | join('\n') }}"
+        quiet: true
+      run_once: true
+      vars:
         # A host can take long to notice that the other machine has lost its power.
         lock_busy: >-
           {{ lock_held[0].holder }} is changing this service: wait until that playbook ends. If that machine is gone,

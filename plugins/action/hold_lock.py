@@ -28,15 +28,14 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
-        host = str(self._task.delegate_to)
         try:
-            return result | self._take(host, str(self._task.args["path"]))
+            return result | self._take(str(self._task.args["path"]))
         except AnsibleConnectionFailure:
             raise
         except AnsibleError as error:
-            return result | {"problem": f"{host}: cannot become root ({error}): {REMEDY}"}
+            return result | {"problem": f"cannot become root ({error}): {REMEDY}"}
 
-    def _take(self, host: str, path: str, is_first_try: bool = True) -> dict[str, str]:
+    def _take(self, path: str, is_first_try: bool = True) -> dict[str, str]:
         """Returns `holder` or `problem` if the lock was not taken. Raises AnsibleError without root access."""
         playbook = os.getppid()  # this process is a worker, which ends with its task
         who = f"{self._task.args['who']} (pid {playbook})"
@@ -48,11 +47,11 @@ class ActionModule(ActionBase):
             if ended:
                 status = os.read(exit_status, 1)
                 if not status and is_first_try:  # SSH may have used a shared connection from before a reboot
-                    return self._take(host, path, is_first_try=False)
-                return _refusal(status, holder, host, path)
+                    return self._take(path, is_first_try=False)
+                return _refusal(status, holder, path)
             if holder == who:
                 return {}
-        return {"problem": f"{host}: cannot take the lock {path} within {_TAKE_SECONDS} s: check that host's load."}
+        return {"problem": f"cannot take the lock {path} within {_TAKE_SECONDS} s: check that host's load."}
 
     def _read_holder(self, path: str) -> str:
         answer = self._low_level_execute_command(f'echo "{_MARK}$(cat {path}.who 2>/dev/null){_MARK}"')
@@ -80,14 +79,14 @@ class ActionModule(ActionBase):
             os._exit(0)
 
 
-def _refusal(exit_status: bytes, holder: str, host: str, path: str) -> dict[str, str]:
+def _refusal(exit_status: bytes, holder: str, path: str) -> dict[str, str]:
     if not exit_status:
         problem = "the SSH connection for the lock failed: check that sshd allows two sessions at a time."
     elif exit_status[0] != _BUSY:
         problem = f"cannot write the lock {path}: check that {Path(path).parent} is writable and not full."
     else:
         return {"holder": holder}
-    return {"problem": f"{host}: {problem}"}
+    return {"problem": problem}
 
 
 def _end_with(playbook: int) -> None:

@@ -6,6 +6,7 @@ from typing import Any
 
 from ..plugin_utils import preflight
 from ..plugin_utils.members.variables import names
+from ..plugin_utils.preflight import access
 
 HostVars = Mapping[str, Mapping[str, Any]]
 
@@ -17,7 +18,9 @@ def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str =
     if purpose == "destroy":
         return preflight.destroy_problems(given, facts)
     replaced = {name for host in hosts for name in names(hostvars[host].get("replace_host"))}
-    return preflight.deploy_problems(groups, given, facts, replaced, Path(ca) if ca else None)
+    needed = (*groups.get("router", ()), *groups.get("masters", ()))
+    inaccessible = {host: found for host in hosts if (found := access.problem(host, hostvars[host], host in needed))}
+    return preflight.deploy_problems(groups, given, facts, inaccessible, replaced, Path(ca) if ca else None)
 
 
 def warnings(hostvars: HostVars, groups: Mapping[str, list[str]]) -> list[str]:

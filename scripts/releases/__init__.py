@@ -1,8 +1,9 @@
 """Builds what hosts and wheels get. It needs only the standard library, because setup.py and Ansible run it.
 
-member.py        the compiled consensus member, and the wheel that carries it to other machines
-archive.py       the archive for hosts of one Python and machine type
-release_file.py  one file with several archives, for control machines that cannot build
+member.py         the compiled consensus member, and the wheel that carries it to other machines
+pinned_python.py  the Python for hosts that have no usable one
+archive.py        the archive for hosts of one Python and machine type
+release_file.py   one file with several archives, for control machines that cannot build
 """
 
 from __future__ import annotations

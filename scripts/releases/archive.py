@@ -1,10 +1,10 @@
-"""The archive for hosts of one Python and machine type: one tar with everything that they need beside Python.
+"""The archive for hosts of one Python and machine type: one tar with everything that they need.
 
 Its id is a hash over all inputs: the sources, the locked requirements, and the hosts' Python and machine type. So an
 unchanged tree builds nothing, and has the same id on every control machine.
 
 Byte code must come from the hosts' own Python. If this machine runs another one, the archive is not `compiled`, and the
-hosts compile it themselves (roles/release/tasks/main.yml).
+hosts compile it themselves (roles/release/tasks/main.yml). For hosts without a usable Python, it brings the pinned one.
 """
 
 import os
@@ -18,14 +18,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from releases import ROOT, BuildError, hash_of, member, run
+from releases import ROOT, BuildError, hash_of, member, pinned_python, run
 
 REQUIREMENTS = ROOT / "requirements" / "hosts.txt"
 PACKAGE = ROOT / "src" / "tinysns"
 NOT_FOR_HOSTS = frozenset(("__pycache__", "lessons"))  # folders in it; the lessons have servers that are broken
 
 INSTALL_ROOT = "tinysns"  # unpacked below /opt: /opt/tinysns/<id>/site
-LAST_MEMBER = "zz-complete"  # the last file in the archive: a host that has it has the whole release
 OLDEST_GLIBC_MINOR = 17  # the hosts can load wheels for manylinux_2_17, up to their own glibc
 TYPES_AND_SOURCES = ("**/*.pyi", "**/*.pyx", "**/*.pxd", "bin")
 PIP_NOTES = tuple(f"*.dist-info/{name}" for name in ("direct_url.json", "RECORD", "INSTALLER", "REQUESTED", "sboms"))
@@ -36,8 +35,12 @@ THIS_PYTHON = f"3.{sys.version_info.minor}"
 class Hosts:
     """What an archive is built for."""
 
-    python: str  # "3.11"
+    python: str  # "3.11", or pinned_python.NAME
     machine: str  # "x86_64"
+
+    @property
+    def need_python(self) -> bool:
+        return self.python == pinned_python.NAME
 
 
 @dataclass(frozen=True)
@@ -62,7 +65,8 @@ def ensure(hosts: Hosts, out: Path) -> Archive:
 
 def release_id(hosts: Hosts) -> str:
     """Return a hash that changes when the hosts would get something else."""
-    return hash_of(_inputs(), f"{hosts.python} {hosts.machine}")
+    of_python = pinned_python.inputs(hosts.machine) if hosts.need_python else ()
+    return hash_of((*_inputs(), *of_python), f"{hosts.python} {hosts.machine}")
 
 
 def _inputs() -> Iterator[Path]:
@@ -81,13 +85,14 @@ def build(hosts: Hosts, release: str, archive: Path, wheels: Path) -> None:
     archive.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=archive.parent, prefix=".building-") as folder:
         site = Path(folder, "site")
+        if hosts.need_python:
+            pinned_python.install(hosts.machine, Path(folder, "python"))
         install(hosts, site)
         (site / member.MEMBER.name).write_bytes(compiled_member)
         shutil.copytree(PACKAGE, site / "tinysns", ignore=shutil.ignore_patterns(*NOT_FOR_HOSTS))
         strip(site)
         if hosts.python == THIS_PYTHON:
             byte_compile(site, f"/opt/{INSTALL_ROOT}/{release}/site")
-            Path(folder, LAST_MEMBER).write_text(f"{release}\n")
         unfinished = Path(folder, "release.tar")
         pack(Path(folder), f"{INSTALL_ROOT}/{release}", unfinished)
         unfinished.rename(archive)
@@ -100,7 +105,8 @@ def install(hosts: Hosts, site: Path) -> None:
     minors = range(member.GLIBC_MINOR, OLDEST_GLIBC_MINOR - 1, -1)
     glibc = [f"manylinux_2_{minor}_{hosts.machine}" for minor in minors]
     platforms = [f"--platform={tag}" for tag in (*glibc, f"manylinux2014_{hosts.machine}", "any")]
-    python = [f"--python-version={hosts.python}", "--implementation=cp", *platforms]
+    version = pinned_python.VERSION if hosts.need_python else hosts.python
+    python = [f"--python-version={version}", "--implementation=cp", *platforms]
     command = [*pip, *python, "--require-hashes", f"--requirement={REQUIREMENTS}"]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode:
@@ -139,7 +145,11 @@ def pack(folder: Path, prefix: str, archive: Path) -> None:
         entry.mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
         return entry
 
-    with tarfile.open(archive, "w", format=tarfile.GNU_FORMAT) as tar:
-        # with all folders, because the mode of a folder without an entry would depend on the umask
-        for path in [folder, folder / "site", *sorted((folder / "site").rglob("*")), *folder.glob(LAST_MEMBER)]:
-            tar.add(path, str(Path(prefix, path.relative_to(folder))), recursive=False, filter=plain)
+    # with all folders, because the mode of a folder without an entry would depend on the umask
+    paths = [folder, *sorted(folder.rglob("*"))]
+    with archive.open("wb") as file:
+        with tarfile.open(fileobj=file, mode="w", format=tarfile.GNU_FORMAT) as tar:
+            for path in paths:
+                tar.add(path, str(Path(prefix, path.relative_to(folder))), recursive=False, filter=plain)
+        file.flush()
+        os.fsync(file.fileno())  # later deploys trust the archive, also after a power cut

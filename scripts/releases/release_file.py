@@ -11,10 +11,10 @@ import zlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from releases import BuildError, archive
+from releases import BuildError, archive, pinned_python
 from releases.archive import Archive, Hosts
 
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")  # by default; each adds 18 MB
+PYTHONS = ("3.11", "3.12", "3.13", "3.14", pinned_python.NAME)  # by default; each adds 18 MB, and the last 40
 MANIFEST = "manifest.json"
 
 

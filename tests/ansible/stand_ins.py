@@ -80,7 +80,9 @@ class StandIns:
         for machine in self.rebooted:
             (folder / f"{machine}.stale").touch()
         (self.folder / "hosts.yml").write_text(yaml.safe_dump(self._inventory(), sort_keys=False))
-        builder = json.dumps({"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)]})
+        builder = json.dumps(
+            {"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)], "release_needs_setup": False}
+        )
         words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)
         variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
         variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
@@ -142,6 +144,7 @@ class StandIns:
             for name, n in nodes.items()
         }
         return FOUNDED | {
+            "service_python": {"path": "/usr/bin/python3", "version": "3.11"},
             "machine": "x86_64", "node": node, "addresses": [_address(node)], "members": members, "runs": True,
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
             "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},

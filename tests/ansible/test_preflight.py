@@ -24,7 +24,8 @@ FINE: Facts = {
     "python": "3.11", "init": "systemd", "glibc": "2.28", "kernel": "5.10.0-32-amd64", "sqlite": "3.34.1",
     "has_tar": True, "addresses": ["10.0.0.1", *ADDRESSES.values()][:6], "blocked": [], "taken": [], "closed": [],
     "free_mb": 2000, "foreign": NO_FOREIGN, "stranded": "", "members": {}, "founded": "", "cluster": "", "owner": "",
-    "schema": None, "runs": False, "authorities": [], "node": None,
+    "schema": None, "runs": False, "authorities": [], "node": None, "tls": None, "unmounted": [],
+    "has_data_parent": True,
 }  # fmt: skip
 """The facts of a fresh host that is as old as it may be."""
 FOUNDED = FINE | {"founded": "founded", "cluster": "c1", "owner": "tinysns"}

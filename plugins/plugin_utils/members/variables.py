@@ -39,7 +39,7 @@ def plan_members(hostvars: HostVars, groups: Groups, may_change: bool, answer: M
     wish, facts = _wish(hostvars, groups), _facts(hostvars, groups)
     hosts = {name: host_from(found) for name, found in facts.items()}
     try:
-        if answer.get("rc") == 0:
+        if _has_members(answer):
             plan = change(wish, hosts, _consensus(json.loads(answer["stdout"])), _former(hostvars, groups, wish))
         else:
             plan = keep(wish, hosts, _obstacle(wish, facts, may_change) or _no_leader(answer))
@@ -54,7 +54,7 @@ def deletion_problem(facts: Mapping[str, Any], name: str, plan: Mapping[str, Any
     (planned,) = (Deletion(**one) for one in (*plan["emptied"], *plan["leaving"]) if one["host"] == name)
     old_nodes = [step["node"] for step in plan["before"] if step["host"] == name]
     try:
-        if answer.get("rc") != 0:
+        if not _has_members(answer):
             raise Refused(f"the leader has not confirmed that it is no member ({_reason(answer)})")
         if "error" in facts:
             raise Refused(f"it cannot be inspected ({facts['error']})")
@@ -95,6 +95,10 @@ def _former(hostvars: HostVars, groups: Groups, wish: Wish) -> dict[str, Host]:
             alias = next((other for other in others if hostvars[other]["service_ip"] in facts["addresses"]), "")
             found[name] = replace(host_from(facts), stranded=facts["stranded"], alias=alias)
     return found
+
+
+def _has_members(answer: Mapping[str, Any]) -> bool:
+    return answer.get("rc") == 0 and answer["stdout"] != ""  # a release of empty files exits with 0
 
 
 def _consensus(answer: Mapping[str, Any]) -> Consensus:

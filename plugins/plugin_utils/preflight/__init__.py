@@ -14,17 +14,23 @@ def deploy_problems(
     groups: Mapping[str, list[str]],
     given: Mapping[str, Values],
     facts: Mapping[str, Facts],
+    inaccessible: Mapping[str, str],
     replaced: Collection[str] = (),
     ca: Path | None = None,
 ) -> list[str]:
-    """Return the problems of the first stage that has any: the inventory, the hosts, the CA.
+    """Return all problems of the inventory. If it has none, return all problems of the hosts and the CA.
 
     `given`: the settings that the operator has set for each host. `facts`: only of the hosts that take part, and empty
     before they are inspected. `replaced`: hosts whose data is known to be lost. `ca`: the CA folder, once it is known.
+    `inaccessible`: the sentence of access.py for each host that has one.
     """
-    found = inventory.problems(groups, given) + settings.problems(given)
-    found = found or hosts.problems(groups, settings.effective(given), facts, replaced)
-    return found or (certificates.problems(groups, facts, ca) if ca else [])
+    if found := inventory.problems(groups, given) + settings.problems(given):
+        return found
+    found = settings.with_hosts({host: [sentence] for host, sentence in inaccessible.items()})
+    found += hosts.problems(groups, settings.effective(given), facts, replaced)
+    if ca and not inaccessible and not any("error" in one for one in facts.values()):  # its remedies count the hosts
+        found += certificates.problems(groups, facts, ca)
+    return found
 
 
 def destroy_problems(given: Mapping[str, Values], facts: Mapping[str, Facts]) -> list[str]:

@@ -49,7 +49,7 @@ def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
     if "error" in facts:
         yield (
             f"{settings['tinysns_python']} cannot inspect the host: {facts['error']}. Nothing was removed: name Python"
-            " 3.11 or newer in tinysns_python."
+            " 3.9 or newer in tinysns_python."
         )
         return
     for name in ("tinysns_config", "tinysns_data"):

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from .folders import Facts, foreign, misplaced_data
-from .settings import PORTS, Values
+from .settings import PORTS, Values, is_true, specifications, with_hosts
 
 _FOUND_BY = {
     "address": "master_port",
@@ -19,6 +19,7 @@ The slave's port is missing. Only operators use it, so it may change one host at
 SCHEMA = Path(__file__).resolve().parents[3] / "src" / "tinysns" / "storage" / "schema.py"
 
 MIN_PYTHON = "3.11"
+MIN_PYTHON_TO_INSPECT = "3.9"
 MIN_GLIBC = "2.28"  # the release is linked for it
 MIN_KERNEL = "5.3"  # a slave watches its master with pidfd_open
 MIN_SQLITE = "3.34"
@@ -35,36 +36,59 @@ def problems(
 
     `facts`: only of the hosts that take part in this deploy. `replaced`: hosts whose data is known to be lost.
     """
-    absent = [host for host in groups["masters"] if host in groups.get("left_out", ())]
-    if 2 * len(absent) >= len(groups["masters"]):
-        return [f"{', '.join(absent)} cannot be reached, and the service needs more than half of its masters."]
-    members = {host: facts[host] for host in (*groups["masters"], *groups.get("readers", ())) if host in facts}
-    # First, because the remedies of later problems would treat the names as right.
-    found = misplaced_data(facts, [*groups["masters"], *groups.get("readers", ())], replaced)
-    found = found or [
-        f"{host}: {sentence}" for host in facts for sentence in _host(settings[host], facts[host], host in members)
-    ]
-    found = found or list(_firewalls(settings, facts))
-    return found or [
+    names = [*groups["masters"], *groups.get("readers", ())]
+    if found := misplaced_data(facts, names, replaced):
+        return found  # alone, because the remedies of other problems would treat the names as right
+    inspected = {host: found for host, found in facts.items() if "error" not in found}
+    members = {host: inspected[host] for host in names if host in inspected}
+    return [
+        *_quorum(groups),
+        *with_hosts({host: _host(settings[host], facts[host], host in members) for host in facts}),
+        *_firewalls(settings, inspected),
         *_clusters({host: members[host] for host in members if host not in replaced}),
         *(list(_release(members)) or _moved(settings, members)),  # both ask for a stop, so one is enough
     ]
 
 
+def _quorum(groups: Mapping[str, list[str]]) -> Iterator[str]:
+    absent = [host for host in groups["masters"] if host in groups.get("left_out", ())]
+    if 2 * len(absent) >= len(groups["masters"]):
+        yield f"{', '.join(absent)} cannot be reached, and the service needs more than half of its masters."
+
+
 def _host(settings: Values, facts: Facts, is_member: bool) -> Iterator[str]:
-    python = settings["tinysns_python"]
-    if _is_older(facts["python"], MIN_PYTHON):
+    yield from _python(settings["tinysns_python"], facts)
+    if "error" in facts:
+        return
+    yield from _system(facts)
+    yield from _places(settings, facts)
+    if is_member:
+        yield from _data(settings, facts)
+    if facts["runs"] and facts["tls"] not in (None, is_true(settings["tinysns_mutual_tls"])):
         yield (
-            f"{python} is {facts['python'] or 'missing'}, and the service needs {MIN_PYTHON} or newer: install one, and"
-            " name it in tinysns_python."
+            f"its master runs {'with' if facts['tls'] else 'without'} TLS, and tinysns_mutual_tls is"
+            f" {'false' if facts['tls'] else 'true'}. Masters with and without TLS cannot connect, so stop all of them"
+            " first: ansible-playbook playbooks/stop.yml"
         )
+
+
+def _python(python: object, facts: Facts) -> Iterator[str]:
+    """Check tinysns_python. Its default needs only to inspect the host: the service can get another Python."""
+    is_default = python == specifications()["tinysns_python"]["default"]
+    version = facts["python"] or "missing"
+    remedy = "name another one in tinysns_python, or leave that out."
+    if is_default and _is_older(version, MIN_PYTHON_TO_INSPECT):
+        yield (
+            f"{python} is {version}, and the playbooks need {MIN_PYTHON_TO_INSPECT} or newer: install that, or name a"
+            f" Python {MIN_PYTHON} or newer in tinysns_python."
+        )
+    elif not is_default and _is_older(version, MIN_PYTHON):
+        yield f"{python} is {version}, and the service needs {MIN_PYTHON} or newer: {remedy}"
     elif "error" in facts:
         yield f"{python} cannot inspect the host: {facts['error']}"
-    else:
-        yield from _system(python, facts)
-        yield from _places(settings, facts)
-        if is_member:
-            yield from _data(settings, facts)
+    elif not is_default and _is_older(facts["sqlite"], MIN_SQLITE):
+        found = f"SQLite {facts['sqlite']}" if facts["sqlite"] else "no module sqlite3"
+        yield f"{python} has {found}, and the service needs SQLite {MIN_SQLITE} or newer: {remedy}"
 
 
 def _is_older(version: str, oldest: str) -> bool:
@@ -73,19 +97,13 @@ def _is_older(version: str, oldest: str) -> bool:
     return found < needed
 
 
-def _system(python: object, facts: Facts) -> Iterator[str]:
+def _system(facts: Facts) -> Iterator[str]:
     if facts["init"] != "systemd":
         yield f"its first process is {facts['init']}, and the service needs systemd."
     for name, oldest, part in (("glibc", MIN_GLIBC, "glibc"), ("kernel", MIN_KERNEL, "Linux")):
         if _is_older(facts[name], oldest):
             found = f"{part} {facts[name]}" if facts[name] else f"no {part}"
             yield f"it has {found}, and the service needs {part} {oldest} or newer: use a newer distribution."
-    if _is_older(facts["sqlite"], MIN_SQLITE):
-        found = f"SQLite {facts['sqlite']}" if facts["sqlite"] else "no module sqlite3"
-        yield (
-            f"{python} has {found}, and the service needs SQLite {MIN_SQLITE} or newer: name a Python that brings its"
-            " own in tinysns_python."
-        )
     if not facts["has_tar"]:
         yield "it has no `tar`, which unpacks the release: install that package."
 
@@ -116,7 +134,9 @@ def _data(settings: Values, facts: Facts) -> Iterator[str]:
     data, user = settings["tinysns_data"], settings["tinysns_user"]
     yield from foreign(settings, facts, "tinysns_runtime")
     parent = str(data).rpartition("/")[0]
-    if facts["free_mb"] is None:
+    if facts["unmounted"] and not facts["founded"]:
+        yield f"/etc/fstab has a disk for {facts['unmounted'][0]}, which is not mounted: mount it, or remove that line."
+    elif facts["members"] and not facts["has_data_parent"]:  # on a new host, the deploy creates the folder
         yield f"{parent} is missing: mount a disk for the data there, or create the folder."
     elif not facts["founded"] and not facts["stranded"] and facts["free_mb"] < MIN_FREE_MB:
         # Only for a new member: a deploy is the way out for a cluster whose disks are full.
@@ -152,7 +172,7 @@ def _firewalls(settings: Mapping[str, Values], facts: Mapping[str, Facts]) -> It
             for endpoint in found["blocked"]
             if endpoint.startswith(f"{settings[target]['service_ip']}:")
         ]
-        if blocked:
+        if blocked and settings[target]["service_ip"] in facts[target]["addresses"]:  # else the address is the problem
             sources = ", ".join(sorted({source for source, _ in blocked}))
             ports = ", ".join(map(str, sorted({port for _, port in blocked})))
             yield f"{target}: {sources} cannot reach its TCP ports {ports}: open them in the firewall."
@@ -187,6 +207,8 @@ def _moved(settings: Mapping[str, Values], facts: Mapping[str, Facts]) -> Iterat
         installed = found["members"].get(host, {}) if found["runs"] else {}
         old = [installed[name].split(":") for name in _FOUND_BY if name in installed]
         ports = [str(settings[host][port]) for name, port in _FOUND_BY.items() if name in installed]
+        if settings[host]["service_ip"] not in found["addresses"]:
+            continue  # a wrong address needs a correction, and no stop
         if old != [[settings[host]["service_ip"], port] for port in ports]:
             moved.append(host)
             same_ports &= [port for _, port in old] == ports

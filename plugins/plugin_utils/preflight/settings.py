@@ -17,7 +17,7 @@ import functools
 import ipaddress
 import json
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -51,6 +51,7 @@ _CONTROL_MACHINE_PATHS = ("release_file",)  # can be any path, because no unit a
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
 _PATH = re.compile(r"(/[\w.@+-]+)+")  # needs no quotes in shells, units and TOML
 _NAME = re.compile(r"[A-Za-z_][\w.-]{0,31}")
+_TRUE_WORDS = ("true", "yes", "on", "1")
 _FALSE_WORDS = ("false", "no", "off", "0")
 _HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")  # temporary, or hidden from units
 _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/media", "/boot")  # never to be deleted
@@ -58,15 +59,19 @@ _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/m
 
 def problems(hosts: Mapping[str, Values]) -> list[str]:
     """Return each problem once, with its hosts unless all have it. `hosts`: the settings that were set for each."""
-    found = []
     specs = specifications()
+    found = with_hosts({host: _host_problems(values, specs) for host, values in hosts.items()})
+    of_all = f"{', '.join(hosts)}: "
+    return [*(sentence.removeprefix(of_all) for sentence in found), *_differences_between_hosts(hosts, specs)]
+
+
+def with_hosts(sentences: Mapping[str, Iterable[str]]) -> list[str]:
+    """Return each sentence once, after the names of the hosts that have it."""
     hosts_by_sentence: dict[str, list[str]] = {}
-    for host, values in hosts.items():
-        for sentence in _host_problems(values, specs):
+    for host, own in sentences.items():
+        for sentence in own:
             hosts_by_sentence.setdefault(sentence, []).append(host)
-    for sentence, where in hosts_by_sentence.items():
-        found.append(sentence if len(where) == len(hosts) else f"{', '.join(where)}: {sentence}")
-    return found + list(_differences_between_hosts(hosts, specs))
+    return [f"{', '.join(hosts)}: {sentence}" for sentence, hosts in hosts_by_sentence.items()]
 
 
 def warnings(variables: Collection[str]) -> list[str]:
@@ -111,6 +116,10 @@ def limits(spec: Spec) -> tuple[float, float] | None:
     return (float(found[1]), float(found[2])) if found else None
 
 
+def is_true(value: object) -> bool:
+    return str(value).lower() in _TRUE_WORDS
+
+
 def is_false(value: object) -> bool:
     return str(value).lower() in _FALSE_WORDS
 
@@ -149,7 +158,7 @@ def _value_problem(name: str, value: object, spec: Spec) -> str:
         if not _is_number(value, kind) or not lowest <= float(str(value)) <= highest:
             return f"{name} is {value}; it must be {noun} between {lowest:.12g} and {highest:.12g}."
     elif kind == "bool":
-        if str(value).lower() not in ("true", "yes", "on", "1", *_FALSE_WORDS):
+        if not is_true(value) and not is_false(value):
             return f"{name} is '{value}'; it must be true or false."
     elif kind == "list":
         if not isinstance(value, list) or not all(isinstance(x, str) for x in value):

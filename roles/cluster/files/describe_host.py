@@ -6,7 +6,7 @@ SETTINGS is JSON. The addresses are those that this host must reach. The environ
 The installed service can have other settings, and can be of any release. Only root gets all facts.
 
 This is a script, because preflight must describe hosts that have nothing installed, without changing them. A deploy
-installs the same script in /etc/ansible/facts.d.
+installs the same script in /etc/ansible/facts.d. It runs with Python 3.9, before the service has its Python.
 """
 
 from __future__ import annotations
@@ -28,13 +28,22 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import tomllib
-
 Facts = dict[str, Any]
 
 UNITS = Path("/etc/systemd/system")
 PROC = Path("/proc")
+FSTAB = Path("/etc/fstab")
+THIS_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+DEFAULT_PYTHON = "/usr/bin/python3"
+NEWER_PYTHONS = [f"{folder}/python3.{minor}" for minor in (14, 13, 12, 11) for folder in ("/usr/bin", "/usr/local/bin")]
+PRINT_VERSION_IF_USABLE = """
+import os, sqlite3, ssl, sys, zlib
+assert (3, 11, 0, "final") <= sys.version_info < (3, 15) and sqlite3.sqlite_version_info >= (3, 34)
+assert not os.path.realpath(sys.executable).startswith(("/home/", "/root/"))  # units cannot see these
+print("%d.%d" % sys.version_info[:2])
+"""
 OLDEST_NEIGHBOUR = (0, 3)  # processes of older releases cannot run beside those of this one
+TOML_STRING = r'"(?:\\.|[^"\\\n])*"'
 CONNECT_SECONDS = 4  # TCP repeats a lost request twice in this time
 
 
@@ -46,10 +55,11 @@ def main(settings_json: str, *endpoints: str) -> None:
 
 def system(settings: Facts) -> Facts:
     config, folder, root = (Path(settings[name]) for name in ("config", "data", "release_root"))
-    disk = next(filter(os.path.exists, (folder, folder.parent)), None)
+    disk = next(filter(os.path.exists, (folder, *folder.parents)))
     entered = {*config.parents, *folder.parents, root, *root.parents}
     return {
-        "python": f"{sys.version_info.major}.{sys.version_info.minor}",
+        "python": THIS_PYTHON,
+        "service_python": service_python(settings["python"]),
         "machine": platform.machine(),
         "kernel": platform.release(),
         "glibc": run("getconf", "GNU_LIBC_VERSION").removeprefix("glibc "),
@@ -62,11 +72,33 @@ def system(settings: Facts) -> Facts:
             for name in settings["packages"]
             if run("dpkg-query", "-Wf", "${db:Status-Status}", name) != "installed"
         ],
-        "free_mb": shutil.disk_usage(disk).free >> 20 if disk else None,
+        "free_mb": shutil.disk_usage(disk).free >> 20,
+        "has_data_parent": os.path.exists(folder.parent),
+        "unmounted": unmounted(folder),
         "closed": sorted(str(path) for path in entered if os.path.exists(path) and not path.stat().st_mode & 0o001),
         "foreign": {f"tinysns_{kind}": os.environ[f"FOREIGN_{kind.upper()}"] for kind in ("config", "data", "runtime")},
         "has_data": os.environ["HAS_DATA"] == "yes",
     }
+
+
+def service_python(setting: str) -> Facts:
+    """Return the Python for the service. Without a path, the release must bring the pinned one."""
+    if setting != DEFAULT_PYTHON:
+        return {"path": setting, "version": THIS_PYTHON}
+    for path in (DEFAULT_PYTHON, *NEWER_PYTHONS):
+        if version := run(path, "-I", "-c", PRINT_VERSION_IF_USABLE):
+            return {"path": path, "version": version}
+    return {"path": "", "version": "pinned"}
+
+
+def unmounted(folder: Path) -> list[str]:
+    """Return the mount points of /etc/fstab that would hold this folder, and have no disk."""
+    wanted, mounted = (
+        set(map(Path, re.findall(r"(?m)^[ \t]*[^#\s]\S*[ \t]+(/\S+)", read(table))))
+        for table in (FSTAB, PROC / "self/mounts")
+    )
+    real = Path(os.path.realpath(folder))
+    return sorted(str(point) for point in wanted - mounted if real.is_relative_to(point))
 
 
 def sqlite_version() -> str:
@@ -216,10 +248,19 @@ def owner(status: os.stat_result) -> str:
 
 
 def toml(text: str) -> Facts:
-    try:
-        return tomllib.loads(text)
-    except tomllib.TOMLDecodeError:  # a deploy replaces a damaged file
-        return {}
+    """Return the top level of a file that a deploy has written. Its tables are empty. Python 3.9 lacks tomllib."""
+    text = re.sub(rf"({TOML_STRING})|#.*", r"\1", text)
+    top, *_ = re.split(r"(?m)^\[", text)
+    found: Facts = {table: {} for table in re.findall(r"(?m)^\[(\w+)\]", text)}
+    for key, value in re.findall(rf"(?m)^ *(\w+) *= *(\[(?:{TOML_STRING}|[^]\"])*\]|.*)", top):
+        with contextlib.suppress(ValueError):  # a deploy replaces a damaged file
+            found[key] = json.loads(re.sub(rf"(?P<string>{TOML_STRING})|(?P<key>\w+) *=|,(?=\s*\])", as_json, value))
+    return found
+
+
+def as_json(token: re.Match[str]) -> str:
+    """Keep a string, quote a key, and drop a trailing comma."""
+    return token["string"] or (f'"{token["key"]}":' if token["key"] else "")
 
 
 def read(path: Path) -> str:
@@ -232,7 +273,7 @@ def read(path: Path) -> str:
 def run(*command: str) -> str:
     try:
         return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
-    except FileNotFoundError:
+    except OSError:
         return ""
 
 

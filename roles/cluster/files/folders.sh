@@ -32,7 +32,7 @@ foreign_file() {
 # Usage: remove_folder KIND FOLDER
 remove_folder() {
   [ -d "$2" ] && [ -z "$(foreign_file "$1" "$2")" ] || return 0
-  # Without this file, a deploy unpacks the release again. The markers go last, so that an interrupted run can continue.
+  # Playbooks before 0.5.0 trust a release with this file. The markers go last, so that another run can continue.
   rm -f "$2/zz-complete" &&
     remove_entries "$2" ! -name cluster.json ! -name invitation.json ! -name incarnation \
       ! -name master.lock ! -name client.toml ! -name master.toml ! -name slave.toml ! -name router.toml &&

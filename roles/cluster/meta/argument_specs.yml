@@ -85,7 +85,9 @@ argument_specs:
       tinysns_python:
         type: path
         default: /usr/bin/python3
-        description: Python that runs the service and Ansible's modules on the hosts, 3.11 or newer
+        description: >-
+          Python that runs the service and Ansible's modules on the hosts, 3.11 or newer. If the default is too old,
+          the deploy finds or brings another one for the service
         example: /bin/python3
       tinysns_config:
         type: path

@@ -30,6 +30,7 @@
       for release in {{ release_root }}/tinysns/*; do
         if is_marked release "$release"; then remove_folder release "$release"; fi
       done
+      rm -rf --one-file-system {{ cluster_unpacking }}
       remove_folder empty {{ release_root }}/tinysns
   register: cluster_removed
   changed_when: cluster_removed.stdout != ''

@@ -25,6 +25,7 @@
           {% if 'src' in file %}
           new={{ file.dest | quote }}.new
           install {{ options }} /run/{{ cluster_staging }}/{{ loop.index }} "$new"
+          sync "$new"
           mv -fT "$new" {{ file.dest | quote }}
           {% else %}
           install {{ options }} --directory {{ file.dest | quote }}

@@ -1,5 +1,9 @@
 # Computed from the settings and the inventory. Do not set these.
 release_path: "{{ release_root }}/tinysns/{{ release_built.id }}"  # the role `release` sets release_built
+cluster_unpacking: "{{ release_root }}/tinysns/.unpacking"  # holds a release until it is complete and on the disk
+
+# The Python that runs the service. tinysns_python runs the programs of tasks, and can be as old as 3.9.
+cluster_python: "{{ cluster_seen.service_python.path or release_path ~ '/python/bin/python3' }}"
 
 # Programs that tasks run on the hosts.
 cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"

@@ -5,6 +5,6 @@ master_files:
 # fails without the pipelining in ansible.cfg. After `su`, PATH lacks the folder of runuser.
 master_found: >-
   env PATH=/usr/sbin:/usr/bin:/sbin:/bin runuser -u {{ tinysns_user }} --
-  env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ tinysns_python }} -P -m tinysns.master found
+  env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ cluster_python }} -P -m tinysns.master found
 master_clusters: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'cluster']) | select }}"
 master_fresh_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"

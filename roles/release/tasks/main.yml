@@ -1,22 +1,48 @@
 # build.yml runs earlier, on the control machine. prune.yml runs at the end of a deploy.
-# `zz-complete` marks a complete release. It is the last file in the archive, or is created after the byte code.
-- name: Install a new release
-  when:
-    - release_built.id not in cluster_seen.releases
-    - not ansible_check_mode  # with --check, the folder may not exist
+# The file `zz-complete` of a release has the checksum of all its other files, with their names, owners and modes.
+- name: Compare the installed release with its checksum
+  tinysns.cluster.run_script:
+    script: cd {{ release_path }} && [ "$({{ release_checksum }})" = "$(cat zz-complete)" ]
+  register: release_compared
+  changed_when: release_compared.rc != 0
+  failed_when: false
+  check_mode: false
+
+- name: Install a new release, or replace a damaged one
+  when: release_compared is changed and not ansible_check_mode  # with --check, the folder may not exist
   block:
+    - name: Create an empty folder for it
+      tinysns.cluster.run_script:
+        script: rm -rf --one-file-system {{ cluster_unpacking }} && mkdir {{ cluster_unpacking }}
+      changed_when: false
+
     - name: Unpack the release
       ansible.builtin.unarchive:
         src: "{{ release_built.archive }}"
-        dest: "{{ release_root }}"
+        dest: "{{ cluster_unpacking }}"
 
-    # Without byte code, processes start slowly. The options are those of scripts/build_release.
-    - name: Compile the release if it was built with another Python
-      ansible.builtin.shell:
-        cmd: >-
-          umask 022 &&
-          {{ tinysns_python }} -m compileall -qq --invalidation-mode unchecked-hash -x /pygments/ site &&
-          touch zz-complete
-        chdir: "{{ release_path }}"
+    - name: Mark the processes of a damaged release
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: mark_outdated.yml
+      when: cluster_seen.release == release_built.id
+
+    # Without byte code, processes start slowly. The options are those of scripts/releases/archive.py.
+    - name: Compile it, flush it to the disk, and move it into place
+      tinysns.cluster.run_script:
+        script: |
+          set -e
+          umask 022
+          cd {{ cluster_unpacking }}/tinysns/{{ release_built.id }}
+          {% if not release_built.compiled %}
+          {{ cluster_python | replace(release_path, '.') }} -I -B -m compileall -q \
+            --invalidation-mode unchecked-hash -x /pygments/ .
+          {% endif %}
+          {{ release_checksum }} >../checksum
+          mv ../checksum zz-complete
+          sync --file-system .
+          [ ! -e {{ release_path }} ] || mv -T {{ release_path }} ../damaged
+          mv -T "$PWD" {{ release_path }}
+          sync {{ release_path | dirname }}
+          rm -r --one-file-system {{ cluster_unpacking }}
       changed_when: true
-      when: not release_built.compiled

@@ -1,8 +1,20 @@
-# With release_file, scripts/build_release only copies an archive into Ansible's temporary folder.
+release_checkout: "{{ role_path | realpath | dirname | dirname }}"
+release_needs_setup: "{{ not release_file and (release_checkout ~ '/native') is directory }}"  # a collection lacks it
+
+# Building needs the packages of the set-up. With release_file, scripts/build_release needs only the standard library,
+# and copies an archive into Ansible's temporary folder.
+release_builder:
+  - "{{ release_checkout ~ '/.venv/bin/python' if release_needs_setup else ansible_playbook_python }}"
+  - -E
+  - "{{ release_checkout }}/scripts/build_release"
 release_source: >-
   {{ ['--from=' ~ release_file | expanduser | realpath,
       '--out=' ~ lookup('tinysns.cluster.temporary_folder')] if release_file else [] }}
 
 # The output of scripts/build_release for this host's Python and machine type.
 release_build: >-
-  {{ release_builds.results | selectattr('item', 'eq', [cluster_seen.python, cluster_seen.machine]) | first }}
+  {{ release_builds.results | selectattr('item', 'eq', [cluster_seen.service_python.version, cluster_seen.machine])
+     | first }}
+
+# Prints one checksum for the current folder.
+release_checksum: tar --create --file=- --format=gnu --sort=name --mtime=@0 --exclude=./zz-complete . | sha256sum

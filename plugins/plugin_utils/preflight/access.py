@@ -1,0 +1,25 @@
+"""Finds hosts on which a deploy cannot log in, become root, or take its lock."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from .settings import is_true
+
+
+def problem(host: str, variables: Mapping[str, Any], is_needed: bool) -> str:
+    """Return a sentence, or "". `variables` has the results of the tasks that tried it. Readers are not needed."""
+    root = variables.get("cluster_root", {})
+    reason = " ".join(str(root.get("msg", "")).split())
+    if not root.get("unreachable"):
+        return reason or str(variables.get("lock_problems", {}).get(host, ""))
+    if not is_needed or is_true(variables.get("skip_unreachable")):
+        return ""
+    address = variables.get("ansible_host", host)
+    if "power_on" in variables:
+        remedy = f"Is it off? `{variables['power_on']}` boots it."
+    else:
+        remedy = f"Try `ssh {address}`, and accept its host key. If it asks for a password, add -k."
+    return (
+        f"{address} cannot be reached over SSH: {reason.rstrip('.')}. {remedy}"
+        " (-e skip_unreachable=true deploys to the others.)"
+    )
