@@ -29,7 +29,7 @@ provide_python() {  # sets `python`
     return
   fi
   if ! any_python >/dev/null; then
-    has apt-get || fail "this machine has no Python with venv; install Python 3.8 or newer"
+    has apt-get || fail "this machine has no Python with venv; install Python 3.11 to 3.14"
     install_packages ca-certificates python3 python3-venv
   fi
   # Some locked packages have no wheels for 3.15.
@@ -50,6 +50,7 @@ rust_works() {  # takes further commands that cargo must have
   printf '%s\n' 1.85 "$version" | sort -V --check=quiet  # rust-version in native/Cargo.toml
 }
 provide_rust() {  # takes further commands that cargo must have
+  is_linux || fail "cannot compile the consensus member on $(uname -s); run this target on Linux"
   if [ ! -d $tools/rust ] && rust_works "$@"; then return; fi
   if [ ! -e "requirements/tools/rust-$machine.txt" ] && can_install; then  # no Rust is pinned for this machine type
     if is_available cargo-web; then
@@ -84,11 +85,13 @@ link_tools() {
 
 fetch() {  # takes the name of a lock, and a description of the missing tool
   local lock=requirements/tools/$1-$machine.txt folder=$tools/$1 fetcher=$tools/fetcher
-  [ -e "$lock" ] || fail "this machine lacks $2, and none is pinned for $machine; install it yourself"
+  if ! is_linux || [ ! -e "$lock" ]; then
+    fail "this machine lacks $2, and none is pinned for $(uname -s) on $machine; install it yourself"
+  fi
   [ "$(cat "$folder/installed.txt" 2>/dev/null)" != "$(cat "$lock")" ] || return 0
   say "this machine lacks $2: fetching one from conda-forge into $folder (pinned, with hashes)"
   rm -rf "$folder"
-  if ! { new_venv "$(any_python)" $fetcher requirements/fetch.txt &&
+  if ! { "$(any_python)" -m venv --clear $fetcher && install_lock $fetcher requirements/fetch.txt &&
     $fetcher/bin/python scripts/conda_forge install "$lock" "$folder"; }; then
     rm -rf "$folder" $fetcher
     fail "cannot fetch $1; check the network and try again, or install $2 yourself"

@@ -1,19 +1,30 @@
 #!/usr/bin/env bash
 # A part of scripts/setup: installs the locked Python packages into a virtual environment.
 
-new_venv() {  # takes a Python, a folder, and a lock for pip
-  "$1" -m venv --clear "$2" && "$2/bin/python" -m pip install --quiet --disable-pip-version-check --require-hashes -r "$3"
+install_lock() {  # takes a virtual environment, and a lock for pip
+  "$1/bin/python" -m pip install --quiet --disable-pip-version-check --require-hashes -r "$2"
 }
 
-# Takes a folder, and installs uv there. Another Python, other requirements or a move of the checkout empty it.
-# Sets `stamps`: a folder with a file for each installed group and extra.
+venv_works() {  # takes a folder; fails after a move of the checkout, and if PYTHON names another Python
+  local own
+  [ -x "$1/bin/uv" ] && grep -qsF " $PWD/$1" "$1/pyvenv.cfg" &&
+    own=$(find_python 'load("pip")' "$1/bin/python") &&
+    { [ -z "${PYTHON:-}" ] || [ "$(find_python True "$PYTHON")" = "$own" ]; }
+}
+
+# Takes a folder, and installs uv there. It never empties one that works, because the calling Ansible may run from it.
+# Sets `stamps`: a folder with a file for each group and extra that is installed with the current requirements.
 create_venv() {
   local python=''
-  provide_python
-  stamps=$1/installed-$({ pwd -P; "$python" -VV; cat requirements/*.txt pyproject.toml; } | sha256sum | cut -c1-16)
-  if [ -d "$stamps" ] && [ -x "$1/bin/python" ]; then return; fi
-  say "a virtual environment with $("$python" -V) into $1"
-  new_venv "$python" "$1" requirements/uv.txt
+  if ! venv_works "$1"; then
+    provide_python
+    say "a virtual environment with $("$python" -V) into $1"
+    "$python" -m venv --clear "$1"
+  fi
+  stamps=$1/installed-$(cat requirements/*.txt pyproject.toml | cksum | cut -d' ' -f1)
+  [ ! -d "$stamps" ] || return 0
+  rm -rf "$1"/installed-*
+  install_lock "$1" requirements/uv.txt
   mkdir "$stamps"
 }
 
@@ -32,5 +43,5 @@ install_python_packages() {  # takes a folder, and uv's options for the groups a
   TINYSNS_CLIENT_ONLY=1 "${uv[@]}" --no-deps --no-build-isolation --editable .  # scripts/compile_member adds the member
   # Use plain paths. Otherwise, every Python process here first imports a finder, which takes longer than its own start.
   printf '%s\n' "$PWD/src" "$PWD" | tee "$venv"/lib/python*/site-packages/__editable__.tinysns-*.pth >/dev/null
-  touch "${missing[@]/#/$stamps/}"
+  for option in "${missing[@]}"; do touch "$stamps/$option"; done
 }
