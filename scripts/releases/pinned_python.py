@@ -18,6 +18,8 @@ LIBRARIES = (
     "libbz2.so.1.0", "libcrypto.so.3", "libexpat.so.1", "libffi.so.8", "liblzma.so.5", "libmpdec.so.4",
     "libsqlite3.so.0", "libssl.so.3", "libuuid.so.1", "libz.so.1",
 )  # fmt: skip
+# The pinned SQLite for aarch64 loads ICU, which needs a newer C++ library than some hosts have.
+ICU = ("libicudata.so.78", "libicui18n.so.78", "libicuuc.so.78", "libstdc++.so.6", "libgcc_s.so.1")
 UNUSED = (
     "__pycache__", "config-*", "ensurepip", "idlelib", "pydoc_data", "site-packages", "test", "turtle*", "xx*",
     "*curses*", "*tkinter*", "readline.*.so", "_*test*.so",
@@ -36,7 +38,8 @@ def install(machine: str, folder: Path) -> None:
         run([sys.executable, "scripts/conda_forge", "unpack", str(_lock(machine)), name])
         shutil.copytree(whole / modules, folder / modules, ignore=shutil.ignore_patterns(*UNUSED))
         (folder / "bin").mkdir()
-        for file in ("bin/python3", *(f"lib/{library}" for library in LIBRARIES)):
+        libraries = (*LIBRARIES, *ICU) if machine == "aarch64" else LIBRARIES
+        for file in ("bin/python3", *(f"lib/{library}" for library in libraries)):
             shutil.copy(whole / file, folder / file)
 
 

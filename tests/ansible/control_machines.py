@@ -1,4 +1,4 @@
-"""Installs the oldest and the newest Python and Ansible that a user may have. scripts/lock_tools has their versions."""
+"""Installs the Python and the Ansible of other control machines. scripts/lock_tools has their versions."""
 
 import fcntl
 import platform
@@ -16,7 +16,7 @@ FOLDER = REPOSITORY / "build/control"
 
 
 def programs_of(machine: str) -> Path:
-    """Return the folder with the programs of the `oldest` or the `newest` machine. It stays for later runs."""
+    """Return the folder with the programs of the `refused`, `oldest` or `newest` machine. It stays for later runs."""
     if platform.machine() != "x86_64":
         pytest.skip("the Pythons are locked for x86_64")
     python, ansible = (LOCKS / f"{machine}-{part}.txt" for part in ("python", "ansible"))

@@ -66,6 +66,7 @@ class StandIns:
     locked: tuple[str, ...] = ()  # the machines that a playbook of another operator, "ann", has locked
     rebooted: tuple[str, ...] = ()  # the machines that reset the first connection for the lock
     loses_leader: bool = False  # after the first removal of a member
+    users: int = 0  # in the data that a restore finds
     is_outdated: bool = False  # all processes need a restart
     settings: dict[str, object] = field(default_factory=dict)  # variables of the inventory
 
@@ -121,7 +122,7 @@ class StandIns:
         nodes = {f"h{n}": n for n in range(1, self.voters + 1)}
         group = {"cluster_id": "c1", "leader": 1, "voters": [*nodes.values()], "learners": [], "down": []}
         status = {"leader": "h1", "masters": [{"name": name, "serving": True} | self.levels for name in nodes]}
-        restore_look = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 9, "plan": None}
+        restore_look = {"state": "founded", "cluster_id": "c1", "users": self.users, "applied_index": 9, "plan": None}
         answers = {
             "sns status --json": status | {"backup_routers": [*nodes]},
             "sns restore look": restore_look | {"data": "/data"},

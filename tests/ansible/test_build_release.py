@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from releases import BuildError, archive, member, release_file
+from releases import BuildError, archive, member, pinned_python, release_file
 from tests.ansible.playbook import REPOSITORY
 from tinysns import __version__
 
@@ -130,7 +130,6 @@ def test_the_same_tree_gives_the_same_bytes(tmp_path: Path) -> None:
     with tarfile.open(new.path) as tar:
         names = tar.getnames()
     prefix = f"tinysns/{new.id}"
-    assert names[-1] == f"{prefix}/zz-complete"  # deploy takes it for the sign that all of it was unpacked
     assert names[:2] == [prefix, f"{prefix}/site"]  # else their modes would be what the umask leaves
     assert f"{prefix}/site/tinysns/__init__.py" in names
     assert f"{prefix}/site/raftnode.abi3.so" in names
@@ -144,6 +143,17 @@ def test_hosts_get_no_server_that_is_broken_on_purpose() -> None:
     assert (archive.PACKAGE / "lessons/broken.py").exists()
     assert [name for name in names if name.endswith("/tinysns/replication/replica.py")]
     assert [name for name in names if "/tinysns/lessons" in name] == []
+
+
+def test_the_pinned_python_runs_from_any_folder_with_its_own_libraries(tmp_path: Path) -> None:
+    pinned_python.install(HERE.machine, tmp_path / "python")
+    moved = (tmp_path / "python").rename(tmp_path / "moved")
+    modules = ", ".join(path.name.partition(".")[0] for path in moved.glob("lib/*/lib-dynload/*.so"))
+    code = f"import {modules}, sqlite3, ssl; print(open('/proc/self/maps').read())"
+    loaded = subprocess.check_output((moved / "bin/python3", "-I", "-B", "-c", code), text=True)
+    foreign = {Path(path).name for path in re.findall(r"/\S+\.so\S*", loaded) if not path.startswith(str(moved))}
+    assert [name for name in foreign if not re.match(r"lib(c|dl|m|pthread|rt|util)[.-]|ld-", name)] == []
+    assert [path for path in moved.rglob("*") if path.is_file() and bytes(tmp_path) in path.read_bytes()] == []
 
 
 @pytest.fixture

@@ -24,15 +24,21 @@ USES_LOCAL_FILES = """
   gather_facts: false
   tasks:
     - set_fact:
-        cluster_seen: {python: "3.11", machine: x86_64, releases: []}
+        cluster_seen: {service_python: {version: "3.11", path: /bin/false}, machine: x86_64, release: ""}
         packed: "{{ lookup('tinysns.cluster.archive', {'src': playbook_dir ~ '/hosts.ini'}, folder='files') }}"
     - import_role: {name: tinysns.cluster.release, tasks_from: build.yml}
     - import_role: {name: tinysns.cluster.release}
     - unarchive: {src: "{{ packed }}", dest: "{{ release_root }}"}
 """
+INSTALLS_AGAIN = """
+    - raw: cd host/tinysns/one && {damage}
+    - import_role: {{name: tinysns.cluster.release}}
+    - assert: {{that: release_compared.changed == {changed}}}
+"""
 MAKES_CERTIFICATES = """
 - import_playbook: collections/ansible_collections/tinysns/cluster/playbooks/parts/check_invocation.yml
 - {hosts: a, gather_facts: false, roles: [tinysns.cluster.pki]}
+- {hosts: a, gather_facts: false, roles: [tinysns.cluster.pki], vars: {pki_step: introduce}}
 """
 
 
@@ -89,14 +95,16 @@ def test_the_ca_is_beside_the_inventory_where_ansible_does_not_read_it(project: 
         assert (project / ca / "a.master.pem").exists()
 
 
-def check_release_file(project: Path, folder: Path, programs: Path, first_plays: str = "") -> None:
+def check_release_file(
+    project: Path, folder: Path, programs: Path, first_plays: str = "", last_tasks: str = ""
+) -> None:
     """Install a tiny release file with the Ansible in `programs`, which must leave no temporary file."""
     (folder / "collections").symlink_to(project / "collections")
-    (folder / "host").mkdir()
+    (folder / "host/tinysns").mkdir(parents=True)
     (folder / "hosts.ini").write_text("[router]\na\n[masters]\na\n[slaves]\na\n")
-    (folder / "site.yml").write_text(first_plays + USES_LOCAL_FILES)
+    (folder / "site.yml").write_text(first_plays + USES_LOCAL_FILES + last_tasks)
     with tarfile.open(folder / "one.tar", "w") as archive:
-        archive.addfile(tarfile.TarInfo("zz-complete"))
+        archive.add(folder / "hosts.ini", "tinysns/one/program")
     with zipfile.ZipFile(folder / "release.zip", "w") as file:
         release = {"python": "3.11", "machine": "x86_64", "id": "one", "compiled": True, "archive": "one.tar"}
         file.writestr("manifest.json", json.dumps({"version": __version__, "releases": [release]}))
@@ -109,12 +117,16 @@ def check_release_file(project: Path, folder: Path, programs: Path, first_plays:
     words = ("--inventory=hosts.ini", "--connection=local", f"--extra-vars={json.dumps(settings)}")
     environment = collection.environment() | {"ANSIBLE_LOCAL_TEMP": f"{folder}/tmp", "ANSIBLE_PIPELINING": "true"}
     play("site.yml", *words, folder=folder, environment=environment, programs=programs).succeeded()
-    assert files(folder / "host") == {"zz-complete", "files/1"}
+    assert files(folder / "host") == {"tinysns/one/program", "tinysns/one/zz-complete", "files/1"}
     assert list((folder / "tmp").rglob("*")) == []
 
 
-def test_a_release_file_reaches_the_host_and_leaves_no_temporary_file(project: Path, tmp_path: Path) -> None:
-    check_release_file(project, tmp_path, BIN)
+def test_a_damaged_release_is_replaced_and_a_whole_one_stays(project: Path, tmp_path: Path) -> None:
+    damages = ("truncate -s 0 *", "sed -i s/router/ROUTER/ program", "chmod 400 program", "touch other", "rm program")
+    tasks = [INSTALLS_AGAIN.format(damage=damage, changed=True) for damage in damages]
+    tasks.append(INSTALLS_AGAIN.format(damage="touch program", changed=False))
+    check_release_file(project, tmp_path, BIN, last_tasks="".join(tasks))
+    assert (tmp_path / "host/tinysns/one/program").read_text() == (tmp_path / "hosts.ini").read_text()
 
 
 def test_the_oldest_control_machine_has_the_lowest_version_that_is_declared() -> None:

@@ -2,6 +2,7 @@
 
 import importlib.util
 import tarfile
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -86,3 +87,46 @@ def test_an_old_release_is_found_after_another_one_was_installed(host: Host, ver
     for unit, is_ours in (("tinysns-slave", True), ("tinysns-probe", False)):
         (process / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
         assert host.facts()["runs_old_release"] is (is_old and is_ours)
+
+
+def test_the_top_level_of_settings_is_read_as_tomllib_reads_it(host: Host) -> None:
+    text = """# written by ansible
+name = "a # b = ]\\" c"  # edited, with "one quote
+hold_seconds=2.5
+routers = ["127.0.0.1:3010", "127.0.0.2:3010"]
+members = [
+  { name = "a,]", node = 1, votes = false },
+  # { name = "b", node = 2 },
+  { name = "c", node = 3, public = "203.0.113.3" },
+]
+
+[tls]
+routers = ["127.0.0.1:3014"]
+"""
+    assert host.program.toml(text) == tomllib.loads(text) | {"tls": {}}
+
+
+@pytest.mark.programs
+def test_the_service_gets_the_named_python_or_the_first_usable_one_or_the_pinned_one(host: Host) -> None:
+    default, missing, newer = (host.folder / name for name in ("python3", "python3.14", "python3.12"))
+    host.program.DEFAULT_PYTHON, host.program.NEWER_PYTHONS = str(default), [str(missing), str(newer)]
+
+    def chosen_with(program: Path, script: str) -> dict[str, str]:
+        program.write_text(f"#!/bin/sh\n{script}\n")
+        program.chmod(0o755)
+        return host.program.service_python(str(default))
+
+    assert chosen_with(default, "exit 1") == {"path": "", "version": "pinned"}
+    assert chosen_with(newer, "echo 3.12") == {"path": str(newer), "version": "3.12"}
+    assert chosen_with(default, "echo 3.11") == {"path": str(default), "version": "3.11"}
+    assert host.program.service_python("/opt/python")["path"] == "/opt/python"
+
+
+def test_a_disk_of_fstab_that_is_not_mounted_is_found(host: Host) -> None:
+    host.program.FSTAB = host.folder / "fstab"
+    host.program.FSTAB.write_text("a / ext4\n# b /disks ext4\nUUID=1\t/disks/one/ xfs nofail\nc /disks/on xfs\n")
+    (mounts := host.folder / "proc/self/mounts").parent.mkdir(parents=True)
+    mounts.write_text("a / ext4\n")
+    assert host.program.unmounted(Path("/disks/one/sns")) == ["/disks/one"]
+    mounts.write_text("a / ext4\nb /disks/one xfs\n")
+    assert host.program.unmounted(Path("/disks/one/sns")) == []

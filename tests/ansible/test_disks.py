@@ -85,6 +85,7 @@ def test_the_plan_names_the_foreign_data_that_a_replacement_discards() -> None:
     [
         (disk(4), disk(4), answer(), ""),
         (disk(4), disk(4), NO_ANSWER, "no master leads"),
+        (disk(4), disk(4), {"rc": 0, "stdout": ""}, "has not confirmed"),
         (disk(4), disk(4), answer(NODES | {"d": 4}), "node 4 is a member"),
         (disk(4), disk(4), answer(cluster="c2"), "cluster c2"),
         (disk(4), disk(3), answer(), "other data than the plan"),

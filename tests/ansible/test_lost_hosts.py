@@ -18,16 +18,19 @@ def assert_no_run_gets_to(step: str, hosts: StandIns, *command: str) -> None:
     assert [play for play, run in runs.items() if run.outcome.status == 0] == []
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_a_removal_deletes_nothing(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=4, masters="123", machines={"h4": 4})
     assert_no_run_gets_to(DELETION, hosts, "deploy.yml", "-e", "remove_hosts=h4")
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_a_replacement_deletes_nothing(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
     assert_no_run_gets_to(DELETION, hosts, "playbooks/replace.yml", "-e", "replace_host=h3 replace_discard=yes")
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_a_restore_creates_no_cluster(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
     assert_no_run_gets_to("sns restore confirm", hosts, "playbooks/restore.yml", "-e", f"restore_from={__file__}")
@@ -35,12 +38,14 @@ def test_a_restore_creates_no_cluster(tmp_path: Path) -> None:
 
 @pytest.mark.minutes
 @pytest.mark.parametrize("playbook", ["upgrade", "rollback", "rotate_certificates"])
+@pytest.mark.usefixtures("each_ansible")
 def test_new_files_cause_no_restart(tmp_path: Path, playbook: str) -> None:
     settings: dict[str, object] = {"tinysns_mutual_tls": playbook == "rotate_certificates"}
     hosts = StandIns(tmp_path, voters=3, masters="123", is_outdated=True, settings=settings)
     assert_no_run_gets_to(RESTART, hosts, f"playbooks/{playbook}.yml")
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_destroy_keeps_the_ca_and_names_the_lost_host(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
     runs = hosts.lose_before_each_play("m1", "playbooks/destroy.yml", "-e", "destroy_confirm=yes", until=DELETION)
@@ -51,12 +56,21 @@ def test_destroy_keeps_the_ca_and_names_the_lost_host(tmp_path: Path) -> None:
         assert "again when h1 can be reached" in run.outcome.prose
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_data_stays_unless_the_leader_confirms_the_removal(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="1", machines={"h2": 2}, loses_leader=True)
     run = hosts.run("deploy.yml", "-e", "remove_hosts=h2,h3")
     assert run.machines(DELETION) == set()
     assert "delete the service and the data of h2 (node 2)" in run.outcome.prose
     assert "h2 keeps its data" in run.outcome.errors
+
+
+@pytest.mark.usefixtures("each_ansible")
+def test_no_change_of_members_follows_one_that_has_failed(tmp_path: Path) -> None:
+    hosts = StandIns(tmp_path, voters=7, masters="123", machines={"h4": 4}, broken={"m1": "--dismiss 5"})
+    run = hosts.run("deploy.yml", "-e", "remove_hosts=h4,h5,h6,h7")
+    assert [node for node in "467" if run.machines(f"--dismiss {node}")] == ["4"]
+    assert (run.machines(DELETION), run.outcome.status) == (set(), 2)
 
 
 @pytest.mark.parametrize(
@@ -76,6 +90,7 @@ def test_only_a_reader_may_fail_to_take_the_lock(tmp_path: Path, machine: str, s
     assert (run.machines('"stopped"'), run.outcome.status == 0) == (stopped, bool(stopped))
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_destroy_goes_on_without_a_reader_whose_sudo_is_broken(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=2, masters="1", readers="2", broken={"m2": ""})
     run = hosts.run("playbooks/destroy.yml", "-e", "destroy_confirm=yes")
@@ -83,6 +98,7 @@ def test_destroy_goes_on_without_a_reader_whose_sudo_is_broken(tmp_path: Path) -
     assert "CA kept" in run.outcome.prose
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_a_host_whose_sudo_is_broken_is_removed_and_keeps_its_data(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=4, masters="123", machines={"h4": 4}, broken={"m4": ""})
     run = hosts.run("deploy.yml", "-e", "remove_hosts=h4")

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import DELETION, StandIns
 from tinysns.storage.schema import write_empty
@@ -87,7 +88,7 @@ def test_a_host_that_cannot_be_reached_is_named(tmp_path: Path) -> None:
     outcome = preflight(inventory(tmp_path, base_min_python="3.11"))
     assert "base_min_python and base_min_data_mb are ignored" in outcome.prose
     assert outcome.status != 0
-    assert "a (127.0.0.1) cannot be reached over SSH:" in outcome.prose
+    assert "a: 127.0.0.1 cannot be reached over SSH:" in outcome.prose
     assert not outcome.changed
 
 
@@ -117,8 +118,51 @@ def test_a_deploy_restarts_each_outdated_slave_once_and_the_leader_last(tmp_path
     restarts = [machine for machine, text in run.commands if '"restarted"' in text and '"tinysns-slave"' in text]
     assert restarts == ["m2", "m3", "m1"]
     assert run.machines(DELETION) == set()
+    assert f"sns-chaos run -i {tmp_path}/hosts.yml --allow c1\n" in run.outcome.output
 
 
+@pytest.mark.usefixtures("each_ansible")
+def test_a_restore_replaces_no_users_without_consent(tmp_path: Path) -> None:
+    run = StandIns(tmp_path, voters=1, masters="1", users=2).run("playbooks/restore.yml", f"-erestore_from={__file__}")
+    assert "-e restore_replaces=c1" in run.outcome.errors
+    assert run.machines("sns restore prepare") == set()
+
+
+def test_hosts_with_different_problems_are_refused_together(tmp_path: Path) -> None:
+    faults = {"lost_at": {"m1": ""}, "broken": {"m2": "", "m3": "flock"}, "facts": {"has_tar": False}}
+    run = StandIns(tmp_path, voters=4, masters="1234", **faults).run("deploy.yml")
+    for words in ("h1: h1 cannot be reached", "h2: cannot become root", "h3: cannot write", "h3, h4: it has no `tar`"):
+        assert words in run.outcome.prose
+    assert (run.outcome.status, run.outcome.changed) == (2, {})
+
+
+def test_without_an_inventory_and_a_lab_both_ways_are_named(tmp_path: Path) -> None:
+    outcome = play("deploy.yml", "-i", "inventory/lab.yml", environment=os.environ | {"LAB_STATE": str(tmp_path)})
+    assert "inventory/mine.yml" in outcome.errors
+    assert "make lab" in outcome.errors
+    assert outcome.hosts == {"localhost"}
+
+
+@pytest.mark.downloads
+def test_every_playbook_refuses_the_ansible_of_ubuntu_22_04_in_one_sentence() -> None:
+    programs = programs_of("refused")
+    for playbook in (REPOSITORY / "deploy.yml", *REPOSITORY.glob("playbooks/*.yml")):
+        outcome = play(str(playbook), programs=programs)
+        (sentence,) = outcome.output.splitlines()
+        assert (outcome.status, "2.14 or newer: run `make setup`" in sentence) == (4, True)
+
+
+def test_no_task_passes_a_script_to_the_login_shell() -> None:
+    """plugins/modules/run_script.py has the reason."""
+    files = (
+        *REPOSITORY.glob("roles/*/tasks/*"),
+        *REPOSITORY.glob("playbooks/*.yml"),
+        *REPOSITORY.glob("*/parts/*.yml"),
+    )
+    assert [file for file in files if "builtin.raw" in file.read_text()] == []
+
+
+@pytest.mark.usefixtures("each_ansible")
 def test_a_removed_name_at_the_address_of_a_voter_is_refused(tmp_path: Path) -> None:
     run = StandIns(tmp_path, voters=1, masters="1", machines={"h4": 1}).run("deploy.yml", "-e", "remove_hosts=h4")
     assert run.machines(DELETION) == set()
@@ -246,7 +290,7 @@ def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:
     (tmp_path / "files").symlink_to(REPOSITORY / "roles/cluster/files")
     script = tmp_path / "sns-sql"
     template = {"src": str(REPOSITORY / "roles/cluster/templates/sns-sql.j2"), "dest": str(script), "mode": "0755"}
-    settings = {"tinysns_user": tmp_path.owner(), "tinysns_data": str(tmp_path), "tinysns_python": sys.executable}
+    settings = {"tinysns_user": tmp_path.owner(), "tinysns_data": str(tmp_path), "cluster_python": sys.executable}
     playbook = tmp_path / "sql.yml"
     playbook.write_text(yaml.safe_dump([{"hosts": "localhost", "vars": settings, "tasks": [{"template": template}]}]))
     assert play(str(playbook), "-i", str(inventory(tmp_path, ansible_become=False))).status == 0
@@ -269,12 +313,14 @@ def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
     assert not (tmp_path / "pki").exists()
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_destroy_asks_first(tmp_path: Path) -> None:
     outcome = play("playbooks/destroy.yml", "-i", str(inventory(tmp_path)))
     assert outcome.status != 0
     assert "To confirm, add -e destroy_confirm=yes." in outcome.prose
 
 
+@pytest.mark.usefixtures("each_ansible")
 def test_destroy_checks_its_settings_before_any_host_is_asked(tmp_path: Path) -> None:
     path = inventory(tmp_path, tinysns_runtime="")
     outcome = play("playbooks/destroy.yml", "-i", str(path), "-e", "destroy_confirm=yes")

@@ -28,6 +28,7 @@ FINE: Facts = {
     "has_data_parent": True,
 }  # fmt: skip
 """The facts of a fresh host that is as old as it may be."""
+STOCK = FINE | {"python": "3.9", "sqlite": "3.26.0", "has_data_parent": False}
 FOUNDED = FINE | {"founded": "founded", "cluster": "c1", "owner": "tinysns"}
 
 
@@ -165,7 +166,7 @@ def test_every_default_and_every_example_is_accepted() -> None:
     )
 
 
-@pytest.mark.parametrize("look", [FINE, FOUNDED], ids=["fresh", "deployed"])
+@pytest.mark.parametrize("look", [FINE, STOCK, FOUNDED], ids=["fresh", "stock", "deployed"])
 def test_suitable_hosts_are_accepted(look: Facts) -> None:
     assert preflight(looks=dict.fromkeys(ALL, look)) == ""
 
@@ -174,17 +175,17 @@ def test_suitable_hosts_are_accepted(look: Facts) -> None:
     ("seen", "sentence"),
     [
         ({"init": "bash"}, "b: its first process is bash, and the service needs systemd."),
-        ({"python": "", "error": "not found"}, "b: /usr/bin/python3 is missing, and the service needs 3.11 or newer"),
-        ({"python": "3.9"}, "b: /usr/bin/python3 is 3.9, and the service needs 3.11 or newer: install one, and name"),
+        ({"python": "", "error": "not found"}, "b: /usr/bin/python3 is missing, and the playbooks need 3.9 or newer"),
+        ({"python": "3.8", "error": "TypeError"}, "b: /usr/bin/python3 is 3.8, and the playbooks need 3.9 or newer"),
         ({"error": "MemoryError"}, "b: /usr/bin/python3 cannot inspect the host: MemoryError"),
         ({"glibc": "2.17"}, "b: it has glibc 2.17, and the service needs glibc 2.28 or newer"),
         ({"glibc": ""}, "b: it has no glibc, and the service needs glibc 2.28 or newer"),
         ({"kernel": "4.19.0-27-amd64"}, "b: it has Linux 4.19.0-27-amd64, and the service needs Linux 5.3 or newer"),
-        ({"sqlite": "3.9.2"}, "b: /usr/bin/python3 has SQLite 3.9.2, and the service needs SQLite 3.34 or newer"),
-        ({"sqlite": ""}, "b: /usr/bin/python3 has no module sqlite3"),
+        ({"runs": True, "tls": False}, "b: its master runs without TLS, and tinysns_mutual_tls is true"),
         ({"has_tar": False}, "b: it has no `tar`"),
         ({"addresses": ["10.0.0.2"]}, "is 192.0.2.2, and the host's addresses are 10.0.0.2: set it to the one"),
-        ({"free_mb": None}, "b: /srv/data is missing: mount a disk for the data there, or create the folder."),
+        ({"has_data_parent": False, "members": {"b": {"node": 2}}}, "b: /srv/data is missing: mount a disk"),
+        ({"founded": "", "unmounted": ["/srv"]}, "b: /etc/fstab has a disk for /srv, which is not mounted"),
         ({"foreign": NO_FOREIGN | {"tinysns_runtime": "units"}}, "b: tinysns_runtime is tinysns, which contains"),
         ({"blocked": ["192.0.2.1:3015", "192.0.2.1:3013", "192.0.2.9:1"]}, "b cannot reach its TCP ports 3013, 3015"),
         ({"taken": ["3010 (by nginx, pid 7)"]}, "another program uses a port of the service: 3010 (by nginx, pid 7)"),
@@ -198,6 +199,48 @@ def test_suitable_hosts_are_accepted(look: Facts) -> None:
 )  # fmt: skip
 def test_unsuitable_hosts_are_refused(seen: Facts, sentence: str) -> None:
     assert sentence in preflight(looks=dict.fromkeys(ALL, FOUNDED) | {"b": FOUNDED | seen})
+
+
+@pytest.mark.parametrize(
+    ("seen", "sentence"),
+    [
+        ({"python": "3.10"}, "/opt/python is 3.10, and the service needs 3.11 or newer"),
+        ({"sqlite": "3.9.2"}, "/opt/python has SQLite 3.9.2, and the service needs SQLite 3.34 or newer"),
+        ({"sqlite": ""}, "/opt/python has no module sqlite3"),
+    ],
+)
+def test_a_python_that_the_operator_names_must_suit_the_service(seen: Facts, sentence: str) -> None:
+    assert sentence in preflight(settings={"tinysns_python": "/opt/python"}, looks={"b": FINE | seen})
+
+
+def test_one_refusal_names_every_problem_of_every_host_once() -> None:
+    tried = {
+        "a": {"cluster_root": {"unreachable": True, "msg": "Host key verification failed."}},
+        "b": {"cluster_root": {"msg": "cannot become root"}},
+        "d": {"lock_problems": {"d": "cannot write the lock"}},
+    }
+    without_tar = STOCK | {"has_tar": False}
+    looks = {"c": {"python": "", "error": "not found"}, "d": without_tar}
+    looks["e"] = without_tar | {"blocked": [f"{ADDRESSES['d']}:3013"], "free_mb": 1}
+    said = preflight({"masters": "abcde"}, only=tried, looks=looks).splitlines()
+    expected = (
+        "a: 192.0.2.1 cannot be reached over SSH: Host key", "b: cannot become root", "d: cannot write the lock",
+        "c: /usr/bin/python3 is missing", "d, e: it has no `tar`", "e: /srv/data has 1 MB", "d: e cannot reach",
+    )  # fmt: skip
+    assert [line[: len(start)] for line, start in zip(said, expected, strict=True)] == list(expected)
+
+
+def test_a_wrong_address_is_not_blamed_on_a_firewall() -> None:
+    looks = {"a": FINE | {"blocked": [f"{ADDRESSES['b']}:3013"]}, "b": FINE | {"addresses": ["10.0.0.2"]}}
+    (sentence,) = preflight(looks=looks).splitlines()
+    assert "service_public_ip" in sentence
+
+
+def test_only_readers_may_be_unreachable_without_consent() -> None:
+    down = {"d": {"cluster_root": {"unreachable": True, "msg": "timed out"}}}
+    assert "timed out" in preflight(only=down, settings={"skip_unreachable": "no"})
+    assert preflight(only=down, settings={"skip_unreachable": "true"}) == ""
+    assert preflight({"masters": "abc", "readers": "d"}, only=down) == ""
 
 
 def test_a_running_host_must_be_stopped_before_its_address_changes() -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.ansible import collection
+from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import play
 from tests.lab import census, chaos_run
 from tests.lab.inventories import inventory, write
@@ -45,6 +46,9 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
             service.power_cut(*HOSTS)
             service.boot(*HOSTS)
         load.goes_on()
+
+        step("repair a release of empty files")
+        repair_a_release(service, hosts)
 
         step("upgrade, and roll back")
         upgrade_and_roll_back(service, load, hosts, release_file(tmp_path / "newer.zip", suffix="b"))
@@ -84,6 +88,13 @@ def deploy_with_the_collection(folder: Path) -> None:
     (folder / "site.yml").write_text("- name: Deploy Tiny SNS\n  import_playbook: tinysns.cluster.deploy\n")
     environment = collection.environment() | {"PATH": str(tools), "ANSIBLE_TIMEOUT": "60"}
     play("site.yml", "-i", "hosts.yml", folder=folder, environment=environment).succeeded()
+
+
+def repair_a_release(service: Service, hosts: str) -> None:
+    """A power cut leaves files empty that were not flushed. Those of the lab spare /opt."""
+    service.on("h2", f"sudo systemctl stop {SLAVE}; sudo find /opt/tinysns -type f -exec truncate --size=0 {{}} +")
+    assert "is damaged" in service.on("h2", f"sudo systemctl start --no-block {SLAVE}; ! sns status 2>&1")
+    assert play("deploy.yml", "-i", hosts, programs=programs_of("oldest")).succeeded().changed.keys() == {"h2"}
 
 
 def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path) -> None:

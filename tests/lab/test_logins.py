@@ -74,7 +74,7 @@ def test_locks_uploads_and_downloads_work_also_without_pidfd_open(tmp_path: Path
         {"raw": f"! flock --nonblock {LOCK} true"},
         {"copy": {"src": str(tmp_path / "sent"), "dest": HOME, "mode": "0644"}},
         {"tinysns.cluster.download": {"src": f"{HOME}/sent", "dest": str(tmp_path / "received")}},
-        {"raw": "{{ master_found }}", "vars": {"tinysns_user": "guest", "release_path": "/", "tinysns_python": "true"}},
+        {"raw": "{{ master_found }}", "vars": {"tinysns_user": "guest", "release_path": "/", "cluster_python": "true"}},
     ]
     plays = [
         *LOCKING,

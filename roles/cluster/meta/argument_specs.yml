@@ -98,7 +98,7 @@ argument_specs:
         type: path
         default: /srv/data/tinysns
         description: >-
-          Folder for the log and the data of the master; the folder above it must exist, and is best a disk of its own
+          Folder for the log and the data of the master; the folder above it is best a disk of its own
         example: /home/sns/data
       tinysns_runtime:
         type: str

@@ -5,6 +5,7 @@ machines. Separate runs would repeat all earlier plays, and take several times a
 """
 
 import json
+import multiprocessing.util
 import os
 import shutil
 import sys
@@ -48,6 +49,7 @@ class CallbackModule(CallbackBase):
         if child := os.fork():
             (folder / "status").write_text(str(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])))
             return
+        multiprocessing.util._run_after_forkers()  # older versions of Ansible keep one queue for all plays
         os.environ.update(STAND_IN_FOLDER=str(folder), STAND_IN_LOST=self._loss["machine"])
         with (folder / "output").open("w") as output:
             for stream in (sys.stdout, sys.stderr):
