@@ -22,7 +22,6 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86_64 machines cross-compile"),
 ]
 
-PYTHON_LOCK = ROOT / "requirements/tools/python-aarch64.txt"
 QEMU = ("qemu-aarch64", "-L", "/usr/aarch64-linux-gnu", "-cpu", "cortex-a72")  # ARMv8.0, the oldest arm64
 START_SECONDS = 900  # emulation is slow, above all on a busy machine
 
@@ -36,9 +35,8 @@ def times_of_native_files() -> dict[Path, int]:
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """The packages of the release, for the pinned Python."""
     folder = tmp_path_factory.mktemp("arm64")
-    (version,) = re.findall(r"/python-(3\.\d+)", PYTHON_LOCK.read_text())
     before = times_of_native_files()
-    command = (sys.executable, ROOT / "scripts/build_release", "--machine=aarch64", f"--python={version}")
+    command = (sys.executable, ROOT / "scripts/build_release", "--machine=aarch64", "--python=pinned")
     (line,) = subprocess.check_output((*command, f"--out={folder}")).splitlines()
     assert times_of_native_files() == before
     built = json.loads(line)
@@ -49,10 +47,9 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture
 def python(site: Path) -> Path:
-    """A script that runs the pinned Python for arm64 with only the release."""
-    folder, script = site.with_name("pinned"), site.with_name("emulated")
-    subprocess.run((sys.executable, ROOT / "scripts/conda_forge", "install", PYTHON_LOCK, folder), check=True)
-    command = shlex.join(("env", f"PYTHONPATH={site}", *QEMU, f"{folder}/bin/python3", "-S"))
+    """A script that runs the Python of the release."""
+    script = site.with_name("emulated")
+    command = shlex.join(("env", f"PYTHONPATH={site}", *QEMU, f"{site.parent}/python/bin/python3", "-S"))
     script.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     script.chmod(0o755)
     return script
