@@ -3,6 +3,8 @@
 import json
 import os
 import re
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,7 +14,8 @@ import pytest
 from tests.cli.conftest import Sns
 from tests.client.double import NOWHERE
 from tinysns.cli import client_config
-from tinysns.cli.causes import Unit, of_data_folder, read_unit
+from tinysns.cli.causes import of_data_folder
+from tinysns.cli.units import Unit, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
 from tinysns.domain.events import Elected, Ended
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
@@ -261,3 +264,44 @@ def test_refused_posts_are_shown_without_contradicting_the_warning() -> None:
     found = said(known(slave=slave, master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))
     assert found["cause"].endswith(f"refuses posts: {why}")
     assert found["matters"].startswith("no other warnings")
+
+
+def failing_unit(folder: Path, journal: str) -> None:
+    """Write a systemctl and a journalctl that describe a unit whose user is missing."""
+    shown = "ActiveState=activating\nExecMainCode=1\nExecMainStatus=217\nNRestarts=15\n"
+    for program, output in {"systemctl": shown, "journalctl": journal}.items():
+        (folder / program).write_text(f"#!/bin/sh\nprintf '{output}'\n")
+        (folder / program).chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("journal", "shown"),
+    [
+        ("no such user\n" + "".join(f"restart {count}\n" for count in range(30)), "no such user"),
+        ("", "`sudo journalctl -u tinysns-slave"),
+    ],
+    ids=["readable", "unreadable"],
+)
+def test_an_unknown_cause_is_shown_by_its_evidence(
+    journal: str, shown: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failing_unit(tmp_path, journal)
+    (tmp_path / "slave.failure").write_text("the reason of an earlier start; repair it")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    host = known(slave_unit=read_unit("slave", tmp_path))
+    assert "unit" not in said(host)
+    found = dict(list(lines(replace(host, slave=SlaveState("b:2", "nothing listens there"))))[:4])
+    assert "exit status 217" in found["cause"]
+    assert found["unit"].endswith(" 15")
+    assert shown in found["journal"]
+
+
+def test_the_evidence_needs_no_compiled_library(tmp_path: Path) -> None:
+    failing_unit(tmp_path, "no such user")
+    for file in ("slave.toml", "grpc.so", "msgspec.so", "raftnode.so", "uvloop.so"):
+        (tmp_path / file).touch()
+    environment = os.environ | {"PATH": str(tmp_path), "SNS_CONFIG": str(tmp_path / "client.toml")}
+    command = (sys.executable, "-m", "tinysns.cli", "why", "--json")
+    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, check=False)
+    assert done.returncode == 3, done.stderr
+    assert [key for key, _ in json.loads(done.stdout)] == ["cause", "next", "unit", "journal"]

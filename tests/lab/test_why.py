@@ -8,6 +8,7 @@ import pytest
 
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, ROUTER, SLAVE, Service, run, ssh_to, wait_until
+from tinysns.runtime.failed_starts import QUICK_RESTARTS
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test may deploy
 
@@ -108,6 +109,9 @@ DAMAGES = {
     "closed /opt": Damage(
         "chmod 750 /opt", "chmod 755 /opt", "cannot enter /opt", "chmod a\\+rx /opt", asked_by=("", "sudo")
     ),
+    "noexec": Damage(
+        "mount --bind /opt /opt; mount -o remount,bind,noexec /opt", "umount --lazy /opt", "cannot load", "noexec"
+    ),
     "another Python": Damage(
         f"{LIBRARIES} -exec mv {{}} {{}}.aside \\;",
         "find /opt -name '*.so.aside' | while read -r file; do mv $file ${file%.aside}; done",
@@ -160,3 +164,36 @@ def test_why_names_the_cause_and_the_next_command(deployed: Service, damage: Dam
             print(output)
     finally:
         service.as_root(damage.host, damage.undo)
+
+
+def test_a_unit_without_its_user_pauses_shows_the_evidence_and_recovers(deployed: Service) -> None:
+    deployed.as_root(HOST, STOP, "sed -i s/^tinysns:/aside:/ /etc/passwd", START)
+    try:
+        wait_for(HOST, "sns why", r"\A.*exit status 217", "auto-restart.*failed starts: [1-9]", "217/USER")
+        wait_for(HOST, "sudo -u nobody sns why", r"\A.*exit status 217", "journal .*sudo journalctl")
+    finally:
+        deployed.as_root(HOST, "sed -i s/^aside:/tinysns:/ /etc/passwd")
+    deployed.healthy()
+
+
+@pytest.mark.parametrize(("host", "unit"), [(HOST, SLAVE), ("h1", ROUTER)])
+def test_a_unit_that_is_killed_again_and_again_never_pauses(deployed: Service, host: str, unit: str) -> None:
+    deployed.as_root(host, f"systemctl restart {unit}")
+    for _ in range(QUICK_RESTARTS + 2):
+        pid = int(deployed.on(host, f"systemctl show -P MainPID {unit}"))
+        deployed.signal(host, pid, "KILL")
+        shown = wait_for(host, f"systemctl show {unit}", rf"\nMainPID=(?!{pid}\n)", "SubState=running")
+        assert "NRestarts=0" in shown  # systemd counts only restarts after its pause
+
+
+def test_a_stop_ends_the_master_of_a_slave_that_cannot_start(deployed: Service) -> None:
+    restart(deployed)
+    deployed.as_root(HOST, f"sed -i '1i unknown = 1' {CONFIG}/slave.toml", "rm /run/tinysns/quick-restart.*")
+    try:
+        deployed.kill_unit(HOST, SLAVE)
+        wait_for(HOST, f"systemctl show -P StatusText {SLAVE}", "unknown")
+        wait_for(HOST, "sns why", "cannot start")
+        deployed.as_root(HOST, "pgrep -x tinysns-master", STOP)
+        wait_for(HOST, "pgrep -cx tinysns-master", r"\A0")
+    finally:
+        deployed.as_root(HOST, f"sed -i 1d {CONFIG}/slave.toml", START)

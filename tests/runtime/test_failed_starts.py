@@ -1,60 +1,56 @@
-"""A process that cannot start prints the reason once, and waits longer after each failure."""
+"""A process that cannot start prints the reason once, and only one that has served skips the pause of systemd."""
 
+import importlib
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.runtime import failed_starts
 
 
-@pytest.fixture
-def waits(monkeypatch: pytest.MonkeyPatch) -> list[float]:
-    """Record the waits instead of sleeping."""
-    waited: list[float] = []
-    monkeypatch.setattr(failed_starts.time, "sleep", waited.append)
-    return waited
+@pytest.mark.parametrize("kind", ["router", "slave"])
+def test_a_unit_skips_its_pause_only_a_few_times_after_it_has_served(
+    kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unit = (Path(__file__).parents[2] / f"roles/{kind}/templates/tinysns-{kind}.service.j2").read_text()
+    assert {"Restart=always", "RestartSec=5", "StartLimitIntervalSec=0"} <= set(unit.splitlines())
+    first = re.findall(r"(?m)^ExecStopPost=.*?'(.*)'$", unit)[0]
+    script = re.sub(r"/run/[^/]+", ".", first).replace("$$", "$").replace("systemctl", "echo")
 
+    def skipped_pauses() -> int:
+        exits = "\n".join([script] * 2 * failed_starts.QUICK_RESTARTS)
+        return subprocess.run(("sh", "-c", exits), cwd=tmp_path, capture_output=True).stdout.count(b"restart")
 
-def test_each_try_in_a_row_waits_longer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    for _ in range(len(OPERATOR_BACK_OFF_SECONDS) + 1):
-        assert failed_starts.cannot_start("router", "the port is taken") == 2
-    assert waits == [*OPERATOR_BACK_OFF_SECONDS, OPERATOR_BACK_OFF_SECONDS[-1]]
-    assert failed_starts.reason(tmp_path, "router") == "the port is taken"
-    failed_starts.started("router")
-    assert failed_starts.reason(tmp_path, "router") == ""
-    failed_starts.cannot_start("router", "the port is taken")
-    assert waits[-1] == OPERATOR_BACK_OFF_SECONDS[0]
+    for _ in range(2):
+        assert failed_starts.cannot_start(kind, "the port is taken") == 2
+        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == ("the port is taken", 0)
+        failed_starts.started(kind)
+        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == ("", failed_starts.QUICK_RESTARTS)
 
 
-def test_without_a_service_manager_there_is_no_wait(
-    monkeypatch: pytest.MonkeyPatch, waits: list[float], capsys: pytest.CaptureFixture[str]
+def test_without_a_service_manager_the_reason_is_only_printed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("RUNTIME_DIRECTORY", raising=False)
     assert failed_starts.cannot_start("router", "the port is taken") == 2
-    assert (waits, capsys.readouterr().err) == ([], "router: the port is taken\n")
+    assert capsys.readouterr().err == "router: the port is taken\n"
 
 
-def test_an_empty_count_file_gives_the_shortest_wait(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]
+def test_python_is_not_blamed_for_a_library_that_the_system_refuses(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    (tmp_path / failed_starts.COUNT_NAME).touch()
-    failed_starts.cannot_start("router", "the port is taken")
-    assert waits == [OPERATOR_BACK_OFF_SECONDS[0]]
-
-
-def test_an_unusable_count_file_gives_the_longest_wait(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, waits: list[float]
-) -> None:
-    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
-    (tmp_path / failed_starts.COUNT_NAME).mkdir()
-    failed_starts.cannot_start("router", "the port is taken")
-    assert waits == [OPERATOR_BACK_OFF_SECONDS[-1]]
+    (tmp_path / "refused.so").touch()
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ImportError) as refusal:
+        importlib.import_module("refused")
+    why = failed_starts.no_library(refusal.value)
+    assert f"findmnt -T {tmp_path}" in why
+    assert sys.executable not in why
 
 
 def with_another_python(folder: Path, *words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
@@ -68,11 +64,11 @@ def with_another_python(folder: Path, *words: str, **variables: str) -> "subproc
 
 
 @pytest.mark.parametrize("process", ["router", "slave", "master"])
-def test_a_release_for_another_python_gives_one_sentence_and_backs_off(process: str, tmp_path: Path) -> None:
+def test_a_release_for_another_python_gives_one_sentence(process: str, tmp_path: Path) -> None:
     done = with_another_python(tmp_path, f"tinysns.{process}")
     why = failed_starts.reason(tmp_path, process)
     assert why.endswith("built for Python 3.99; run ansible-playbook deploy.yml")
-    assert (done.returncode, done.stderr) == (2, f"{process}: {why}; the next try is in 0.1 s\n")
+    assert (done.returncode, done.stderr) == (2, f"{process}: {why}\n")
 
 
 def test_the_helper_that_stops_a_master_needs_no_compiled_library(tmp_path: Path) -> None:

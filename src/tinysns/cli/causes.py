@@ -2,70 +2,38 @@
 
 A process that cannot start records its own reason (runtime/failed_starts.py). This module adds what no process can
 report: that it was stopped, has crashed or is out of reach, and the state of the host's address and disk.
+Where it knows only a symptom, it names the unit whose evidence `sns why` shows (units.py).
 """
 
 import os
-import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from tinysns.cli.units import Unit, journal_command
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.domain.events import Ended
 from tinysns.operators import health
 from tinysns.operators.status import MasterState, RouterState, SlaveState
-from tinysns.runtime import failed_starts, recent_log
+from tinysns.runtime import recent_log
 
-_SYSTEMCTL_SECONDS = 10.0
 _FEW_TASKS = 128  # with a lower limit, a slave and its master may lack threads
 _BY_ITSELF = f"it recovers by itself within {OPERATOR_BACK_OFF_SECONDS[-1]:g} s"
 
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """`sns why` prints at least one, and always both fields."""
+    """`sns why` prints at least one, and always a sentence and a step."""
 
     sentence: str
     next_step: str
+    evidence_of: str = ""  # "slave" or "router", if the sentence is only a symptom
 
 
 HEALTHY = Cause(
     "none: this host is healthy by its own settings",
-    f"run `sns status` to see the others; if it keeps naming this host, {health.FINISH}",
+    f"run `sns status` to see the others; if it keeps naming this host, check its firewall, or {health.FINISH}",
 )
-
-
-@dataclass(frozen=True, slots=True)
-class Unit:
-    """What systemd and the runtime folder know about the slave or the router."""
-
-    kind: str
-    is_stopped: bool = False
-    is_masked: bool = False
-    failure: str = ""  # why its last start has failed
-    max_tasks: int | None = None  # its limit for threads and processes together
-
-    @property
-    def name(self) -> str:
-        return f"tinysns-{self.kind}"
-
-
-def read_unit(kind: str, runtime: Path) -> Unit:
-    """Query systemd, which needs no root. If that fails, the unit counts as started."""
-    command = ("systemctl", "show", "--property=ActiveState,LoadState,TasksMax", Unit(kind).name)
-    try:
-        shown = subprocess.run(command, capture_output=True, text=True, timeout=_SYSTEMCTL_SECONDS).stdout
-    except (OSError, subprocess.TimeoutExpired):
-        shown = ""
-    properties = dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
-    max_tasks = properties.get("TasksMax", "")
-    return Unit(
-        kind,
-        is_stopped=properties.get("ActiveState") in ("inactive", "failed"),
-        is_masked=properties.get("LoadState") == "masked",
-        failure=failed_starts.reason(runtime, kind),
-        max_tasks=int(max_tasks) if max_tasks.isdecimal() else None,
-    )
 
 
 def of_file(problem: str) -> Cause:
@@ -127,8 +95,11 @@ def of_unit(unit: Unit, unreachable: str) -> Cause:
         unmask = f"sudo systemctl unmask {unit.name} && " if unit.is_masked else ""
         return Cause(f"the {unit.kind} is stopped", f"run `{unmask}sudo systemctl start {unit.name}`")
     if unit.failure:
-        return _of_failure(f"the {unit.kind} cannot start: {unit.failure}", unit.name)
-    return Cause(f"the {unit.kind} does not answer: {unreachable}", _if_it_stays(_journal(unit.name)))
+        return _of_failure(f"the {unit.kind} cannot start: {unit.failure}", unit.kind)
+    if unit.last_exit:
+        step = f"repair what the journal reports; then {_BY_ITSELF}"
+        return Cause(f"the {unit.kind} has ended ({unit.last_exit}), and left no reason", step, unit.kind)
+    return _unknown(f"the {unit.kind} does not answer: {unreachable}", unit.kind)
 
 
 def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
@@ -137,20 +108,20 @@ def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recen
         return Cause("the master waits for its disk, and cannot be killed", "run `sudo dmesg`, and repair the disk")
     if slave.state == "serving":
         sentence = f"the master runs, but does not answer at {master.address}: {master.unreachable}"
-        return Cause(sentence, _if_it_stays("check the firewall with `sudo nft list ruleset`"))
+        return Cause(sentence, _if_it_stays("check the firewall with `sudo nft list ruleset`"), "slave")
     ends = (entry.event for entry in reversed(log) if entry.pid == slave.pid)
     ended = next((event for event in ends if isinstance(event, Ended)), None)
     why = slave.master_problem
     if why in ("", "starting"):  # during another attempt, the master has not reported its problem yet
         why = ended.why if ended else ""
     if why:
-        return _of_failure(f"the master cannot start: {why}", "tinysns-slave")
+        return _of_failure(f"the master cannot start: {why}", "slave")
     if ended:
         error = _last_error(log, "master", ended.pid)
         step = "for a lack of memory, see `sudo dmesg`; else " if ended.signal == "SIGKILL" else ""
         sentence = f"the last master has ended ({ended.how}){error and f': {error}'}"
-        return Cause(sentence, _if_it_stays(step + _journal("tinysns-slave")))
-    return Cause("the master is starting", _if_it_stays(_journal("tinysns-slave")))
+        return Cause(sentence, _if_it_stays(step + _journal("slave")), "slave")
+    return _unknown("the master is starting", "slave")
 
 
 def of_master(master: MasterState, router: RouterState) -> Iterator[Cause]:
@@ -165,8 +136,8 @@ def of_master(master: MasterState, router: RouterState) -> Iterator[Cause]:
 
 def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
     if error := _last_error(log, "slave", slave.pid):
-        return _of_failure(error, "tinysns-slave")
-    return Cause(f"the backup router does not answer: {router.unreachable}", _if_it_stays(_journal("tinysns-slave")))
+        return _of_failure(error, "slave")
+    return _unknown(f"the backup router does not answer: {router.unreachable}", "slave")
 
 
 def _to_serve(master: MasterState, router: RouterState) -> str:
@@ -183,17 +154,22 @@ def _last_error(log: Sequence[recent_log.Entry], kind: str, pid: int) -> str:
     return next((entry.sentence for entry in errors), "")
 
 
-def _of_failure(failure: str, unit: str) -> Cause:
+def _of_failure(failure: str, kind: str) -> Cause:
     """Make the remedy of a failed start the next step. It follows the last semicolon (runtime/errors.py)."""
     problem, has_remedy, remedy = failure.rpartition("; ")
     if not has_remedy:
-        problem, remedy = failure, f"{_journal(unit)}, and run ansible-playbook deploy.yml, which checks this host"
-    return Cause(problem, f"{remedy}; then {_BY_ITSELF}, or at once with `sudo systemctl restart {unit}`")
+        problem, remedy = failure, f"{_journal(kind)}, and run ansible-playbook deploy.yml, which checks this host"
+    step = f"{remedy}; then {_BY_ITSELF}, or at once with `sudo systemctl restart {Unit(kind).name}`"
+    return Cause(problem, step, "" if has_remedy else kind)
+
+
+def _unknown(symptom: str, kind: str) -> Cause:
+    return Cause(symptom, _if_it_stays(_journal(kind)), kind)
 
 
 def _if_it_stays(step: str) -> str:
     return f"run `sns why` again in some seconds; if this stays, {step}"
 
 
-def _journal(unit: str) -> str:
-    return f"see `sudo journalctl -u {unit} -n 40`"
+def _journal(kind: str) -> str:
+    return f"see `{journal_command(Unit(kind).name)}`"

@@ -2,10 +2,13 @@
 
 import json
 import sys
+from collections.abc import Iterator, Sequence
 
 import click
 
 from tinysns.cli import client_config, options, running
+
+_LABELS = {"leads": "leader", "matters": "warnings"}  # by the keys of `sns why --json`
 
 
 @click.command()
@@ -34,20 +37,45 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
 def why(as_json: bool) -> None:
     """Show why this host is unhealthy, the next step, and recent events.
 
-    Run it on a host of the service. It works even if all processes and all other hosts are down. To see crashes from
-    before a reboot, run it as root: they come from the journal.
+    Run it on a host of the service. It works even if all processes and all other hosts are down. If it finds no cause,
+    it shows the exit status, the restarts and the journal. To include the journal, run `sudo /usr/local/bin/sns why`.
     """
-    from tinysns.cli import why as why_
+    try:
+        from tinysns.cli import why as why_
+    except ImportError as e:
+        kinds = [kind for kind in ("slave", "router") if (client_config.CONFIG.parent / f"{kind}.toml").exists()]
+        if not kinds:
+            raise
+        _show_why(list(_without_libraries(e, kinds)), as_json)
+        sys.exit(running.EXIT_UNKNOWN)
 
     try:
-        found, exit_code = why_.explain(client_config.CONFIG.parent), 0
+        _show_why(why_.explain(client_config.CONFIG.parent), as_json)
     except why_.CannotLook as e:
-        found, exit_code = list(why_.diagnosis([e.cause])), e.exit_code
+        _show_why(list(why_.diagnosis([e.cause])), as_json)
+        sys.exit(e.exit_code)
+
+
+def _without_libraries(error: ImportError, kinds: Sequence[str]) -> Iterator[tuple[str, str]]:
+    from tinysns.cli import units
+    from tinysns.runtime.failed_starts import no_library
+
+    problem, _, remedy = no_library(error).rpartition("; ")
+    yield "cause", problem
+    yield "next", remedy
+    for kind in kinds:
+        yield from units.evidence(units.read_unit(kind, units.RUN))
+
+
+def _show_why(found: Sequence[tuple[str, str]], as_json: bool) -> None:
+    """Print the lines, with one label for those that have the same key."""
     if as_json:
         click.echo(json.dumps(found))
-    else:
-        why_.show(found)
-    sys.exit(exit_code)
+        return
+    before = ""
+    for name, sentence in found:
+        click.echo(click.style(f"{'' if name == before else _LABELS.get(name, name):10}", bold=True) + sentence)
+        before = name
 
 
 @click.command()

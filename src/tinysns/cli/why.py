@@ -10,7 +10,6 @@ If the master has no leader, `sns why` also asks the other masters. Only they kn
 import asyncio
 import os
 import re
-import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -21,9 +20,10 @@ from typing import TypeVar
 import click
 
 from tinysns.cli import causes
-from tinysns.cli.causes import Cause, Unit
+from tinysns.cli.causes import Cause
 from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
+from tinysns.cli.units import RUN, Unit, evidence, output_of, read_unit
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
 from tinysns.operators.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
@@ -35,13 +35,10 @@ T = TypeVar("T")
 
 _SHOWN_WARNINGS = 3
 _RECENT_SECONDS = 24 * 3600.0
-_LABELS = {"leads": "leader", "matters": "warnings"}  # by the keys of `sns why --json`
 _JOURNAL = (
     "journalctl", "--identifier=tinysns-slave", '--grep="event":"ended"', "--reverse", "--lines=200",
     "--output=short-unix", "--quiet",
 )  # fmt: skip
-_JOURNAL_SECONDS = 10.0
-_RUN = Path("/run")
 _NOT_ASKED = "this host lacks its address"
 _STARTED_SLAVE = Unit("slave")
 
@@ -91,7 +88,8 @@ def _explain(config: Path) -> list[tuple[str, str]]:
         if router.tls is not None and router.tls_routers:
             address, ca = router.tls_routers[router.routers.index(address)], router.tls.ca
         silent = asyncio.run(router_state(address, ca)).unreachable
-        return list(diagnosis([*_of_silent_unit(_router_unit(), silent)] if silent else []))
+        unit = _router_unit()
+        return list(diagnosis([*_of_silent_unit(unit, silent)] if silent else [], unit))
     return list(lines(look(config)))
 
 
@@ -117,8 +115,8 @@ def look(config: Path) -> Known:
         states = SlaveState(slave.listen, _NOT_ASKED), MasterState(own, _NOT_ASKED), RouterState(router, _NOT_ASKED)
     else:
         states = asyncio.run(ask())
-    is_deployed = slave.runtime.parent == _RUN  # a playground has neither systemd nor a journal
-    slave_unit = causes.read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
+    is_deployed = slave.runtime.parent == RUN  # a playground has neither systemd nor a journal
+    slave_unit = read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
     if slave_unit.is_stopped:
         of_host += causes.of_data_folder(master.data)
     return Known(
@@ -146,16 +144,13 @@ def _settings(file: Path, kind: type[T]) -> T:
 
 def _router_unit() -> Unit:
     """Read the router's unit. Its runtime folder is in no settings file, but a host has only one."""
-    folders = (path.parent for path in _RUN.glob("*-router/router.failure"))
-    return causes.read_unit("router", next(folders, _RUN))
+    folders = (path.parent for path in RUN.glob("*-router/router.failure"))
+    return read_unit("router", next(folders, RUN))
 
 
 def crashes_in_journal() -> list[tuple[float, Ended]]:
     """Return the crashes of masters and slaves, newest first. The list is empty if the user cannot read the journal."""
-    try:
-        journal = subprocess.run(_JOURNAL, capture_output=True, errors="replace", timeout=_JOURNAL_SECONDS).stdout
-    except (OSError, subprocess.TimeoutExpired):
-        return []
+    journal = output_of(*_JOURNAL)
     found = ((float(at), events.read(text)[1]) for at, text in re.findall(r"^(\d+\.\d+) (.*)", journal, re.MULTILINE))
     return [(at, event) for at, event in found if isinstance(event, Ended) and _is_crash(event)]
 
@@ -177,18 +172,10 @@ def disk(folder: Path) -> str:
     return f"{free:.1f} of {size:.1f} GiB free for {folder}"
 
 
-def show(found: Sequence[tuple[str, str]]) -> None:
-    """Print the lines, with one label for those that have the same key."""
-    before = ""
-    for name, sentence in found:
-        click.echo(click.style(f"{'' if name == before else _LABELS.get(name, name):10}", bold=True) + sentence)
-        before = name
-
-
 def lines(known: Known) -> Iterator[tuple[str, str]]:
     """Yield the key and the sentence of each line."""
     found = list(_causes(known))
-    yield from diagnosis(found)
+    yield from diagnosis(found, known.slave_unit, known.router_unit)
     yield from _leadership(known)
     yield "slave", _slave(known)
     yield "master", _master(known)
@@ -227,11 +214,14 @@ def _of_silent_unit(unit: Unit, unreachable: str) -> Iterator[Cause]:
     yield causes.of_unit(unit, unreachable)
 
 
-def diagnosis(found: Sequence[Cause]) -> Iterator[tuple[str, str]]:
-    """Yield the lines of each cause. The last line is always a next step."""
+def diagnosis(found: Sequence[Cause], *units: Unit | None) -> Iterator[tuple[str, str]]:
+    """Yield the lines of each cause, and then the evidence for those that are only symptoms."""
     for cause in found or (causes.HEALTHY,):
         yield "cause", cause.sentence
         yield "next", cause.next_step
+    for unit in units:
+        if unit is not None and any(cause.evidence_of == unit.kind for cause in found):
+            yield from evidence(unit)
 
 
 def _gist(entry: recent_log.Entry) -> str:

@@ -1,4 +1,4 @@
-"""How a process reports that it needs an operator, and how long the next start waits.
+"""How a process reports that it needs an operator, and how long the next start of a master waits.
 
 A process uses this module when its libraries cannot be loaded, so it imports nothing.
 """

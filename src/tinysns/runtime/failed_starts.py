@@ -1,11 +1,11 @@
 """The exit path of a process that cannot start until an operator fixes something. It needs no compiled library.
 
 The process prints the reason, and writes it to NAME.failure in its runtime folder, for its supervisor and `sns why`.
-Then it waits, longer after each failure. systemd cannot do this: it has one restart delay for all exits. That delay
-must be short, because a killed process must be back at once. A signal ends the wait.
 
-A file in the unit's runtime folder counts consecutive failures. Without that folder there is no wait, as in tests or
-when you start a process by hand. Masters do not wait either: their slaves have a back-off.
+systemd pauses before each restart of a slave or router (RestartSec), and never gives up. That needs no process, so it
+also holds if systemd cannot set one up. But a killed process must be back at once. So a process that serves leaves a
+few marks in its runtime folder. After each exit, the unit deletes one mark, and skips the pause for it.
+Masters leave no marks: their slaves have a back-off.
 
 The reason is in a plain file, so that reading it needs no library and no root. If Python itself cannot run, the unit
 writes the same file from a shell.
@@ -14,38 +14,23 @@ writes the same file from a shell.
 import contextlib
 import os
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.runtime import systemd
 
 EXIT_USAGE = 2
-COUNT_NAME = "failed-starts"
+QUICK_RESTARTS = 5  # more than one, because the next processes may be killed while they start
 MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # gives a master its runtime folder, even if it cannot read its settings
-_UNIT_VARIABLE = "RUNTIME_DIRECTORY"
-_SPARE_SECONDS = 10
+UNIT_VARIABLE = "RUNTIME_DIRECTORY"
 
 
 def cannot_start(name: str, why: object) -> int:
-    """Report the reason, wait, and return the exit status. `why` is a sentence that tells the operator what to do."""
-    unit_folder = os.environ.get(_UNIT_VARIABLE)
-    if folder := unit_folder or os.environ.get(MASTER_VARIABLE):
+    """Report the reason, and return the exit status. `why` is a sentence that tells the operator what to do."""
+    if folder := os.environ.get(UNIT_VARIABLE) or os.environ.get(MASTER_VARIABLE):
         _write_reason(_failure(Path(folder), name), str(why))
-    if not unit_folder:
-        print(f"{name}: {why}", file=sys.stderr, flush=True)
-        return EXIT_USAGE
-    count = Path(unit_folder, COUNT_NAME)
-    try:
-        before = int(count.read_text() or 0) if count.exists() else 0  # empty if the process was killed while it wrote
-        count.write_text(str(before + 1))
-    except (OSError, ValueError):  # the file cannot be used: take the longest wait
-        before = len(OPERATOR_BACK_OFF_SECONDS)
-    pause_seconds = OPERATOR_BACK_OFF_SECONDS[min(before, len(OPERATOR_BACK_OFF_SECONDS) - 1)]
-    print(f"{name}: {why}; the next try is in {pause_seconds:g} s", file=sys.stderr, flush=True)
-    systemd.notify(f"STATUS={why}\nEXTEND_TIMEOUT_USEC={int(1e6 * (pause_seconds + _SPARE_SECONDS))}")
-    time.sleep(pause_seconds)
+    print(f"{name}: {why}", file=sys.stderr, flush=True)
+    systemd.notify(f"STATUS={why}")
     return EXIT_USAGE
 
 
@@ -61,15 +46,28 @@ def no_library(error: ImportError) -> str:
     """Explain a library that cannot be loaded. Usually, an upgrade of the system has replaced Python."""
     python = f"{sys.executable} (Python {sys.version_info.major}.{sys.version_info.minor})"
     first_line = str(error).partition("\n")[0]
+    if error.path and error.path.endswith(".so"):  # Python has found the file, so the system has refused it
+        step = f"if `findmnt -T {Path(error.path).parent}` shows noexec, remount with exec"
+        return f"the system cannot load a library: {first_line}; {step}, or else run ansible-playbook deploy.yml"
     return f"this release does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
 
 
 def started(name: str) -> None:
-    """Tell systemd that this process serves, and delete the records of its failures."""
-    if folder := os.environ.get(_UNIT_VARIABLE):
-        Path(folder, COUNT_NAME).unlink(missing_ok=True)
+    """Tell systemd that this process serves, allow quick restarts, and delete the reason of its last failure."""
+    if folder := os.environ.get(UNIT_VARIABLE):
+        allow_quick_restarts(Path(folder), QUICK_RESTARTS)
         delete_reason(Path(folder), name)
     systemd.notify("READY=1\nSTATUS=")
+
+
+def allow_quick_restarts(folder: Path, count: int) -> None:
+    with contextlib.suppress(OSError):  # the next restart is only slower
+        for number in range(count):
+            (folder / f"quick-restart.{number}").touch()
+
+
+def restarts_quickly(folder: Path) -> bool:
+    return any(folder.glob("quick-restart.*"))
 
 
 def reason(folder: Path, name: str) -> str:

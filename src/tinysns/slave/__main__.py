@@ -18,7 +18,10 @@ def _serve(config: Path) -> int:
     # Imported here and below, to keep announce-stop and stop-master fast: a new slave has to wait for them.
     from tinysns.runtime.failed_starts import run_release
 
-    return run_release("slave", partial(_watch, config))
+    status = run_release("slave", partial(_watch, config))
+    if status != 0:
+        stopping.pause_beside_master()
+    return status
 
 
 def _watch(config: Path) -> int:

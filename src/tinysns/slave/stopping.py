@@ -20,7 +20,7 @@ import time
 import tomllib
 from pathlib import Path
 
-from tinysns.domain.back_off import USAGE_STATUS
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS, USAGE_STATUS
 from tinysns.runtime.pidfd import send_signal
 from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
 
@@ -60,6 +60,22 @@ def stop_master(config: Path) -> int:
     if (runtime / MARK_NAME).exists() or _slave_died_of_a_stop():
         return _end(runtime, stop_seconds)
     return 0
+
+
+def pause_beside_master() -> None:
+    """After a failed start, pause in this process and not in systemd, if a master runs.
+
+    For a stop during its own pause, systemd runs no command. The master would survive that stop.
+    """
+    from tinysns.runtime import failed_starts
+
+    folder = os.environ.get(failed_starts.UNIT_VARIABLE)
+    if not folder or failed_starts.restarts_quickly(Path(folder)):
+        return
+    with contextlib.suppress(OSError, HolderUnknown):  # a stop could not find the master either
+        if not isinstance(claim_or_find(Path(folder, LOCK_NAME), FIND_SECONDS), Claim):
+            time.sleep(OPERATOR_BACK_OFF_SECONDS[-1])
+            failed_starts.allow_quick_restarts(Path(folder), 1)
 
 
 def _log_slave_exit(runtime: Path) -> None:
