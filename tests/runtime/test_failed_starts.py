@@ -18,7 +18,7 @@ def test_a_unit_skips_its_pause_only_a_few_times_after_it_has_served(
 ) -> None:
     unit = (Path(__file__).parents[2] / f"roles/{kind}/templates/tinysns-{kind}.service.j2").read_text()
     assert {"Restart=always", "RestartSec=5", "StartLimitIntervalSec=0"} <= set(unit.splitlines())
-    first = re.findall(r"(?m)^ExecStopPost=.*?'(.*)'$", unit)[0]
+    first = re.findall(r"(?m)^ExecStopPost=.*?'([^']*)'$", unit)[0]
     script = re.sub(r"/run/[^/]+", ".", first).replace("$$", "$").replace("systemctl", "echo")
 
     def skipped_pauses() -> int:
