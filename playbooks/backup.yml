@@ -54,7 +54,7 @@
           - backup_sources | length > 0
         fail_msg: >-
           Nothing was backed up, because there is no leader or no standby: run playbooks/status.yml. To save the data of
-          one host, which may lack the newest writes, run `sudo sns backup FILE` there.
+          one host, which may lack the newest writes, run `sudo /usr/local/bin/sns backup FILE` there.
         quiet: true
       run_once: true
 

@@ -224,8 +224,8 @@ impl Running {
     fn diverged(&self, leader: NodeId, index: u64) -> ! {
         let sentence = format!(
             "the leader, member #{leader}, lacks entry {index}, which this master has applied. Another master has lost \
-             data, and acknowledged posts may exist only here. First save them with `sudo sns backup FILE` on this \
-             host, and read \"Disks put back from a copy\" in docs/operations.md"
+             data, and acknowledged posts may exist only here. First save them with `sudo /usr/local/bin/sns backup \
+             FILE` on this host, and read \"Disks put back from a copy\" in docs/operations.md"
         );
         self.this.log.mark_diverged(&sentence);
         fail_stop(&sentence)

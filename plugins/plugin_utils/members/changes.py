@@ -123,7 +123,8 @@ class _Planner:
         if unnamed := [node for node, name in self._name_of_node.items() if not name]:
             raise Refused(
                 f"Node {unnamed[0]} is a member, but no host's settings name it. If its host is gone, run"
-                f" `sudo sns members --remove {unnamed[0]}` on a master (`--dismiss` before 0.4.0), and deploy again."
+                f" `sudo /usr/local/bin/sns members --remove {unnamed[0]}` on a master (`--dismiss` before 0.4.0),"
+                " and deploy again."
             )
         if both := sorted(wish.remove & set(wish.hosts)):
             raise Refused(

@@ -27,7 +27,8 @@ def to_masters() -> Opener:
     try:
         return opener_to_members(msgspec.structs.replace(here.tls, certificate=own, key=own), here.members)
     except CannotStart as e:
-        raise click.ClickException(f"this needs an operator: run it as root on a host of the service: {e}") from None
+        step = "run it as root on a host of the service, with `sudo /usr/local/bin/sns`"
+        raise click.ClickException(f"this needs an operator: {step}: {e}") from None
 
 
 def show(status: ClusterStatus, as_json: bool) -> None:
