@@ -69,6 +69,7 @@ def pause_beside_master() -> None:
     """
     from tinysns.runtime import failed_starts
 
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)  # uvloop leaves its handler, which would ignore the stop
     folder = os.environ.get(failed_starts.UNIT_VARIABLE)
     if not folder or failed_starts.restarts_quickly(Path(folder)):
         return
