@@ -57,6 +57,14 @@ DAMAGES = {
         "repair the network and the firewall",
         restarts=False,
     ),
+    "firewall for new connections": Damage(
+        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
+        " add rule ip wall in iifname != lo tcp dport 3010-3017 tcp flags & (syn|ack) == syn drop'",
+        "nft delete table ip wall",
+        "firewall .* h1, h2, h3 .*3011",
+        "nft list ruleset",
+        restarts=False,
+    ),
     "stopped": Damage(STOP, START, "the slave is stopped", f"sudo systemctl start {SLAVE}", restarts=False),
     "port of the slave": Damage(
         taking(3012),

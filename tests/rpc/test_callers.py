@@ -75,6 +75,7 @@ def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> 
         f"{master}/RaiseLevel": OPERATOR,
         "/tinysns.v1.Sns/HasTimeline": ROUTER,
         "/tinysns.v1.Slave/GetDiary": HOST,
+        "/tinysns.v1.Slave/CallBack": HOST,
     }
 
 

@@ -5,6 +5,7 @@ or backup router of this host. That router knows how far the other masters are. 
 earlier crashes come from the journal.
 
 If the master has no leader, `sns why` also asks the other masters. Only they know of a removal while this host was off.
+Before it calls this host healthy, it asks the other hosts to connect to it (from_outside.py).
 """
 
 import asyncio
@@ -12,14 +13,14 @@ import os
 import re
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import takewhile
 from pathlib import Path
 from typing import TypeVar
 
 import click
 
-from tinysns.cli import causes
+from tinysns.cli import causes, from_outside
 from tinysns.cli.causes import Cause
 from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
@@ -59,6 +60,7 @@ class Known:
     router_unit: Unit | None = None  # None: the router runs on another host
     has_backup_router: bool = False
     other_masters: Sequence[MasterState] = ()  # asked only if the master has no leader
+    from_outside: Sequence[Cause] = ()  # asked only if the host finds no cause by itself
 
 
 class CannotLook(click.ClickException):
@@ -89,7 +91,8 @@ def _explain(config: Path) -> list[tuple[str, str]]:
             address, ca = router.tls_routers[router.routers.index(address)], router.tls.ca
         silent = asyncio.run(router_state(address, ca)).unreachable
         unit = _router_unit()
-        return list(diagnosis([*_of_silent_unit(unit, silent)] if silent else [], unit))
+        found = [*_of_silent_unit(unit, silent)] if silent else asyncio.run(from_outside.check(router))
+        return list(diagnosis(found, unit))
     return list(lines(look(config)))
 
 
@@ -119,7 +122,7 @@ def look(config: Path) -> Known:
     slave_unit = read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
     if slave_unit.is_stopped:
         of_host += causes.of_data_folder(master.data)
-    return Known(
+    known = Known(
         *states,
         log=recent_log.read(slave.runtime),
         disk=disk(master.data),
@@ -131,6 +134,7 @@ def look(config: Path) -> Known:
         has_backup_router=slave.backup_router is not None,
         other_masters=() if states[1].unreachable or states[1].leader else asyncio.run(ask_others()),
     )
+    return known if any(_causes(known)) else replace(known, from_outside=asyncio.run(from_outside.check(slave)))
 
 
 def _settings(file: Path, kind: type[T]) -> T:
@@ -195,6 +199,7 @@ def _causes(known: Known) -> Iterator[Cause]:
         yield from removal
         return
     yield from known.of_host
+    yield from known.from_outside
     if known.slave.unreachable == _NOT_ASKED:
         return
     if known.slave.unreachable:

@@ -41,7 +41,7 @@ _TABLE = (
     (MASTER, "tinysns.v1.Master", "FetchState"),
     (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember RaiseLevel"),
     (ANYBODY, "tinysns.v1.Slave", "GetStatus"),
-    (HOST, "tinysns.v1.Slave", "GetDiary"),
+    (HOST, "tinysns.v1.Slave", "GetDiary CallBack"),
 )
 
 

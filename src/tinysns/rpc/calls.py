@@ -47,6 +47,7 @@ change_member = _unary("Master/ChangeMember", master_pb2.ChangeMemberRequest, ma
 raise_level = _unary("Master/RaiseLevel", master_pb2.RaiseLevelRequest, master_pb2.RaiseLevelReply)
 slave_status = _unary("Slave/GetStatus", slave_pb2.SlaveStatusRequest, slave_pb2.SlaveStatus)
 slave_recent_log = _unary("Slave/GetDiary", slave_pb2.DiaryRequest, slave_pb2.Diary)
+call_back = _unary("Slave/CallBack", slave_pb2.CallBackRequest, slave_pb2.CallBackReply)
 
 
 def health(channel: Channel) -> UnaryUnaryMultiCallable[bytes, bytes]:

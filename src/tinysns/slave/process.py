@@ -25,6 +25,7 @@ from tinysns.runtime.process import CannotStart, Process
 from tinysns.runtime.settings import SlaveSettings, load
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave.backup_router import BackupRouter
+from tinysns.slave.call_back import addresses_in, closed
 from tinysns.slave.stopping import MARK_NAME
 from tinysns.slave.watcher import Watcher
 from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
@@ -45,7 +46,7 @@ async def run_slave(config: Path, process: Process) -> None:
     backup_router = None
     if settings.backup_router is not None:
         backup_router = BackupRouter(settings, settings.backup_router)
-    server = Server(hosts=[member.slave for member in settings.members])
+    server = Server(hosts=addresses_in(settings))
     slave_pb2_grpc.add_SlaveServicer_to_server(SlaveService(settings, watcher), server.handlers)
 
     def figures() -> Iterator[Figure]:
@@ -132,7 +133,7 @@ def _has_listener(path: Path) -> bool:
 
 
 class SlaveService(slave_pb2_grpc.SlaveServicer):
-    """The handlers of tinysns.v1.Slave: status and recent log, for operators."""
+    """The handlers of tinysns.v1.Slave: status, recent log and tests of ports, for operators."""
 
     def __init__(self, settings: SlaveSettings, watcher: Watcher) -> None:
         self._settings, self._started_unix_ns, self._watcher = settings, time.time_ns(), watcher
@@ -140,6 +141,10 @@ class SlaveService(slave_pb2_grpc.SlaveServicer):
     async def GetDiary(self, request: slave_pb2.DiaryRequest, context: AnyContext) -> slave_pb2.Diary:
         entries = await asyncio.to_thread(recent_log.read, self._settings.runtime)
         return slave_pb2.Diary(entries=[slave_pb2.DiaryEntry(**asdict(entry)) for entry in entries])
+
+    async def CallBack(self, request: slave_pb2.CallBackRequest, context: AnyContext) -> slave_pb2.CallBackReply:
+        known = addresses_in(self._settings).intersection(request.addresses)
+        return slave_pb2.CallBackReply(closed=sorted(await closed(known)))
 
     async def GetStatus(self, request: slave_pb2.SlaveStatusRequest, context: AnyContext) -> slave_pb2.SlaveStatus:
         watch = self._watcher.watch

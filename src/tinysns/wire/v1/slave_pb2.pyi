@@ -79,3 +79,15 @@ class DiaryEntry(_message.Message):
     leader: str
     term: int
     def __init__(self, at: _Optional[float] = ..., kind: _Optional[str] = ..., pid: _Optional[int] = ..., level: _Optional[str] = ..., text: _Optional[str] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ...) -> None: ...
+
+class CallBackRequest(_message.Message):
+    __slots__ = ("addresses",)
+    ADDRESSES_FIELD_NUMBER: _ClassVar[int]
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, addresses: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class CallBackReply(_message.Message):
+    __slots__ = ("closed",)
+    CLOSED_FIELD_NUMBER: _ClassVar[int]
+    closed: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, closed: _Optional[_Iterable[str]] = ...) -> None: ...

@@ -44,6 +44,11 @@ class SlaveStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.DiaryRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.Diary.FromString,
                 _registered_method=True)
+        self.CallBack = channel.unary_unary(
+                '/tinysns.v1.Slave/CallBack',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackReply.FromString,
+                _registered_method=True)
 
 
 class SlaveServicer:
@@ -62,6 +67,13 @@ class SlaveServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def CallBack(self, request, context):
+        """Tests whether addresses of the cluster accept connections from this host. For hosts of the cluster only.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_SlaveServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -74,6 +86,11 @@ def add_SlaveServicer_to_server(servicer, server):
                     servicer.GetDiary,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.DiaryRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.Diary.SerializeToString,
+            ),
+            'CallBack': grpc.unary_unary_rpc_method_handler(
+                    servicer.CallBack,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackReply.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -130,6 +147,33 @@ class Slave:
             '/tinysns.v1.Slave/GetDiary',
             tinysns_dot_wire_dot_v1_dot_slave__pb2.DiaryRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_slave__pb2.Diary.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CallBack(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Slave/CallBack',
+            tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_slave__pb2.CallBackReply.FromString,
             options,
             channel_credentials,
             insecure,
