@@ -19,6 +19,7 @@ from .check_root import REMEDY
 
 _TAKE_SECONDS = 60
 _POLL_SECONDS = 0.1
+_MAX_DESCRIPTORS = 256  # Ansible has copied the terminal to one of the first
 _BUSY = 75  # the exit status of the holder if another process has the lock
 _MARK = "<tinysns-lock>"  # separates our output from that of login scripts
 
@@ -67,9 +68,7 @@ class ActionModule(ActionBase):
             return read_end
         try:
             os.setsid()
-            # The playbook exists until its caller has waited for it. A caller may first read its output to the end.
-            for descriptor in (1, 2):
-                os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
+            _release_output()
             threading.Thread(target=_end_with, args=(playbook,), daemon=True).start()
             # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
             holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
@@ -87,6 +86,13 @@ def _refusal(exit_status: bytes, holder: str, path: str) -> dict[str, str]:
     else:
         return {"holder": holder}
     return {"problem": problem}
+
+
+def _release_output() -> None:
+    """A playbook exists until its caller waits for it. That caller may first read its pipe or terminal to the end."""
+    nothing = os.open(os.devnull, os.O_RDWR)
+    for descriptor in (1, 2, *filter(os.isatty, range(_MAX_DESCRIPTORS))):
+        os.dup2(nothing, descriptor)
 
 
 def _end_with(playbook: int) -> None:

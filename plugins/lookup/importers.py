@@ -1,5 +1,6 @@
 """The lookup `importers`."""
 
+import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -39,7 +40,8 @@ class LookupModule(LookupBase):
         for kind, names in (("group_vars", groups), ("host_vars", hosts)):
             if (folder / kind).resolve() in [(other / kind).resolve() for other in visible]:
                 continue
-            for file in (file for name in names for file in self._loader.find_vars_files(str(folder / kind), name)):
+            files = (file for name in names for file in self._loader.find_vars_files(str(folder / kind), name))
+            for file in map(os.fsdecode, files):  # older versions of Ansible return bytes
                 for setting in self._settings(file):
                     yield f"{setting} in {file} is ignored by imported playbooks: move it to the inventory."
 

@@ -34,8 +34,8 @@ def inputs(machine: str) -> tuple[Path, ...]:
 def install(machine: str, folder: Path) -> None:
     """Download the Python for this machine type, and create `folder` with `bin/python3`. Raises BuildError."""
     with tempfile.TemporaryDirectory(dir=folder.parent) as name:
-        whole, modules = Path(name), f"lib/python{VERSION}"
-        run([sys.executable, "scripts/conda_forge", "unpack", str(_lock(machine)), name])
+        whole, modules = Path(name, "python"), f"lib/python{VERSION}"
+        run([sys.executable, "scripts/conda_forge", "unpack", str(_lock(machine)), str(whole)])
         shutil.copytree(whole / modules, folder / modules, ignore=shutil.ignore_patterns(*UNUSED))
         (folder / "bin").mkdir()
         libraries = (*LIBRARIES, *ICU) if machine == "aarch64" else LIBRARIES

@@ -37,8 +37,8 @@ class Host:
         self._program = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(self._program)
         self._program.UNITS = self._program.RUN = folder
-        answers = {"is-enabled": "enabled", "is-active": "active"}
-        self._program.systemctl = lambda verb, *_: answers.get(verb, str(self._slave))
+        self.answers = {"is-enabled": "enabled", "is-active": "active"}
+        self._program.systemctl = lambda verb, *_: self.answers.get(verb, str(self._slave))
         (folder / "sns").mkdir()
         self.settings.write_text("a = 1")
         self.install("/opt/one")
@@ -100,6 +100,14 @@ def test_a_mark_lasts_until_the_process_restarts(host: Host) -> None:
     assert host.ask() == ["outdated: the master is marked for a restart"]
     host.start("master", SILENT, is_old=True)
     assert host.ask() == []
+
+
+def test_a_master_is_compared_although_its_slave_cannot_start(host: Host) -> None:
+    host.start("master")
+    host.start("slave", SILENT)
+    host.answers["is-active"] = "activating"
+    host.ask("mark")
+    assert host.ask() == ["stopped", "outdated: the master is marked for a restart"]
 
 
 def test_only_a_starting_master_may_lack_its_record(host: Host) -> None:

@@ -41,10 +41,12 @@ def mirror(tmp_path: Path) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("is_right", [True, False])
-def test_only_the_locked_package_is_installed(mirror: str, tmp_path: Path, is_right: bool) -> None:
+@pytest.mark.parametrize("verb", ["install", "unpack"])
+def test_only_the_locked_package_is_installed(mirror: str, tmp_path: Path, verb: str, is_right: bool) -> None:
     locked = (tmp_path / "conda-forge" / PACKAGE).read_bytes() if is_right else b"another package"
     (tmp_path / "lock").write_text(f"{hashlib.sha256(locked).hexdigest()}  {PACKAGE}\n")
-    command = (sys.executable, SCRIPT, "install", tmp_path / "lock", tmp_path / "tool")
+    command = (sys.executable, SCRIPT, verb, tmp_path / "lock", tmp_path / "tool")
     done = subprocess.run(command, env=os.environ | {"CONDA_CHANNEL_ALIAS": mirror}, capture_output=True, text=True)
     assert (done.returncode == 0, "Traceback" in done.stderr) == (is_right, False), done.stderr
-    assert [(tmp_path / "tool" / name).exists() for name in ("bin/tool", "installed.txt")] == [is_right] * 2
+    assert (tmp_path / "tool/bin/tool").exists() == is_right
+    assert (tmp_path / "tool/installed.txt").exists() == (is_right and verb == "install")

@@ -11,7 +11,7 @@ is_marked() {
       grep -qs '^{"cluster_id": ' "$2/cluster.json" "$2/invitation.json" ||
         { [ -f "$2/cluster.json" ] && [ -f "$2/incarnation" ]; } ;;
     runtime)  # the others are for a slave that has never started a master
-      [ -f "$2/master.lock" ] || [ -f "$2/slave.loaded" ] || [ -f "$2/failed-starts" ] ;;
+      [ -f "$2/master.lock" ] || [ -f "$2/slave.loaded" ] || [ -f "$2/slave.failure" ] || [ -f "$2/failed-starts" ] ;;
     release)  # the second line is for an incomplete release
       [ -f "$2/zz-complete" ] ||
         { [ -d "$2/site" ] && echo "${2##*/}" | grep -qxE '[0-9a-f]{12}'; } ;;

@@ -39,13 +39,14 @@ def main(action: str, units: str, planned_json: str = "{}") -> None:
             continue
         if systemctl("is-enabled", unit) != "enabled":
             print("disabled")
-        if systemctl("is-active", unit) != "active":
+        is_active = systemctl("is-active", unit) == "active"
+        if not is_active:
             print("stopped")
-            continue
         release = planned.get("release") or unit_setting(unit, "Environment=PYTHONPATH")
         for process in processes(unit):
-            for difference in differences(process, release, planned):
-                print(f"outdated: the {process.name} {difference}")
+            if is_active or process.name == "master":  # it outlives a slave that cannot start
+                for difference in differences(process, release, planned):
+                    print(f"outdated: the {process.name} {difference}")
 
 
 def mark(unit: str) -> None:

@@ -21,7 +21,7 @@
     label: Python {{ item[0] }} on {{ item[1] }}
   register: release_builds
   changed_when: release_builds.rc == 0 and (release_builds.stdout | from_json).built
-  failed_when: false  # the next task fails on the hosts without a release
+  failed_when: false  # the next task reports it
   run_once: true
   delegate_to: localhost
   vars:
@@ -32,9 +32,12 @@
 
 - name: Require a release for every host
   ansible.builtin.assert:
-    that: release_build.rc == 0
-    fail_msg: "{{ release_build.stderr }}"
+    that: release_failed == []
+    fail_msg: "{{ release_failed | map(attribute='stderr') | unique | join('\n') }}"
     quiet: true
+  run_once: true
+  vars:
+    release_failed: "{{ release_builds.results | selectattr('rc') }}"
 
 - name: Record the release of each host
   ansible.builtin.set_fact:
