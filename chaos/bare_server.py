@@ -4,6 +4,7 @@ It holds as much memory as a master, because the kernel needs time to free the m
 """
 
 import os
+import resource
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -27,7 +28,10 @@ async def _echo(requests: AsyncIterator[bytes], _: Context) -> AsyncIterator[byt
 def _fill_up() -> bytearray:
     """Allocate memory until this process holds `_RESIDENT_MIB`, and return it."""
     page_bytes = os.sysconf("SC_PAGE_SIZE")
-    resident_bytes = int(Path("/proc/self/statm").read_text().split()[1]) * page_bytes
+    try:
+        resident_bytes = int(Path("/proc/self/statm").read_text().split()[1]) * page_bytes
+    except FileNotFoundError:  # as on a Mac, which counts this in bytes
+        resident_bytes = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     ballast = bytearray(max(0, _RESIDENT_MIB * 2**20 - resident_bytes))
     ballast[::page_bytes] = b"\1" * len(ballast[::page_bytes])  # write to each page, which makes it resident
     return ballast

@@ -21,7 +21,7 @@ from chaos.faults import FAULTS
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
 from chaos.plan import Plan, kind_name, make_plan, make_rounds, read_plan, target_name
-from chaos.preflight import check_plan, read_budgets, read_faults, split_by_support
+from chaos.preflight import check_plan, choose_addresses, read_budgets, read_faults, split_by_support
 from chaos.record import read_record
 from chaos.remotes import Remotes
 from chaos.report import build, publish
@@ -34,6 +34,9 @@ from chaos.traffic.processes import Load
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
+
+_ask_pass_option = click.option("-k", "--ask-pass", is_flag=True, help="Ask for the SSH password.")
+_ask_become_pass_option = click.option("-K", "--ask-become-pass", is_flag=True, help="Ask for the sudo password.")
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -48,6 +51,11 @@ def cli() -> None:
 @cli.command("run")
 @inventory_option
 @local_option
+@_ask_pass_option
+@_ask_become_pass_option
+@click.option(
+    "--allow", default="", metavar="ID", help="Allow faults in the cluster with this id. Overrides chaos_cluster."
+)
 @click.option(
     "--faults",
     default="kill",
@@ -104,6 +112,9 @@ def cli() -> None:
 def run_command(
     inventory: Path,
     local: bool,
+    ask_pass: bool,
+    ask_become_pass: bool,
+    allow: str,
     faults: str,
     windows: int | None,
     each: int | None,
@@ -125,7 +136,7 @@ def run_command(
     --followers or --every-ms.
     """
     console = ReportConsole()
-    hosts = read_playground() if local else read_inventory(inventory)
+    hosts = read_playground() if local else read_inventory(inventory, ask_pass, ask_become_pass, allow)
     left_out: tuple[str, ...] = ()
     remotes = click.get_current_context().with_resource(Remotes(hosts))
     if plan_file:
@@ -145,11 +156,15 @@ def run_command(
             plan = make_plan(seed, windows or max(_WINDOWS, len(possible)), window_seconds, possible)
     if budgets:
         plan = dataclasses.replace(plan, budgets_ms=read_budgets(budgets))
+    if not dry_run:
+        hosts = remotes.inventory = choose_addresses(hosts)
     families = tuple(family for family in FAMILIES if dry_run or is_served(family, hosts.router_addresses[0]))
     left_out += tuple(f"{name} clients: the deployed release lacks them" for name in FAMILIES if name not in families)
     console.print(f"seed {plan.seed}, {len(plan.steps)} windows of {plan.window_seconds:g} s")
     for sentence in left_out:
         console.out(f"left out: {sentence}")
+    for note in sorted({FAULTS[step.kind, step.target].note for step in plan.steps} - {""}):
+        console.out(f"note: {note}")
     if dry_run:
         _show_plan(console, plan)
         return
@@ -162,9 +177,11 @@ def run_command(
 @cli.command("stop")
 @inventory_option
 @local_option
-def stop_command(inventory: Path, local: bool) -> None:
+@_ask_pass_option
+@_ask_become_pass_option
+def stop_command(inventory: Path, local: bool, ask_pass: bool, ask_become_pass: bool) -> None:
     """Stop the runner of this cluster, on whatever machine it runs, and undo all faults. It still writes its report."""
-    with Remotes(read_playground() if local else read_inventory(inventory)) as remotes:
+    with Remotes(read_playground() if local else read_inventory(inventory, ask_pass, ask_become_pass)) as remotes:
         who, undone = stop(remotes)
     print(f"stopped: {who}" if who else "no runner is using this cluster")
     for sentence in undone:

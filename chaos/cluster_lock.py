@@ -15,7 +15,8 @@ from typing import Self
 
 from chaos.cannot_run import CannotRun
 from chaos.faults.lasting import folder_of, undo_all
-from chaos.remotes import RemoteError, Remotes, Running
+from chaos.remotes import RemoteError, Remotes
+from chaos.running import Running
 from tinysns.runtime.access import user_name
 
 _AGAIN_SECONDS = 1.0
@@ -53,7 +54,9 @@ class ClusterLock:
             undo_all(self._remotes)
         except RemoteError as e:
             if e.exit_status == 3:
-                command = "sns-chaos stop --local" if self._remotes.inventory.is_playground else "sns-chaos stop"
+                inventory = self._remotes.inventory
+                words = ["-i", str(inventory.path), *(word for word in inventory.options if word in ("-k", "-K"))]
+                command = f"sns-chaos stop {'--local' if inventory.is_playground else shlex.join(words)}"
                 raise CannotRun(
                     f"another runner is using this cluster ({e.stderr.strip()}); stop it with `{command}`"
                 ) from None
@@ -70,7 +73,7 @@ class ClusterLock:
         host = self._remotes.inventory.hosts[0]
         script = _HOLD % {"folder": folder_of(host), "runner": shlex.quote(self._me)}
         remote = self._remotes[host.name]
-        return remote.start(remote.root_command(script), "held")
+        return remote.start(script, "held", root=True)
 
     def _watch(self) -> None:
         """Interrupt this runner when `stop` ends the process that holds its lock.

@@ -44,7 +44,8 @@ def read_clock(remote: Remote) -> HostClock:
         return _own_clock()
     running = remote.start(_SCRIPT, "ready")
     try:
-        if next(running.output).strip() == _BOOT_ID.read_text().strip():
+        boot_id = next(running.output).strip()
+        if _BOOT_ID.exists() and boot_id == _BOOT_ID.read_text().strip():
             return _own_clock()
         trips = []
         for _ in range(_ROUND_TRIPS):

@@ -3,23 +3,22 @@
 Ansible itself evaluates it, in a debug task. `ansible-inventory --list` would not evaluate templates.
 """
 
+import base64
 import json
-import os
 import re
 import shlex
-import shutil
-import subprocess
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import msgspec
 
+from chaos.ansible_cli import query, reason
 from chaos.cannot_run import CannotRun
+from chaos.passwords import Passwords, get_passwords
 
 ANY = "any"
-_ANSIBLE_SECONDS = 60
 _OTHER_PORTS = {
     "master_peer_port": 3013,
     "router_inner_port": 3014,
@@ -36,6 +35,18 @@ def _ssh_option(name: str, variable: str = "", then: str = "default('', true)") 
     return f"{{{{ ansible_ssh_{variable} | default(ansible_{variable}) | default({configured}) | {then} }}}}"
 
 
+def _password(first: str, *others: str) -> str:
+    """Return a template for the first value that is defined. Base64 keeps Ansible from converting it."""
+    defaults = "".join(f" | default({other})" for other in others)
+    return f"{{{{ {first}{defaults} | default('', true) | string | b64encode }}}}"
+
+
+_SUDO_PASSWORD = "lookup('config', 'become_pass', plugin_type='become', plugin_name='sudo')"
+_PASSWORDS = {
+    "password": _password("ansible_ssh_password", "ansible_ssh_pass", "ansible_password"),
+    "become_password": _password("ansible_sudo_pass", "ansible_become_pass", "ansible_become_password", _SUDO_PASSWORD),
+}
+_ANSIBLES_PYTHON = "ansible_python_interpreter | default('') | regex_search('^/[^ ]+$')"  # not a word such as `auto`
 _MASTERS = "(groups['masters'] | default([]) + groups['readers'] | default([]))"
 _FACTS = {
     "name": "{{ inventory_hostname }}",
@@ -48,12 +59,14 @@ _FACTS = {
     "ssh_arguments": _ssh_option("host_key_checking", then="bool | ternary('', '-o StrictHostKeyChecking=no ')")
     + " ".join(map(_ssh_option, ("ssh_args", "ssh_common_args", "ssh_extra_args"))),
     "service_ip": "{{ service_ip | default(ansible_host) | default(inventory_hostname) }}",
+    "public_ip": "{{ service_public_ip | default('', true) }}",
+    "is_local": "{{ (ansible_connection | default('ssh')).split('.')[-1] == 'local' }}",
     "master_port": "{{ master_port | default(3011) }}",
     "slave_port": "{{ slave_port | default(3012) }}",
     "router_port": "{{ router_port | default(3010) }}",
     "other_ports": " ".join(f"{{{{ {name} | default({port}) }}}}" for name, port in _OTHER_PORTS.items()),
     "service_user": "{{ tinysns_user | default('tinysns') }}",
-    "python": "{{ tinysns_python | default('/usr/bin/python3') }}",
+    "python": f"{{{{ tinysns_python | default({_ANSIBLES_PYTHON}, true) | default('/usr/bin/python3', true) }}}}",
     "data": "{{ tinysns_data | default('/srv/data/tinysns') }}",
     "power_off": "{{ power_off | default('') }}",
     "power_off_all": "{{ power_off_all | default('') }}",
@@ -87,7 +100,12 @@ class InventoryHost:
     allowed_cluster: str = ANY  # the id of the cluster in which faults are allowed
     playground: str = ""  # the folder of the local cluster that it belongs to; empty: a real host
     other_ports: tuple[int, ...] = tuple(_OTHER_PORTS.values())  # of the service; the runner does not call them
-    python: str = sys.executable  # the one that runs the service; `python3` may be too old, or missing
+    python: str = sys.executable  # for the runner's scripts; 3.9 or newer
+    public_ip: str = ""  # outside a NAT; empty: none
+    called_ip: str = ""  # where the runner and its clients call the service; empty: at service_ip
+    is_local: bool = False  # it is this machine, and needs no SSH
+    password: str = field(default="", repr=False)  # for SSH
+    become_password: str = field(default="", repr=False)  # for sudo
 
     @property
     def service_ports(self) -> tuple[int, ...]:
@@ -97,17 +115,17 @@ class InventoryHost:
     @property
     def master(self) -> str:
         """The address of its master, as "address:port"."""
-        return f"{self.service_ip}:{self.master_port}"
+        return f"{self.called_ip or self.service_ip}:{self.master_port}"
 
     @property
     def slave(self) -> str:
         """The address of its slave."""
-        return f"{self.service_ip}:{self.slave_port}"
+        return f"{self.called_ip or self.service_ip}:{self.slave_port}"
 
     @property
     def router(self) -> str:
         """The address of its router or backup router."""
-        return f"{self.service_ip}:{self.router_port}"
+        return f"{self.called_ip or self.service_ip}:{self.router_port}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +134,8 @@ class Inventory:
 
     path: Path
     hosts: tuple[InventoryHost, ...]
+    passwords: Passwords = field(default_factory=Passwords)  # those that Ansible needs besides the inventory
+    options: tuple[str, ...] = ()  # those of sns-chaos that gave access to the cluster
 
     @property
     def masters(self) -> tuple[InventoryHost, ...]:
@@ -153,33 +173,30 @@ class Inventory:
         return {host.name: host for host in self.hosts}[name]
 
 
-def read_inventory(path: Path) -> Inventory:
-    """Read an inventory with Ansible. Raises CannotRun."""
+def read_inventory(path: Path, ask_pass: bool = False, ask_become_pass: bool = False, allow: str = "") -> Inventory:
+    """Read an inventory with Ansible. The other arguments are options of sns-chaos. Raises CannotRun."""
     if not path.exists():
         raise CannotRun(f"there is no inventory {path}; name one with --inventory (four-hosts.example.yml shows how)")
-    command = beside_python("ansible")
-    pattern = "router:masters:readers"
-    arguments = [command, pattern, "-i", str(path), "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": _FACTS})]
-    environment = os.environ | {
-        "ANSIBLE_NOCOLOR": "1",
-        "ANSIBLE_FORCE_COLOR": "0",  # it would override ANSIBLE_NOCOLOR
-        "ANSIBLE_HOST_PATTERN_MISMATCH": "ignore",  # the group `readers` is optional
-        "ANSIBLE_DEPRECATION_WARNINGS": "0",
-        "ANSIBLE_CALLBACK_RESULT_FORMAT": "json",
-        "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1",
-    }
-    try:
-        done = subprocess.run(arguments, capture_output=True, text=True, timeout=_ANSIBLE_SECONDS, env=environment)
-    except OSError as e:
-        raise CannotRun(f"cannot execute {command} to read {path}: {e.strerror}; `make setup` installs it") from e
-    except subprocess.TimeoutExpired as e:
-        raise CannotRun(f"ansible did not read {path} within {_ANSIBLE_SECONDS} s") from e
+    passwords = get_passwords(ask_pass, ask_become_pass)
+    task = ("-m", "ansible.builtin.debug", "-a", json.dumps({"msg": _FACTS | _PASSWORDS}))
+    with Passwords(vault=passwords.vault).for_ansible() as (for_vault, variables):
+        done = query("ansible", "router:masters:readers", "-i", str(path), *task, *for_vault, variables=variables)
+    hosts = tuple(
+        replace(
+            host,
+            password=host.password or passwords.connection,  # the inventory wins, as in Ansible
+            become_password=host.become_password or passwords.become,
+            allowed_cluster=allow or host.allowed_cluster,
+        )
+        for host in sorted(parse_hosts(done.stdout), key=lambda host: (host.rank == 0, host.rank, host.name))
+    )
     if done.returncode != 0:
-        raise CannotRun(f"ansible cannot read {path}: {_last_line(done.stdout + done.stderr)}")
-    hosts = tuple(sorted(parse_hosts(done.stdout), key=lambda host: (host.rank == 0, host.rank, host.name)))
-    inventory = Inventory(path, hosts)
+        raise CannotRun(f"ansible cannot read {path}: {reason(done.stderr)}")
+    given = {f"--allow={allow}": allow, "-k": ask_pass, "-K": ask_become_pass}
+    inventory = Inventory(path, hosts, passwords, tuple(option for option, value in given.items() if value))
     if not inventory.voters or not inventory.routers:
-        raise CannotRun(f"{path} needs hosts in both groups, `masters` and `router`; inventory/lab.yml shows how")
+        remedy = f"ansible reports: {reason(done.stderr)}" if done.stderr.strip() else "inventory/lab.yml shows how"
+        raise CannotRun(f"{path} needs hosts in both groups, `masters` and `router`; {remedy}")
     return inventory
 
 
@@ -189,18 +206,12 @@ def parse_hosts(output: str) -> Iterator[InventoryHost]:
     for found in _RESULT.finditer(output):
         facts = decoder.raw_decode(output, found.end())[0].get("msg")
         if found[2] != "SUCCESS" or not isinstance(facts, dict):
-            raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {facts}")
+            raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {reason(str(facts))}")
         groups, arguments = facts.pop("groups"), shlex.split(str(facts.pop("ssh_arguments")))
         texts = {name: str(value) for name, value in facts.items()}  # a user name such as 1000 arrives as a number
         lists = {"groups": groups, "ssh_arguments": arguments, "other_ports": texts["other_ports"].split()}
-        yield msgspec.convert(texts | lists, InventoryHost, strict=False)
-
-
-def beside_python(command: str) -> str:
-    """Return the path of a program in this virtual environment, even if that is not activated."""
-    beside = Path(sys.executable).parent / command
-    return str(beside) if beside.exists() else shutil.which(command) or command
-
-
-def _last_line(text: str) -> str:
-    return next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "it gave no reason")
+        texts |= {name: base64.b64decode(texts[name]).decode() for name in _PASSWORDS}
+        try:
+            yield msgspec.convert(texts | lists, InventoryHost, strict=False)
+        except msgspec.ValidationError as e:
+            raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {e}") from e

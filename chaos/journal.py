@@ -1,27 +1,33 @@
 """Fetches the journals of the hosts after a run, into one file for each host.
 
-They explain a verdict, but never decide it. All times are in the runner's clock.
+They explain a verdict, but never decide it. All times are in the runner's clock. Faults change the wall clock of a
+host. So a cursor selects the lines, and the host's monotonic clock dates them.
 """
 
+import contextlib
 import heapq
 import json
 import re
-import time
-from collections.abc import Collection, Iterator
+import shlex
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from chaos.host_clock import read_clock
 from chaos.inventory import InventoryHost
 from chaos.lines import EventFile
-from chaos.remotes import RemoteError, Remotes
+from chaos.remotes import Remote, RemoteError, Remotes
 from chaos.streams import Stream
 from tinysns.domain import events
 from tinysns.runtime import recent_log
 
-_READ = "journalctl --unit='tinysns-*' --since=-{}s --output=short-unix --no-hostname --no-pager --quiet"
+_READ = "journalctl --unit='tinysns-*' --output=json --output-fields=MESSAGE --all --no-pager --quiet"
 _READ_SECONDS = 60.0
-_LINE = re.compile(r"(\d+)\.(\d{6}) [^ :]+: (.*)")
+# Prints the id of this boot, and how many ns the wall clock is ahead of the monotonic one.
+_BOOT = """\
+import time
+boot_id = open("/proc/sys/kernel/random/boot_id").read().strip().replace("-", "")
+print(boot_id, max(time.time_ns() - time.monotonic_ns() for _ in range(3)))"""
 _OURS = re.compile(r"[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
 _MAX_CHARACTERS = 1000
 _MAX_LATE_SECONDS = 20.0  # of the journal after an event; if they differ by more, a fault has changed a clock
@@ -37,18 +43,28 @@ class JournalEntry:
     event: events.Event | None = None
 
 
-def fetch_journals(remotes: Remotes, began_ns: int, folder: Path) -> Iterator[str]:
-    """Fetch the lines since `began_ns`. Yield a sentence for each host whose journal is missing."""
+def read_cursors(remotes: Remotes) -> dict[str, str]:
+    """Return the cursor of the service's last line, for each host that has one."""
+    cursors = {}
+    for host in remotes.inventory.hosts:
+        if not host.playground:
+            with contextlib.suppress(RemoteError):  # journalctl fails if no unit has a line
+                if last := remotes[host.name].as_root(f"{_READ} --lines=1", seconds=_READ_SECONDS).strip():
+                    cursors[host.name] = json.loads(last)["__CURSOR"]
+    return cursors
+
+
+def fetch_journals(remotes: Remotes, began_ns: int, cursors: Mapping[str, str], folder: Path) -> Iterator[str]:
+    """Fetch the lines after the cursors, or a playground's since `began_ns`. Yield a sentence for each failure."""
     (folder / "events").mkdir(exist_ok=True)
     for host in remotes.inventory.hosts:
         remote = remotes[host.name]
         try:
             clock_ns = read_clock(remote).ahead_ns
-            seconds = (time.monotonic_ns() - began_ns) // 1_000_000_000 + 1
             if host.playground:
                 found = _read_recent_log(host, began_ns + clock_ns)
             else:
-                found = _parse(remote.as_root(_READ.format(seconds), seconds=_READ_SECONDS))
+                found = _parse(_read_after(remote, cursors.get(host.name, "")))
         except RemoteError as e:
             yield f"the report has no journal of {host.name}: {e}"
             continue
@@ -76,12 +92,24 @@ def _read_recent_log(host: InventoryHost, since_ns: int) -> Iterator[tuple[int, 
             yield at_ns, f"{entry.kind}: {entry.text}"
 
 
+def _read_after(remote: Remote, cursor: str) -> str:
+    boot = shlex.join((remote.host.python, "-ISE", "-c", _BOOT))
+    after = shlex.quote(f"--after-cursor={cursor}") if cursor else ""
+    return remote.as_root(f"{boot}\n{_READ} {after}", seconds=_READ_SECONDS)
+
+
 def _parse(output: str) -> Iterator[tuple[int, str]]:
     """Yield (ns of the host's wall clock, text). If an entry has several lines, use only the first one."""
-    for line in output.splitlines():
-        if found := _LINE.fullmatch(line):
-            entry = _OURS.sub(r"\1: \2", found[3])[:_MAX_CHARACTERS]
-            _, event = events.read(entry)
-            logged_ns = int(found[1] + found[2]) * 1000
-            is_timed = event and abs(event.at - logged_ns / 1e9) < _MAX_LATE_SECONDS
-            yield (round(event.at * 1e9) if event and is_timed else logged_ns), entry
+    boot, *lines = output.strip().split("\n")
+    boot_id, ahead_ns = boot.split()
+    for fields in map(json.loads, lines):
+        message = fields.get("MESSAGE") or ""
+        text = message if isinstance(message, str) else bytes(message).decode(errors="replace")
+        entry = _OURS.sub(r"\1: \2", text.partition("\n")[0])[:_MAX_CHARACTERS]
+        _, event = events.read(entry)
+        if fields["_BOOT_ID"] == boot_id:
+            logged_ns = int(fields["__MONOTONIC_TIMESTAMP"]) * 1000 + int(ahead_ns)
+        else:
+            logged_ns = int(fields["__REALTIME_TIMESTAMP"]) * 1000
+        is_timed = event and abs(event.at - logged_ns / 1e9) < _MAX_LATE_SECONDS
+        yield (round(event.at * 1e9) if event and is_timed else logged_ns), entry

@@ -6,8 +6,8 @@ _COULD_NOT_RUN = 4  # as in command.py, which imports these packages
 
 
 def main() -> None:
-    if sys.platform != "linux":
-        problem = "it needs Linux; run it on a Linux machine that reaches the cluster"
+    if sys.platform == "win32":
+        problem = "it needs Linux or macOS; on Windows, run it in WSL"
     else:
         try:
             from chaos import cli

@@ -1,6 +1,8 @@
 """Checks before a run which faults the hosts support, and whether the cluster is healthy."""
 
+import time
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView, look
@@ -13,6 +15,11 @@ from chaos.waiting import NotYet, retry
 Name = tuple[str, str]  # kind and target, as in the registry
 
 _UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
+_AGAIN_SECONDS = 0.25
+_IF_UNREACHABLE = (
+    ", or open these ports in the firewall. Behind a NAT, set service_public_ip."
+    " For the lab, put `lab/hosts exec` before the command"
+)
 
 
 def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
@@ -78,32 +85,52 @@ def check_plan(remotes: Remotes, plan: Plan) -> None:
         raise CannotRun(f"the hosts do not support all faults of the plan: {'; '.join(impossible)}")
 
 
+def choose_addresses(inventory: Inventory) -> Inventory:
+    """Return the inventory with the addresses at which more processes answer: the private or the public ones.
+
+    Raises CannotRun if none answers.
+    """
+    choices = [inventory]
+    if any(host.public_ip != host.called_ip for host in inventory.hosts):
+        choices.append(replace(inventory, hosts=tuple(replace(h, called_ip=h.public_ip) for h in inventory.hosts)))
+    for _ in range(_UNANSWERED_ATTEMPTS):
+        answers = []
+        for choice in choices:
+            cluster = look(choice)
+            kinds = (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)
+            answered = [bool(process.pid) for processes in kinds for process in processes]
+            if all(answered):
+                return choice
+            answers.append(sum(answered))
+        if any(answers):
+            return choices[answers.index(max(answers))]
+        time.sleep(_AGAIN_SECONDS)
+    ips = dict.fromkeys(host.called_ip or host.service_ip for choice in choices for host in choice.hosts)
+    ports = sorted({port for h in inventory.hosts for port in (h.router_port, h.master_port, h.slave_port) if port})
+    tried = f"{', '.join(ips)} (ports {', '.join(map(str, ports))})"
+    more = "" if inventory.is_playground else _IF_UNREACHABLE
+    raise CannotRun(f"no process of the service answers at {tried}; {_remedy(inventory)}{more}")
+
+
 def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     """Wait until the cluster is healthy, and return its status.
 
-    Raises CannotRun, for example if the inventory does not allow faults in this cluster.
+    Raises CannotRun, for example if the user has not allowed faults in this cluster.
     """
-    silent = 0
-    remedy = "start `sns play` again" if inventory.is_playground else "deploy first (ansible-playbook deploy.yml)"
-
-    def attempt() -> ClusterView:
-        nonlocal silent
-        cluster = look(inventory)
-        kinds = (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)
-        silent = 0 if any(process.pid for processes in kinds for process in processes) else silent + 1
-        if silent == _UNANSWERED_ATTEMPTS:
-            where = "; for the lab, put `lab/hosts exec` before the command"
-            raise CannotRun(f"no process of the service answers; {remedy}{'' if inventory.is_playground else where}")
-        return cluster.healthy()
-
+    choose_addresses(inventory)  # without any answer, do not wait
     try:
-        cluster = retry(attempt, seconds)
+        cluster = retry(lambda: look(inventory).healthy(), seconds)
     except NotYet as e:
-        raise CannotRun(f"the cluster is not healthy {e}; {remedy}") from e
+        raise CannotRun(f"the cluster is not healthy {e}; {_remedy(inventory)}") from e
     for host, master in zip(inventory.masters, cluster.masters, strict=True):
         if host.allowed_cluster not in (ANY, master.cluster_id):
+            other = f", only in {host.allowed_cluster}" if host.allowed_cluster else ""
             raise CannotRun(
-                f"{inventory.path} does not allow faults in this cluster;"
-                f" to allow them, add `chaos_cluster: {master.cluster_id}` to its vars"
+                f"faults are not allowed in this cluster{other}; run sns-chaos with `--allow {master.cluster_id}`,"
+                f" or add `chaos_cluster: {master.cluster_id}` to the vars of {inventory.path}"
             )
     return cluster
+
+
+def _remedy(inventory: Inventory) -> str:
+    return "start `sns play` again" if inventory.is_playground else "deploy first (ansible-playbook deploy.yml)"

@@ -105,6 +105,7 @@ class RunRecord:
     local: bool = False  # `inventory` is the folder of a playground
     hosts: int = 0
     masters: tuple[str, ...] = ()
+    access: str = ""  # the options that gave access to the cluster, such as -K
     doors: Mapping[str, str] = field(default_factory=dict)  # hosts by "address:port": the router, then the backups
     clients: tuple[str, ...] = ()  # clients that must have a history
     policy: str = ""  # of the routers

@@ -1,34 +1,40 @@
 """Runs commands on the hosts, each with a deadline.
 
-paramiko keeps a connection to each host. If it cannot log in, the `ssh` program runs the commands. The hosts of a
-playground are all this machine, so a shell runs theirs.
+The commands of a host share one login. If paramiko cannot log in, the `ssh` program does. If the host is this machine,
+a shell runs its commands.
 """
 
 import contextlib
 import logging
 import shlex
-import subprocess
+import tempfile
 import textwrap
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Self
 
 import paramiko
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import Inventory, InventoryHost
+from chaos.passwords import write_printer
+from chaos.running import LOST, InProcess, OnChannel, Running, time_limit
 from chaos.ssh import log_in, ssh_command
 
 _LOGIN_SECONDS = 60.0  # as in ansible.cfg
-_SSH_OPTIONS = ("-T", "-oBatchMode=yes", "-oConnectTimeout=30", "-oServerAliveInterval=5")
-_SSH_FAILED = 255  # the exit status of ssh for its own errors
-# A host on which root logs in may lack sudo.
-_AS_ROOT = '$(test "$(id -u)" = 0 || echo sudo -n) env SSH_CONNECTION="${SSH_CONNECTION:-}" '
+_SSH_OPTIONS = ("-T", "-oConnectTimeout=30", "-oServerAliveInterval=5", "-oNumberOfPasswordPrompts=1")
+_SHARED_LOGIN = ("-oControlMaster=auto", "-oControlPersist=10m")  # it ends by itself after a crash of the runner
 _COMMAND_SECONDS = 10.0
-_SILENT_SECONDS = 60.0  # the longest wait for output of a running command
+_START_SECONDS = 60.0  # for all output of a command that keeps running
 _SHOWN_CHARACTERS = 100  # of a failed command, in its error
-_ANSWER = "sns-chaos-answer:"
+_ANSWER = "sns-chaos-answer:"  # separates the output of a command from that of login scripts
+# Login shells differ in their quoting, so they see only this line. The command is the first line of standard input.
+# `exit` turns a signal into an exit status, because a signal would look like a lost connection.
+_LINE = f"""sh -c 'echo {_ANSWER}; echo {_ANSWER} >&2; read -r line && eval "$(printf %b "$line")"; exit $?'"""
+_SUDO = '$(test "$(id -u)" = 0 || echo sudo -n -k)'  # a host on which root logs in may lack sudo
+_SUDO_WITH_PASSWORD = "sudo -S -k -p ''"  # with -k, sudo always reads the password, so it never reaches the command
 
 logging.getLogger("paramiko").setLevel(logging.CRITICAL)  # paramiko also raises the errors that it logs
 
@@ -48,81 +54,86 @@ class RemoteError(Exception):
         return f"on {self.host}, `{command}` ended {status}: {self.stderr.strip() or 'no output'}"
 
 
-@dataclass(frozen=True, slots=True)
-class Running:
-    """A running command."""
-
-    output: Iterator[str]  # lines
-    send: Callable[[str], object]  # writes to its standard input
-    wait: Callable[[], int]  # returns its exit status; -1: the connection was lost
-    errors: Callable[[], str]  # returns its standard error, once it has ended
-    close: Callable[[], object]  # ends its standard input
-
-
 class Remote(ABC):
     """One host that runs shell commands."""
 
     def __init__(self, host: InventoryHost) -> None:
         self.host = host
+        self._sudo_needs_password = False
 
-    def run(self, command: str, *, seconds: float = _COMMAND_SECONDS) -> str:
+    def run(self, command: str, *, seconds: float = _COMMAND_SECONDS, root: bool = False) -> str:
         """Run a command, and return its output. Raises RemoteError unless it ends with status 0 in time."""
-        with self._failing(command):
-            status, output, errors = self._run(_command_line(command), seconds)
-        output = output.partition(f"{_ANSWER}\n")[2]
-        if status != 0:
-            raise RemoteError(self.host.name, command, status, errors.rpartition(f"{_ANSWER}\n")[2] or output)
-        return output
+        with self._failing(command), contextlib.closing(self._send(command, seconds, root)) as running:
+            running.end_input()
+            output = "".join(running.output).partition(f"{_ANSWER}\n")[2]
+            if running.wait(running.seconds_left) != 0:
+                raise self._error(command, running, output)
+            return output
 
-    def start(self, command: str, word: str) -> Running:
+    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
+        """Run a shell script as root until a command fails, and return its output. Raises RemoteError."""
+        return self.run(script, seconds=seconds, root=True)
+
+    def start(self, command: str, word: str, *, root: bool = False) -> Running:
         """Start a command, and return once it has printed `word`. Raises RemoteError.
 
         The command must end when its standard input does.
         """
-        with self._failing(command):
-            running = self._start(_command_line(command))
-            if any(line.strip() == word for line in running.output):
-                return running
-            errors, status = running.errors().rpartition(f"{_ANSWER}\n")[2], running.wait()
-            running.close()
-        raise RemoteError(self.host.name, command, status, errors)
+        with self._failing(command), contextlib.ExitStack() as on_failure:
+            running = self._send(command, _START_SECONDS, root)
+            on_failure.callback(running.close)
+            if not any(line.strip() == word for line in running.output):
+                raise self._error(command, running)
+            on_failure.pop_all()
+            return running
 
-    def as_root(self, script: str, *, seconds: float = _COMMAND_SECONDS) -> str:
-        """Run a shell script as root until a command fails, and return its output. Raises RemoteError."""
-        return self.run(self.root_command(script), seconds=seconds)
+    def check_root(self) -> None:
+        """Find out whether sudo needs the password. Raises CannotRun, after one attempt with a wrong one."""
+        try:
+            self.as_root("true", seconds=_LOGIN_SECONDS)
+        except RemoteError as e:
+            host, why = self.host, " ".join(e.stderr.split())
+            if e.exit_status == LOST:
+                remedy = f"add -k if SSH needs a password, or check it with `ansible {host.name} -m ping`"
+                raise CannotRun(f"cannot log in to {host.name} ({host.address}): {why}; {remedy}") from e
+            if self._sudo_needs_password or not host.become_password:
+                remedy = "check the password, and sudo there" if host.become_password else "add -K for sudo's password"
+                raise CannotRun(f"cannot become root on {host.name}: {why}; {remedy}") from e
+            self._sudo_needs_password = True
+            self.check_root()
 
     def root_command(self, script: str) -> str:
         """Return the command that runs a script as root, with SSH_CONNECTION. The playground needs no root."""
-        return f"{'' if self.host.playground else _AS_ROOT}sh -euc {shlex.quote(script)}"
+        shell = shlex.join(("sh", "-euc", f"PATH=$PATH:/usr/sbin:/sbin\n{script}"))
+        sudo = _SUDO_WITH_PASSWORD if self._sudo_needs_password else _SUDO
+        return shell if self.host.playground else f'{sudo} env SSH_CONNECTION="${{SSH_CONNECTION:-}}" {shell}'
 
     @abstractmethod
     def close(self) -> None:
         """Close all connections to the host."""
 
     @abstractmethod
-    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
-        """Return the exit status, standard output and standard error of a command line."""
+    def _start_shell(self, seconds: float) -> Running:
+        """Start `_LINE` on the host."""
 
-    @abstractmethod
-    def _start(self, line: str) -> Running: ...
+    def _send(self, command: str, seconds: float, root: bool) -> Running:
+        line = (self.root_command(command) if root else command).replace("\\", "\\\\").replace("\n", "\\n")
+        running = self._start_shell(seconds)
+        running.send(f"{line}\n{self.host.become_password}\n" if root and self._sudo_needs_password else f"{line}\n")
+        return running
+
+    def _error(self, command: str, running: Running, output: str = "") -> RemoteError:
+        errors = "".join(running.errors).rpartition(f"{_ANSWER}\n")[2]
+        return RemoteError(self.host.name, command, running.wait(running.seconds_left), errors or output)
 
     @contextlib.contextmanager
     def _failing(self, command: str) -> Iterator[None]:
         try:
             yield
-        except (TimeoutError, subprocess.TimeoutExpired) as e:
-            raise RemoteError(self.host.name, command, -1, "timed out") from e
+        except TimeoutError as e:
+            raise RemoteError(self.host.name, command, LOST, "timed out") from e
         except (paramiko.SSHException, OSError, EOFError, CannotRun) as e:
-            raise RemoteError(self.host.name, command, -1, str(e) or type(e).__name__) from e
-
-
-def _command_line(command: str) -> str:
-    """Wrap a command for any login shell.
-
-    Marks separate its output from that of login scripts. `exit` turns a signal into an exit status, because a signal
-    would look like a lost connection.
-    """
-    return shlex.join(("sh", "-c", f"echo {_ANSWER}; echo {_ANSWER} >&2; {command}\nexit $?"))
+            raise RemoteError(self.host.name, command, LOST, str(e) or type(e).__name__) from e
 
 
 class ParamikoRemote(Remote):
@@ -137,98 +148,74 @@ class ParamikoRemote(Remote):
         for client in self._clients:
             client.close()
 
-    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
-        with self._open_session() as channel:
-            channel.settimeout(seconds)
-            channel.exec_command(line)
-            output, errors = channel.makefile().read(), channel.makefile_stderr().read()
-            return channel.recv_exit_status(), output.decode(errors="replace"), errors.decode(errors="replace")
+    def _start_shell(self, seconds: float) -> Running:
+        return OnChannel(self._open_session(seconds), _LINE, seconds)
 
-    def _start(self, line: str) -> Running:
-        channel = self._open_session()
-        channel.settimeout(_SILENT_SECONDS)
-        channel.exec_command(line)
-        return Running(
-            output=channel.makefile("r"),
-            send=lambda text: channel.sendall(text.encode()),
-            wait=channel.recv_exit_status,
-            errors=lambda: channel.makefile_stderr().read().decode(errors="replace"),
-            close=channel.close,
-        )
-
-    def _open_session(self) -> paramiko.Channel:
-        """Open a session. Log in again if each connection is lost or has reached sshd's MaxSessions."""
+    def _open_session(self, seconds: float) -> paramiko.Channel:
+        """Open a session. Log in again if each connection is lost, is silent, or has reached sshd's MaxSessions."""
         for client in self._clients:
             with contextlib.suppress(paramiko.SSHException, OSError, EOFError):
-                return _session_of(client)
+                return _session_of(client, min(seconds, _COMMAND_SECONDS))
         self._clients.append(client := log_in(self.host))
-        return _session_of(client)
+        return _session_of(client, seconds)
 
 
-def _session_of(client: paramiko.SSHClient) -> paramiko.Channel:
+def _session_of(client: paramiko.SSHClient, seconds: float) -> paramiko.Channel:
     if (transport := client.get_transport()) is None:
         raise EOFError
-    return transport.open_session(timeout=_COMMAND_SECONDS)
+    with time_limit(seconds, transport.close):
+        return transport.open_session()
 
 
 class ProgramRemote(Remote):
-    """Runs each command through a child process: ssh, or a shell in the playground. Ctrl-C does not reach it."""
+    """Runs each command through the program ssh."""
 
     def __init__(self, host: InventoryHost) -> None:
         super().__init__(host)
-        self._program = ("sh", "-c") if host.playground else ssh_command(host, *_SSH_OPTIONS)
+        self._folder = tempfile.TemporaryDirectory(prefix="sns-chaos-", dir="/tmp")  # a socket needs a short path
+        self._socket = Path(self._folder.name, "login")
+        self._variables: dict[str, str] = {}
+        if host.password:
+            printer = Path(self._folder.name, "connection")
+            self._variables = write_printer(printer, host.password)
+            # OpenSSH before 8.4 needs a DISPLAY in place of SSH_ASKPASS_REQUIRE.
+            self._variables |= {"SSH_ASKPASS": str(printer), "SSH_ASKPASS_REQUIRE": "force", "DISPLAY": "none"}
 
     def close(self) -> None:
-        """Do nothing: each connection ends with its command."""
+        if self._socket.exists():
+            InProcess(self._ssh("-O", "exit"), {}, _COMMAND_SECONDS).close()
+        self._folder.cleanup()
 
-    def _run(self, line: str, seconds: float) -> tuple[int, str, str]:
-        with self._spawn(line) as process:
-            try:
-                output, errors = process.communicate(timeout=seconds)
-            finally:
-                process.kill()
-        return _exit_status(process), output, errors
+    def _start_shell(self, seconds: float) -> Running:
+        batch_mode = f"-oBatchMode={'no' if self.host.password else 'yes'}"
+        return InProcess((*self._ssh(*_SSH_OPTIONS, batch_mode), _LINE), self._variables, seconds)
 
-    def _start(self, line: str) -> Running:
-        process = self._spawn(line)
-        assert process.stdout is not None
-        assert process.stderr is not None
-
-        def close() -> None:
-            try:
-                process.communicate(timeout=_COMMAND_SECONDS)
-            except subprocess.TimeoutExpired:
-                process.kill()
-
-        return Running(
-            output=process.stdout,
-            send=lambda text: print(text, end="", file=process.stdin, flush=True),
-            wait=lambda: _exit_status(process),
-            errors=process.stderr.read,
-            close=close,
-        )
-
-    def _spawn(self, line: str) -> "subprocess.Popen[str]":
-        command, pipe = (*self._program, line), subprocess.PIPE
-        return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace", start_new_session=True)
+    def _ssh(self, *options: str) -> tuple[str, ...]:
+        program, *words = ssh_command(self.host, *options, "-S", str(self._socket))
+        return (program, *_SHARED_LOGIN, *words)  # ssh uses the first value of each -o, and the last -S
 
 
-def _exit_status(process: "subprocess.Popen[str]") -> int:
-    return -1 if process.wait() == _SSH_FAILED else process.returncode
+class LocalRemote(Remote):
+    """Runs commands on this machine."""
+
+    def close(self) -> None:
+        """Do nothing: there is no connection."""
+
+    def _start_shell(self, seconds: float) -> Running:
+        return InProcess(shlex.split(_LINE), {}, seconds)
 
 
 def open_remote(host: InventoryHost) -> Remote:
-    """Log in to a host, with paramiko if possible. Raises CannotRun."""
-    if host.playground:
-        return ProgramRemote(host)
-    with contextlib.suppress(CannotRun):  # ssh decides, and reports the reason
-        return ParamikoRemote(host)
-    remote = ProgramRemote(host)
+    """Log in to a host, with paramiko if possible, and check that commands can run as root. Raises CannotRun."""
+    remote: Remote
     try:
-        remote.run("true", seconds=_LOGIN_SECONDS)
-    except RemoteError as e:
-        remedy = f"check it with `ansible {host.name} -m ping`"
-        raise CannotRun(f"cannot log in to {host.name} ({host.address}): {e.stderr.strip()}; {remedy}") from e
+        remote = LocalRemote(host) if host.playground or host.is_local else ParamikoRemote(host)
+    except CannotRun:  # ssh decides, and reports the reason
+        remote = ProgramRemote(host)
+    with contextlib.ExitStack() as on_failure:
+        on_failure.callback(remote.close)
+        remote.check_root()
+        on_failure.pop_all()
     return remote
 
 
@@ -244,7 +231,7 @@ class Remotes:
         try:
             for host in self.inventory.hosts:
                 self._remotes[host.name] = open_remote(host)
-        except CannotRun:
+        except (CannotRun, KeyboardInterrupt):
             self.__exit__()
             raise
         return self

@@ -20,7 +20,7 @@ from chaos.capacity import IdleMeter
 from chaos.cluster import digests, look, routing_policy
 from chaos.early_stop import EarlyStop
 from chaos.inventory import Inventory
-from chaos.journal import fetch_journals
+from chaos.journal import fetch_journals, read_cursors
 from chaos.plan import Plan
 from chaos.preflight import check_healthy
 from chaos.record import RunRecorder
@@ -76,6 +76,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         (folder / "plan.json").write_text(plan.to_json() + "\n")
         on_progress(f"clients: {options.load}; records in {folder}")
         traffic.prepare()
+        cursors = read_cursors(remotes)
         for client in traffic.clients:
             recorder.write("client", name=client)
         recorder.write("traffic")
@@ -93,7 +94,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
         suspension.finish()
         finish(inventory, traffic, recorder, on_progress)
-        for problem in fetch_journals(remotes, began_ns, folder):
+        for problem in fetch_journals(remotes, began_ns, cursors, folder):
             on_progress(problem)
 
 
@@ -120,6 +121,7 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
         run=name,
         started=datetime.now().astimezone().isoformat(timespec="seconds"),
         inventory=str(inventory.path),
+        access=shlex.join(inventory.options),
         local=inventory.is_playground,
         hosts=len(inventory.hosts),
         masters=" ".join(host.name for host in inventory.masters),

@@ -4,11 +4,14 @@ paramiko supports only a part of OpenSSH's settings, and trusts only hosts that 
 logins, `ssh_command` runs OpenSSH itself.
 """
 
+import contextlib
 import itertools
 import re
 import shlex
 import socket
 import subprocess
+import threading
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,12 +20,13 @@ import paramiko
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import InventoryHost
+from chaos.running import time_limit
 
 _CONNECT_SECONDS = 5.0
 _ASK_SECONDS = 10.0
 _DIAL_SECONDS = 10.0
-
-Socket = socket.socket | paramiko.ProxyCommand
+_KEEPALIVE_SECONDS = 5.0
+_SILENT_SECONDS = 30.0  # as in ansible.cfg
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +66,7 @@ def log_in(host: InventoryHost) -> paramiko.SSHClient:
             settings.key_alias or settings.hostname,
             port=22 if settings.key_alias else settings.port,  # only selects the host key: the socket is connected
             username=settings.user or None,
+            password=host.password or None,
             key_filename=list(settings.keys) or None,  # type: ignore[arg-type]  # the stubs lack the list
             allow_agent=not settings.only_these_keys,
             look_for_keys=False,  # `ssh -G` has listed them
@@ -74,8 +79,17 @@ def log_in(host: InventoryHost) -> paramiko.SSHClient:
         client.close()
         raise CannotRun(f"cannot log in to {host.name} with paramiko: {str(e) or type(e).__name__}") from e
     if transport := client.get_transport():
-        transport.set_keepalive(2)
+        threading.Thread(target=_close_when_silent, args=(transport,), name="keepalive", daemon=True).start()
     return client
+
+
+def _close_when_silent(transport: paramiko.Transport) -> None:
+    """Send keepalives until the connection ends. Those of paramiko itself expect no answer."""
+    with contextlib.suppress(paramiko.SSHException, OSError, EOFError):  # the connection has ended
+        while transport.is_active():
+            time.sleep(_KEEPALIVE_SECONDS)
+            with time_limit(_SILENT_SECONDS, transport.close):
+                transport.global_request("keepalive@openssh.com")
 
 
 def find_settings(host: InventoryHost) -> SshSettings:
@@ -120,16 +134,26 @@ def parse_settings(output: str, arguments: Sequence[str] = ()) -> SshSettings:
     )
 
 
-def connect(settings: SshSettings) -> Socket:
+def connect(settings: SshSettings) -> socket.socket:
     """Connect to the sshd of a host. Raises OSError, with the message of the proxy command if there is one."""
     if not settings.proxy:
         sock = socket.create_connection((settings.hostname, settings.port), _CONNECT_SECONDS)
     elif settings.proxy_passes_socket:
         sock = _passed_socket(settings.proxy)
     else:
-        return paramiko.ProxyCommand(shlex.join(("sh", "-c", f"exec {settings.proxy}")))
+        return _relayed_socket(settings.proxy)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # else each command waits 40 ms for a delayed ACK
     return sock
+
+
+def _relayed_socket(proxy: str) -> socket.socket:
+    """Start a proxy command, which ends with the socket. It has no terminal, so it gets no Ctrl-C and cannot prompt."""
+    ours, theirs = socket.socketpair()
+    with theirs:
+        command, end = ("sh", "-c", f"exec {proxy}"), theirs.fileno()
+        process = subprocess.Popen(command, stdin=end, stdout=end, stderr=subprocess.DEVNULL, start_new_session=True)
+    threading.Thread(target=process.wait, name="proxy command", daemon=True).start()
+    return ours
 
 
 def _passed_socket(proxy: str) -> socket.socket:

@@ -5,13 +5,13 @@ from collections.abc import Callable
 from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentity, Target, Unfinished, Victim
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
+from chaos.faults.link import LinkDown
 from chaos.faults.memory import Memory
 from chaos.faults.network import (
     Clients,
     Delay,
     DropIncoming,
     DropOutgoing,
-    LinkDown,
     Loss,
     Partial,
     Partition,

@@ -119,6 +119,7 @@ class BaseFault(ABC):
 
     target: Target
     kind: ClassVar[str]  # as files have it; plan.kind_name returns the name for people
+    note: ClassVar[str] = ""  # printed before a run that has this fault
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
     runs_on_host: ClassVar[bool] = True  # False: the runner starts it on its own machine, at `Injection.asked_ns`

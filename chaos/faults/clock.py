@@ -1,12 +1,10 @@
 """Faults of the clock on one host. The service must use the time of day only for display.
 
-The right time is computed from the uptime, which cannot be set. The lab's hosts are containers, which share the clock
-of their machine. There, the service uses a simulated clock, which adds the number of seconds in the file LAB_CLOCK.
-
-A time service would correct the clock at once, so it is stopped during the fault.
+clock_on_host.py sets the clock. A time service would correct the clock at once, so it is stopped during the fault.
 """
 
 import shlex
+from importlib.resources import files
 from typing import ClassVar
 
 from chaos.faults.lasting import FOLDER, Lasting, Place
@@ -15,19 +13,10 @@ from chaos.inventory import InventoryHost
 _MAY_SET_CLOCK = 25  # CAP_SYS_TIME, see capabilities(7)
 _DRIFTS = "sns-chaos-drifts"  # a systemd unit on the host
 
-# `ahead` prints by how many seconds the service's clock is ahead of the right time. `put_ahead` sets this.
+# `clock` takes the actions of clock_on_host.py.
 _CLOCK = f"""\
-environment=$(systemctl show -P Environment tinysns-slave)
-file=$(echo "$environment" | sed -n 's/.*LAB_CLOCK=\\([^ ]*\\).*/\\1/p')
-begin() {{ echo $(($(env $environment date +%s) - $(cut -d. -f1 /proc/uptime))); }}
-ahead() {{ echo $(($(begin) - $(cat {FOLDER}/began))); }}
-put_ahead() {{
-  if test -n "$file"; then
-    python3 -c "open('$file', 'r+b').write(($1).to_bytes(8, 'little', signed=True))"
-  else
-    date --set "@$(($(cat {FOLDER}/began) + $(cut -d. -f1 /proc/uptime) + $1))" >/dev/null
-  fi
-}}
+simulated=$(systemctl show -P Environment tinysns-slave | tr ' ' '\\n' | grep -e ^LAB_CLOCK= -e ^LD_PRELOAD= || true)
+clock() {{ ${{launcher:-}} env $simulated "$python" -ISE -c "$program" {FOLDER}/boot-ns "$@"; }}
 """
 _PREPARE = f"""\
 for unit in systemd-timesyncd chrony chronyd ntp ntpd ntpsec ntpd-rs openntpd; do
@@ -35,7 +24,7 @@ for unit in systemd-timesyncd chrony chronyd ntp ntpd ntpsec ntpd-rs openntpd; d
   echo $unit >> {FOLDER}/time-services
   systemctl stop $unit
 done
-begin > {FOLDER}/began"""
+clock save"""
 
 
 class Clock(Lasting):
@@ -46,10 +35,11 @@ class Clock(Lasting):
     if_ended_early = "another program corrected the clock; stop that time service for the run"
 
     def prelude(self, host: InventoryHost) -> str:
-        return _CLOCK
+        program = (files("chaos.faults") / "clock_on_host.py").read_text(encoding="utf-8")
+        return f"python={shlex.quote(host.python)} program={shlex.quote(program)}\n{_CLOCK}"
 
     def possible(self, host: InventoryHost) -> str:
-        return f"""test -n "$file" && exit
+        return f"""case $simulated in *LAB_CLOCK=*) exit;; esac
 capabilities=$(sed -n 's/^CapEff:[[:space:]]*/0x/p' /proc/self/status)
 test $((capabilities >> {_MAY_SET_CLOCK} & 1)) = 1 && exit
 echo "root may not set the clock; containers share it with their machine" >&2
@@ -57,18 +47,19 @@ exit 1"""
 
     def do(self, place: Place) -> str:
         return f"""{_PREPARE}
-put_ahead {self.ahead_seconds}"""
+clock set {self.ahead_seconds}"""
 
     def proof(self, place: Place) -> str:
-        return f"""ahead=$(ahead)
+        return f"""ahead=$(clock show)
 echo "the clock is $ahead s ahead"
 wrong=$((ahead - {self.ahead_seconds}))
 test "${{wrong#-}}" -lt 10"""
 
     def undo(self, place: Place) -> str:
-        return f"""test ! -e {FOLDER}/began || put_ahead 0
+        # Without the file, the clock is right already.
+        return f"""clock set 0 || test ! -e {FOLDER}/boot-ns || exit 1
 test ! -e {FOLDER}/time-services || systemctl start $(cat {FOLDER}/time-services)
-rm -f {FOLDER}/began {FOLDER}/time-services"""
+rm -f {FOLDER}/boot-ns {FOLDER}/time-services"""
 
 
 class ClockBehind(Clock):
@@ -84,12 +75,12 @@ class ClockDrift(Clock):
     kind = "clock-drift"
 
     def do(self, place: Place) -> str:
-        drift = f"{_CLOCK}\nn=0; while sleep 0.5; do n=$((n + 30)); put_ahead $n; done"
         return f"""{_PREPARE}
-systemd-run --quiet --collect --unit={_DRIFTS} sh -c {shlex.quote(drift)}"""
+launcher='systemd-run --quiet --collect --unit={_DRIFTS}'
+clock drift"""
 
     def proof(self, place: Place) -> str:
-        return """ahead=$(ahead)
+        return """ahead=$(clock show)
 echo "the clock is $ahead s ahead"
 test "$ahead" -gt 10"""
 

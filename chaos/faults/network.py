@@ -246,26 +246,6 @@ class Throttle(Delay):
   sed -nE 's/.*qdisc tbf.* overlimits ([0-9]+).*/\\1 packets delayed/p' | grep ."""
 
 
-class LinkDown(_OfCard):
-    """The network card is off. Only SSH reaches the host, through another card."""
-
-    kind = "link"
-
-    def do(self, place: Place) -> str:
-        return """ip route show dev "$card" | grep -v 'proto kernel' > /run/sns-chaos/routes || true
-ip link set dev "$card" down"""
-
-    def proof(self, place: Place) -> str:
-        return 'ip -brief link show dev "$card" | grep -w DOWN'
-
-    def undo(self, place: Place) -> str:
-        return """ip link set dev "$card" up
-test ! -e /run/sns-chaos/routes || while read -r route; do
-  ip route replace $route dev "$card"
-done < /run/sns-chaos/routes
-rm -f /run/sns-chaos/routes"""
-
-
 def _cut_file(place: Place) -> str:
     """Return the file that cuts the network of the playground (tinysns/local/cuts.py), quoted for a shell."""
     return shlex.quote(str(Cuts(Path(place.host.playground)).file(host.name for host in place.others)))

@@ -3,13 +3,12 @@
     PYTHON -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
 
 SIGNAL is a name, or 0 for the sham, which does everything else. GROUP is the control group of the process.
-In the playground, it is a variable that all its processes have, as "NAME=value". The script needs nothing but the
-Python of the service.
+In the playground, it is a variable that all its processes have, as "NAME=value". The script needs nothing but
+Python 3.9 or newer.
 """
 
 import contextlib
 import ctypes
-import itertools
 import os
 import pwd
 import signal
@@ -70,7 +69,7 @@ def check(pid: str, module: str, user: str, group: str) -> list[str]:
     """Return the command line of the process. Exit with a sentence if it is not one of the service."""
     words = started_command_line(pid)  # first, because until exec is done, /proc may name root as the owner
     owner = names_of(os.stat(f"/proc/{pid}").st_uid)
-    if ("-m", module) not in itertools.pairwise(words):
+    if ["-m", module] not in (words[n : n + 2] for n in range(len(words))):
         sys.exit(f"pid {pid} is not {module}")
     if user not in owner:
         sys.exit(f"pid {pid} does not belong to {user}")

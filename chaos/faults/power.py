@@ -28,6 +28,8 @@ class Power(BaseFault):
     def available(self, remotes: Remotes) -> str:
         if why := super().available(remotes):
             return why
+        if own := [host.name for host in remotes.inventory.masters if host.is_local]:
+            return f"the runner is on {own[0]}, and could not switch it on again"
         without = [host.name for host in remotes.inventory.masters if not (host.power_off and host.power_on)]
         return f"the inventory has no power_off and power_on of {', '.join(without)}" if without else ""
 

@@ -3,6 +3,8 @@
 Before a signal is sent, on_host.py checks on the host that the process belongs to the service.
 """
 
+import os
+import re
 import shlex
 import subprocess
 import time
@@ -11,6 +13,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import ClassVar
 
+from chaos.ansible_cli import beside_python
 from chaos.cluster import ClusterView
 from chaos.faults.base import (
     WRITE_SECONDS,
@@ -24,7 +27,6 @@ from chaos.faults.base import (
     pick,
 )
 from chaos.faults.lasting import Lasting, Place
-from chaos.inventory import beside_python
 from chaos.remotes import Remote, Remotes
 from tinysns.local import keeper
 
@@ -178,13 +180,20 @@ class Rolling(BaseFault):
         command = (beside_python("ansible-playbook"), "-i", str(remotes.inventory.path), str(_PLAYBOOK))
         asked_ns, clock = time.monotonic_ns(), time.time()
         try:
-            done = subprocess.run(
-                command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_ROLL_SECONDS
-            )
+            with remotes.inventory.passwords.for_ansible() as (options, variables):
+                done = subprocess.run(
+                    (*command, *options),
+                    env=os.environ | variables,
+                    stdin=subprocess.DEVNULL,
+                    capture_output=True,
+                    text=True,
+                    timeout=_ROLL_SECONDS,
+                )
         except subprocess.TimeoutExpired as e:
             raise Unfinished(f"{_PLAYBOOK} did not end within {_ROLL_SECONDS:g} s") from e
         if done.returncode:
             errors = [line for line in f"{done.stdout}\n{done.stderr}".splitlines() if "[ERROR]" in line]
+            errors = errors or re.findall(r"^fatal: .*(?:\n .*)*", done.stdout, re.MULTILINE)  # before Ansible 2.19
             raise Unfinished(f"{_PLAYBOOK} failed: {errors[-1] if errors else done.stderr.strip()}")
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"ran {_PLAYBOOK}")
 

@@ -83,6 +83,7 @@ def repeat_command(run: Run) -> str:
     record, program = run.record, _nearby(Path(sys.executable).with_name("sns-chaos"))
     words = ["sns-chaos" if program.is_absolute() else str(program), "run"]
     words += ["--local"] if record.local else ["--inventory", str(_nearby(Path(record.inventory)))]
+    words += shlex.split(record.access)
     if not record.local and Path(record.inventory).match("inventory/lab*.yml"):  # its hosts have their own network
         lab = [f"LAB_PREFIX={prefix}"] if (prefix := os.environ.get("LAB_PREFIX")) else []
         words = [*lab, "lab/hosts", "exec", *words]

@@ -28,7 +28,8 @@ def render_parts(package: str, template: str, **values: object) -> Iterator[str]
 
 def machine() -> str:
     """Describe the cores, the memory and the kernel of this machine."""
-    lines = (line.partition(":") for line in Path("/proc/cpuinfo").read_text().splitlines())
+    cpus = Path("/proc/cpuinfo")
+    lines = (line.partition(":") for line in (cpus.read_text() if cpus.exists() else "").splitlines())
     model = next((value.strip() for key, _, value in lines if key.strip() == "model name"), platform.machine())
-    kib = int(Path("/proc/meminfo").read_text().split()[1])
-    return f"{os.cpu_count()} cores ({model}), {kib / 2**20:.0f} GiB of memory, Linux {platform.release()}"
+    gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
+    return f"{os.cpu_count()} cores ({model}), {gib:.0f} GiB of memory, {platform.system()} {platform.release()}"

@@ -45,7 +45,8 @@ class CrowdClients(LibraryUser):
 
     async def prepare(self) -> None:
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+        files = 10_240 if most_files == resource.RLIM_INFINITY else most_files  # a Mac refuses more than OPEN_MAX
+        resource.setrlimit(resource.RLIMIT_NOFILE, (files, most_files))
         self._began_ns = time.monotonic_ns()
         self.record("crowd", n=self.count, due=self._began_ns)
         self._receipts = self.connections.enter_context(receipts_file(self.history).open("wb"))
