@@ -22,13 +22,16 @@ _ONLY_TO_RUNNER = {
     "ANSIBLE_NOCOLOR": "1",
     "ANSIBLE_FORCE_COLOR": "0",  # it would override ANSIBLE_NOCOLOR
     "ANSIBLE_DEPRECATION_WARNINGS": "0",
+    "PYTHONWARNINGS": "ignore",
     "ANSIBLE_HOST_PATTERN_MISMATCH": "ignore",  # the group `readers` is optional
     "ANSIBLE_INVENTORY_UNPARSED_FAILED": "1",
 }
 _MESSAGE_START = re.compile(r"^(?:\[WARNING\]:|\[ERROR\]:|ERROR[!:])", re.MULTILINE)
-_QUOTED_LINES = re.compile(r"(?m:^ *(?:\d+(?: .*)?|\^.*)$)")  # from version 2.19 on
-_QUOTED_REST = re.compile(r", but may be elsewhere.*|The offending line.*|, got: .*")
-_PASSWORD = re.compile(r"(_pass(?:word)?['\"]? ?[=:]).*")
+_QUOTED_LINES = re.compile(r"^ *(?:\d+(?: .*)?|\^.*)$", re.MULTILINE)  # from version 2.19 on
+_QUOTED_TEXT = re.compile(
+    r"(, but may be elsewhere|The offending line|, got: |\. String: ).*|(?<=templating) '.*'(?=\. Error)"
+)
+_PASSWORD = re.compile(r"(ansible_\w*pass(?:word)?(?:=|: )).*?(?=': |$)")
 
 
 def beside_python(command: str) -> str:
@@ -56,6 +59,6 @@ def reason(errors: str) -> str:
     for message in _MESSAGE_START.split(errors):
         if "Origin: " in message:
             message = _QUOTED_LINES.sub("", message)
-        paragraphs = dict.fromkeys(" ".join(paragraph.split()) for paragraph in message.split("\n\n"))
-        messages.append(_PASSWORD.sub(r"\1...", _QUOTED_REST.sub("", " ".join(paragraphs))).strip(" *"))
+        text = " ".join(message.rpartition("<<< caused by >>>")[2].split())
+        messages.append(_PASSWORD.sub(r"\1...", _QUOTED_TEXT.sub("", text)).strip(" *"))
     return "\n  ".join(dict.fromkeys(filter(None, messages))) or "it gave no reason"

@@ -10,6 +10,8 @@ from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place
 from chaos.inventory import InventoryHost
 
+_TCP = 6  # `ip` knows the name only on hosts that have /etc/protocols
+
 
 class LinkDown(Lasting):
     """All packets of the service from and to the host are dropped, as if its network card were off. SSH stays up."""
@@ -48,7 +50,7 @@ def _for_each(place: Place, command: str) -> str:
 
 def _selectors(hosts: Iterable[InventoryHost]) -> list[str]:
     found = {
-        f"src {anywhere} dst {anywhere} proto tcp {side} {port} dir {direction}"
+        f"src {anywhere} dst {anywhere} proto {_TCP} {side} {port} dir {direction}"
         for host in hosts
         for anywhere in ["::/0" if ":" in host.service_ip else "0.0.0.0/0"]
         for port in host.service_ports
