@@ -165,6 +165,8 @@ def run_command(
         console.out(f"left out: {sentence}")
     for note in sorted({FAULTS[step.kind, step.target].note for step in plan.steps} - {""}):
         console.out(f"note: {note}")
+    for name in (host.name for host in hosts.hosts if host.is_local):
+        console.out(f"note: the clients run on {name}, so they also wait during faults of its network")
     if dry_run:
         _show_plan(console, plan)
         return

@@ -18,8 +18,6 @@ from collections.abc import Awaitable, Callable
 from multiprocessing.connection import Connection
 from typing import IO, Any, Generic, Self, TypeVar, TypeVarTuple
 
-import uvloop
-
 from chaos.cannot_run import CannotRun
 
 _ANSWER_SECONDS = 300.0  # even on a busy machine, only a process that hangs takes longer
@@ -111,6 +109,10 @@ async def _serve(runner: "Connection[Any, Any]") -> None:
 
 if __name__ == "__main__":
     try:
-        uvloop.run(_serve(Connection(sys.stdin.fileno())))
+        from uvloop import run
+    except ModuleNotFoundError:  # pip installs it only on Linux
+        from asyncio import run  # type: ignore[assignment]  # it has other optional arguments
+    try:
+        run(_serve(Connection(sys.stdin.fileno())))
     except (EOFError, ConnectionError):  # the runner has ended
         os._exit(0)  # at a normal exit, a gRPC server prints errors about the closed event loop

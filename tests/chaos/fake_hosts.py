@@ -5,10 +5,11 @@ import subprocess
 import time
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
-from chaos.remotes import RemoteError, Running
+from chaos.remotes import RemoteError
 from tinysns.operators.status import KnownMaster, MasterState, RouterState, SlaveState
 
 HOSTS = tuple(
@@ -77,11 +78,13 @@ class FakeHosts:
             return f"{self._main_pid}\n{self._cgroup}\n"
         return self.as_root(command, seconds=seconds)
 
-    def start(self, command: str, word: str) -> Running:
+    def start(self, command: str, word: str) -> SimpleNamespace:
         """Answer as another machine does when the runner reads its clock."""
         answers = ["another boot id"]
-        return Running(
-            iter(answers.pop, None), lambda _: answers.append(str(time.time_ns() + self.clock_ahead_ns)), int, str, str
+        return SimpleNamespace(
+            output=iter(answers.pop, None),
+            send=lambda _: answers.append(str(time.time_ns() + self.clock_ahead_ns)),
+            close=str,
         )
 
     def as_root(self, script: str, *, seconds: float = 60) -> str:

@@ -1,10 +1,12 @@
 """The inventory is read by Ansible itself, templates and defaults included."""
 
+import subprocess
 from pathlib import Path
 
 import pytest
 import yaml
 
+from chaos.ansible_cli import beside_python
 from chaos.cannot_run import CannotRun
 from chaos.inventory import read_inventory
 
@@ -93,3 +95,44 @@ def test_ssh_settings_come_from_all_places_that_ansible_reads(tmp_path: Path, mo
     assert a.ssh_arguments == ("-o", "StrictHostKeyChecking=no", "-4")
     assert (b.address, b.port, b.user, b.key_file) == ("b", 0, "admin", "")
     assert (c.address, c.port, c.user) == ("192.0.2.3", 23, "kim")
+
+
+def test_passwords_come_from_vault_prompt_and_file_and_reach_no_log(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "key").write_text("typed Vault\n")
+    (tmp_path / "ssh").write_text("from a file\n")
+    encrypt = (beside_python("ansible-vault"), "encrypt_string", f"--vault-password-file={tmp_path}/key", "[1,  2]")
+    vaulted = subprocess.run(encrypt, input="", capture_output=True, text=True, check=True).stdout
+    (tmp_path / "host_vars").mkdir()
+    (tmp_path / "host_vars/a.yml").write_text(f"ansible_become_password: {vaulted}")
+    (tmp_path / "hosts.ini").write_text(
+        "[masters]\na ansible_ssh_pass=1234 service_public_ip=192.0.2.1\n[router]\nb ansible_connection=local\n"
+    )
+    (tmp_path / "ansible.cfg").write_text("[defaults]\nask_vault_pass = yes\nlog_path = ./log\n")
+    monkeypatch.setenv("ANSIBLE_CONFIG", f"{tmp_path}/ansible.cfg")
+    monkeypatch.setenv("ANSIBLE_CONNECTION_PASSWORD_FILE", f"{tmp_path}/ssh")
+    monkeypatch.setattr("getpass.getpass", lambda prompt: f"typed {prompt.split()[0]}")
+    inventory = read_inventory(tmp_path / "hosts.ini", ask_become_pass=True, allow="c1")
+    assert [(h.password, h.become_password, h.public_ip, h.is_local, h.allowed_cluster) for h in inventory.hosts] == [
+        ("1234", "[1,  2]", "192.0.2.1", False, "c1"),
+        ("from a file", "typed BECOME", "", True, "c1"),
+    ]
+    assert inventory.options == ("--allow=c1", "-K")
+    assert "typed" not in repr(inventory)
+    assert not (tmp_path / "log").exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "reason"),
+    [
+        ("hosts.yml", "all:\n  vars:\n    mine: SECRET\n    other: a: b\n", r"hosts.yml(:|': line )4"),
+        ("hosts.ini", "[masters]\na ansible_password=SECRET'x\n", "No closing quotation"),
+    ],
+    ids=["yaml", "ini"],
+)
+def test_ansibles_reason_is_passed_on_without_passwords(tmp_path: Path, name: str, content: str, reason: str) -> None:
+    (tmp_path / name).write_text(content)
+    with pytest.raises(CannotRun, match=reason) as refusal:
+        read_inventory(tmp_path / name)
+    assert "SECRET" not in str(refusal.value)

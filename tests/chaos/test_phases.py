@@ -1,5 +1,6 @@
 """What the masters' events add to a wait: when the fault was noticed, and when there was a new leader."""
 
+import json
 import time
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from tests.chaos.factories import MS, WRITERS, silent
 from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event
 
+CURSORS = {host.name: "s=1;i=2" for host in HOSTS}
 HOUR_NS = 3600 * 10**9
 ELECTED = Elected(leader="h3", term=6, at=1.0, here=True, lost="h2", lost_term=5, lost_ms=6.0)
 
@@ -40,22 +42,29 @@ def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
 
 
 class HourAhead(FakeHosts):
-    """Hosts with another clock, and with a journal."""
+    """Hosts with another clock, and with a journal. A fault had set their clock back when they wrote some lines."""
 
     clock_ahead_ns = HOUR_NS
 
     def as_root(self, script: str, *, seconds: float = 60) -> str:
         now = time.time() + 3600
         elected = structs.replace(ELECTED, at=now - 0.1)  # the journal has it later
-        return (
-            f"{now:.6f} python3[7]: INFO master tinysns.master.app: serving\n{now:.6f} sh[8]: ok\nTraceback\n"
-            f"{now:.6f} python3[7]: INFO master tinysns.replication.replica: {elected}\n"
+        assert "--after-cursor=s=1;i=2" in script
+        lines = (  # boot, wall clock, monotonic clock, message
+            ("this", now - 3600, 5, "INFO master tinysns.master.app: serving"),
+            ("earlier", now, 9000, list(b"ok\nTraceback \xff")),
+            ("this", now, 5, f"INFO master tinysns.replication.replica: {elected}"),
+        )
+        keys = ("_BOOT_ID", "__REALTIME_TIMESTAMP", "__MONOTONIC_TIMESTAMP", "MESSAGE")
+        rows = ((boot, f"{wall * 1e6:.0f}", f"{uptime * 1e6:.0f}", text) for boot, wall, uptime, text in lines)
+        return "\n".join(
+            (f"this {(now - 5) * 1e9:.0f}", *(json.dumps(dict(zip(keys, row, strict=True))) for row in rows))
         )
 
 
 def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
     began_ns = time.monotonic_ns()
-    assert list(fetch_journals(HourAhead(), began_ns, tmp_path)) == []
+    assert list(fetch_journals(HourAhead(), began_ns, CURSORS, tmp_path)) == []
     ended_ns, journal = time.monotonic_ns(), read_journal(tmp_path)
     found = [said for said in journal if began_ns - HOUR_NS // 2 <= said.at_ns <= ended_ns + HOUR_NS // 2]
     assert {(said.host, said.text) for said in found if not said.event} == {
@@ -65,7 +74,7 @@ def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
 
 
 def test_an_event_has_the_time_at_which_it_happened(tmp_path: Path) -> None:
-    list(fetch_journals(HourAhead(), time.monotonic_ns(), tmp_path))
+    list(fetch_journals(HourAhead(), time.monotonic_ns(), CURSORS, tmp_path))
     lines = [said for said in read_journal(tmp_path) if said.host == "h1"]
     (elected,) = (said for said in lines if said.event)
     assert elected.at_ns == pytest.approx(lines[-1].at_ns - 100 * MS, abs=MS)

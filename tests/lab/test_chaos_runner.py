@@ -19,13 +19,17 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 STATE = Path("/var/lib/labr")
 ENVIRONMENT = own_lab.environment(STATE.name, LAB_STATE=str(STATE), LAB_DATA_MB="64")
-HOST = dataclasses.replace(HOSTS[0], address="h1", ssh_arguments=("-F", f"{STATE}/ssh_config"))
+HOST = dataclasses.replace(HOSTS[0], address="h1", python="python3", ssh_arguments=("-F", f"{STATE}/ssh_config"))
 PREPARE = """
 cd /etc/ssh
 ssh-keygen -q -t ed25519 -N '' -f ca
 ssh-keygen -q -s ca -h -I h1 -n box ssh_host_ed25519_key.pub
 printf 'MaxSessions 1\nHostCertificate /etc/ssh/ssh_host_ed25519_key-cert.pub\n' > sshd_config.d/0.conf
 printf 'printf welcome; echo warning >&2\n' > /home/lab/.bashrc
+useradd --create-home guest
+echo 'guest:for this test' | chpasswd
+echo 'guest ALL=(ALL) ALL' > /etc/sudoers.d/guest
+echo 'PasswordAuthentication yes' >> sshd_config.d/0.conf
 cd /etc/systemd/system
 printf '[Service]\nExecStart=sleep infinity\n' | tee tinysns-slave.service > chrony.service
 systemctl daemon-reload
@@ -101,12 +105,37 @@ def test_host_keys_that_ssh_rejects_are_rejected(remotes: Remotes, folder: Path,
 @pytest.mark.parametrize("kind", [ParamikoRemote, ProgramRemote])
 def test_commands_run_side_by_side_despite_max_sessions(remotes: Remotes, folder: Path, kind: type[Remote]) -> None:
     with contextlib.closing(kind(configured(remotes, folder, KEY, KNOWN))) as remote:
-        running = remote.start(remote.root_command("echo ready; echo $$; exec cat"), "ready")
+        running = remote.start("echo ready; echo $$; exec cat", "ready", root=True)
         with pytest.raises(RemoteError, match=r"exit status 3: locked$"):
             remote.start("echo locked >&2; exit 3", "ready")
         remote.as_root(f"kill {next(running.output)}", seconds=60)
         assert running.wait() > 0, "a killed command is not a lost connection"
         running.close()
+
+
+@pytest.mark.parametrize("kind", [ParamikoRemote, ProgramRemote])
+def test_passwords_work_through_a_jump_host_and_reach_no_log(
+    remotes: Remotes, folder: Path, kind: type[Remote]
+) -> None:
+    host, password = configured(remotes, folder, KEY, KNOWN), "for this test"
+    config = folder / "config"
+    config.write_text(f"Host inner\nHostName 127.0.0.1\nProxyJump h1\nProxyUseFdpass no\nHost *\n{config.read_text()}")
+    guest = dataclasses.replace(host, address="inner", user="guest", password=password, become_password=password)
+    with contextlib.closing(kind(guest)) as remote:
+        remote.check_root()
+        assert remote.as_root("id -un; cat; echo ${SSH_CONNECTION%% *}", seconds=60) == "root\n127.0.0.1\n"
+        sudo_log = remote.as_root("journalctl --all --identifier=sudo --grep='^ *guest :'", seconds=60)
+    assert "id -un" in sudo_log
+    assert password not in sudo_log
+
+
+def test_the_host_itself_undoes_a_clock_fault(remotes: Remotes) -> None:
+    fault, victim = FAULTS["clock-drift", "available"], Victim("h1", ProcessIdentity())
+    fault.inject(remotes, victim, 600)
+    name = "sns-chaos-clock-drift-available"
+    undo_twice = f"cp /run/sns-chaos/{name}.sh /run/again; systemctl start {name}.service; sh /run/again"
+    remotes["h1"].as_root(f"{undo_twice}; systemctl stop {name}.timer", seconds=120)
+    assert remotes["h1"].run("od -An -td8 /var/lib/lab-clock; ls /run/sns-chaos", seconds=60).split() == ["0"]
 
 
 def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> None:

@@ -14,6 +14,7 @@ from chaos.faults.lasting import Place
 from chaos.inventory import Inventory, read_inventory
 from chaos.remotes import Remotes
 from chaos.waiting import retry
+from tests.lab import chaos_run
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, FEW, REPOSITORY, SLAVE, Seen, Service
 
@@ -23,7 +24,7 @@ KINDS = tuple(dict.fromkeys(kind for kind, _ in FAULTS))  # from the registry, s
 UNDO_SECONDS = 600
 # Everything that lasting faults change on a host.
 HOST_STATE = f"""
-nft list ruleset; tc qdisc show; ip route
+nft list ruleset; tc qdisc show; ip route; ip xfrm policy
 ls -A {DATA}; ls /run/sns-chaos 2>/dev/null | grep -vx -e lock -e pid -e runner || true
 systemctl list-units --plain --no-legend --state=active 'sns-chaos-*'
 od -An /var/lib/lab-clock
@@ -109,9 +110,26 @@ def reasons(remotes: Remotes, *kinds: str) -> str:
     return reason
 
 
+def test_link_cuts_off_the_service_but_not_ssh_on_the_same_card(service: Service, remotes: Remotes) -> None:
+    fault = FAULTS["link", "available"]
+    with through_service_network(remotes) as one_card:
+        try:
+            assert "SSH stays up" in inject(service, one_card, fault, ON_H4).evidence
+            service.until(lambda seen: "h4 does not answer" in str(seen.status.problems()), "h4 is cut off")
+            assert "block" in one_card["h4"].as_root("ip xfrm policy", seconds=60)
+        finally:
+            fault.revert(one_card, ON_H4)
+
+
+def test_a_run_needs_nothing_that_a_mac_lacks(disposable: Service, lab: Lab, tmp_path: Path) -> None:
+    like_mac = f"PYTHONPATH={REPOSITORY}/tests/chaos/like_mac"
+    plan = ("--faults", "kill:leader", "--windows", "1", "--window-seconds", "5")
+    lab.run("exec", "env", like_mac, chaos_run.CHAOS, "run", *plan, "-o", str(tmp_path))
+
+
 def test_faults_of_a_card_are_unavailable_if_ssh_uses_it(remotes: Remotes) -> None:
     with through_service_network(remotes) as one_card:
-        assert "SSH uses the same network card" in reasons(one_card, "link", "delay", "narrow")
+        assert "SSH uses the same network card" in reasons(one_card, "delay", "narrow")
 
 
 @pytest.mark.parametrize(
@@ -125,7 +143,7 @@ def test_faults_of_a_card_are_unavailable_if_others_need_it(
     service: Service, remotes: Remotes, change: str, reason: str
 ) -> None:
     with service.changed("h4", change.format("add"), change.format("delete")), only_h4(remotes) as h4:
-        assert reason in reasons(h4, "link", "delay", "narrow")
+        assert reason in reasons(h4, "delay", "narrow")
 
 
 def test_ssh_on_another_port_keeps_working_while_clients_are_cut_off(service: Service, remotes: Remotes) -> None:
