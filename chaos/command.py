@@ -13,7 +13,7 @@ from chaos.cannot_run import CannotRun
 from chaos.remotes import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
-from tinysns.runtime.process import CannotStart
+from tinysns.runtime.errors import CannotStart
 
 COULD_NOT_RUN = 4  # differs from the exit status of every verdict
 

@@ -17,6 +17,8 @@ import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+import uvloop
+
 from tinysns.runtime import garbage, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.errors import CannotStart as CannotStart
@@ -55,8 +57,6 @@ class Process:
 
 def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     """Run `main` on a new event loop, and return the exit status."""
-    import uvloop  # pip installs it only on Linux, and sns-chaos also imports this module on a Mac
-
     set_up_logging(name)
     _record_files(name)
     # The soft limit is often 1,024, for programs that use select().
