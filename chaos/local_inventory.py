@@ -5,12 +5,14 @@ import tomllib
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from chaos.cannot_run import CannotRun
 from chaos.inventory import Inventory, InventoryHost
-from tinysns.local.local_cluster import LocalCluster
 from tinysns.runtime.discovery import find_playground
+
+if TYPE_CHECKING:  # it needs packages that pip installs only on Linux
+    from tinysns.local.local_cluster import LocalCluster
 
 
 def read_playground() -> Inventory:
@@ -30,7 +32,7 @@ def read_playground() -> Inventory:
         raise CannotRun(f"cannot find a playground with {client_settings}: {e}; {remedy}") from e
 
 
-def inventory_of(cluster: LocalCluster) -> Inventory:
+def inventory_of(cluster: "LocalCluster") -> Inventory:
     return _read(cluster.folder)
 
 
