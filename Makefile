@@ -106,8 +106,8 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
 
-test-old-hosts: setup-lab  ## deploy to three lab hosts with Debian 11, and kill processes there (needs micromamba)
-	lab/old-hosts
+test-old-hosts: setup-test  ## take the three steps of docs/deploying.md on plain lab hosts with Debian 11
+	$(VENV)/pytest -q tests/lab/test_three_steps.py
 
 sim:  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 	@scripts/setup rust

@@ -10,7 +10,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
@@ -29,9 +29,9 @@ _CLAIMS = Path("/run/tinysns-lab-tests")  # a file for each lab, which its test 
 _SAVED_FOLDERS = ("hosts", "pki")
 
 
-def build_root_file_systems() -> None:
+def build_root_file_systems(suites: Sequence[str] = SUITES) -> None:
     with lock.exclusive(_USUAL):
-        commands.build(_USUAL, (image.default_suite(_USUAL), *SUITES))
+        commands.build(_USUAL, (image.default_suite(_USUAL), *suites))
 
 
 def environment(prefix: str, **own: str) -> dict[str, str]:
@@ -73,8 +73,8 @@ class Lab:
     def __init__(self, prefix: str) -> None:
         self.environment = environment(prefix)
         self.is_as_deployed = False
-        self._lab = settings.from_environment(self.environment)
-        self._saved = self._lab.state / "saved"
+        self.settings = settings.from_environment(self.environment)
+        self._saved = self.settings.state / "saved"
         self.run = partial(checked, self.environment)
 
     def create(self, count: int, *, alike: bool = False) -> None:
@@ -98,15 +98,15 @@ class Lab:
 
     def _save(self) -> None:
         with ThreadPoolExecutor(settings.DEFAULT_HOSTS) as threads:
-            list(threads.map(partial(machine.shut_down, self._lab), self._lab.hosts[: settings.DEFAULT_HOSTS]))
+            list(threads.map(partial(machine.shut_down, self.settings), self.settings.hosts[: settings.DEFAULT_HOSTS]))
         new = self._saved.with_suffix(".new")
         new.mkdir(exist_ok=True)
-        _copy(self._lab.state, new)
+        _copy(self.settings.state, new)
         new.rename(self._saved)
 
     def _restore(self) -> None:
         self.run("down")
-        _copy(self._saved, self._lab.state)
+        _copy(self._saved, self.settings.state)
 
 
 def _copy(source: Path, target: Path) -> None:
