@@ -76,7 +76,7 @@ def inventory_for(hosts: Sequence[Host]) -> str:
 def paste(command: str, folder: Path, environment: Mapping[str, str]) -> str:
     """Run a command in a terminal, and return its output. It must ask for the password once, and succeed."""
     ours, theirs = pty.openpty()
-    words = ("setsid", "--ctty", "bash", "-c", command)
+    words = ("setsid", "--ctty", "bash", "-c", f"{command}; exit")  # the shell stays, and waits for the command
     process = subprocess.Popen(words, cwd=folder, env=environment, stdin=theirs, stdout=theirs, stderr=theirs)
     os.close(theirs)
     shown, is_typed = b"", False
