@@ -18,8 +18,7 @@ def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str =
     if purpose == "destroy":
         return preflight.destroy_problems(given, facts)
     replaced = {name for host in hosts for name in names(hostvars[host].get("replace_host"))}
-    needed = (*groups.get("router", ()), *groups.get("masters", ()))
-    inaccessible = {host: found for host in hosts if (found := access.problem(host, hostvars[host], host in needed))}
+    inaccessible = {host: found for host in hosts if (found := access.problem(host, hostvars[host]))}
     return preflight.deploy_problems(groups, given, facts, inaccessible, replaced, Path(ca) if ca else None)
 
 

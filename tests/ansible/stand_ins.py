@@ -144,12 +144,13 @@ class StandIns:
             name: {"node": n} | {key: f"{_address(n)}:{port}" for key, port in PORTS.items()}
             for name, n in nodes.items()
         }
+        tls = self.settings.get("tinysns_mutual_tls", False)
         return FOUNDED | {
             "service_python": {"path": "/usr/bin/python3", "version": "3.11"},
             "machine": "x86_64", "node": node, "addresses": [_address(node)], "members": members, "runs": True,
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
             "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
-            "client": {}, "tls": self.settings.get("tinysns_mutual_tls", False), "upgrading": False,
+            "client": {}, "tls": tls, "wants_tls": tls, "upgrading": False,
             "can_go_back": True, "release": "earlier", "runs_old_release": False, "saved_old_release": False,
         }  # fmt: skip
 

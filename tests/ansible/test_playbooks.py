@@ -136,6 +136,13 @@ def test_hosts_with_different_problems_are_refused_together(tmp_path: Path) -> N
     assert (run.outcome.status, run.outcome.changed) == (2, {})
 
 
+@pytest.mark.parametrize(("lost", "consent"), [("m3", "yes"), ("m4", "no")], ids=["voter", "reader"])
+def test_only_a_lost_voter_needs_consent(tmp_path: Path, lost: str, consent: str) -> None:
+    hosts = StandIns(tmp_path, voters=3, masters="123", readers="4", lost_at={lost: "", "m4": ""})
+    run = hosts.run("playbooks/preflight.yml", f"-eskip_unreachable={consent}")
+    assert "Plan the changes of members" in run.outcome.output  # the task after the checks
+
+
 def test_without_an_inventory_and_a_lab_both_ways_are_named(tmp_path: Path) -> None:
     outcome = play("deploy.yml", "-i", "inventory/lab.yml", environment=os.environ | {"LAB_STATE": str(tmp_path)})
     assert "inventory/mine.yml" in outcome.errors

@@ -25,7 +25,7 @@ FINE: Facts = {
     "has_tar": True, "addresses": ["10.0.0.1", *ADDRESSES.values()][:6], "blocked": [], "taken": [], "closed": [],
     "free_mb": 2000, "foreign": NO_FOREIGN, "stranded": "", "members": {}, "founded": "", "cluster": "", "owner": "",
     "schema": None, "runs": False, "authorities": [], "node": None, "tls": None, "unmounted": [],
-    "has_data_parent": True,
+    "has_data_parent": True, "wants_tls": True,
 }  # fmt: skip
 """The facts of a fresh host that is as old as it may be."""
 STOCK = FINE | {"python": "3.9", "sqlite": "3.26.0", "has_data_parent": False}
@@ -234,13 +234,6 @@ def test_a_wrong_address_is_not_blamed_on_a_firewall() -> None:
     looks = {"a": FINE | {"blocked": [f"{ADDRESSES['b']}:3013"]}, "b": FINE | {"addresses": ["10.0.0.2"]}}
     (sentence,) = preflight(looks=looks).splitlines()
     assert "service_public_ip" in sentence
-
-
-def test_only_readers_may_be_unreachable_without_consent() -> None:
-    down = {"d": {"cluster_root": {"unreachable": True, "msg": "timed out"}}}
-    assert "timed out" in preflight(only=down, settings={"skip_unreachable": "no"})
-    assert preflight(only=down, settings={"skip_unreachable": "true"}) == ""
-    assert preflight({"masters": "abc", "readers": "d"}, only=down) == ""
 
 
 def test_a_running_host_must_be_stopped_before_its_address_changes() -> None:

@@ -3,16 +3,14 @@
 from collections.abc import Mapping
 from typing import Any
 
-from .settings import is_true
 
-
-def problem(host: str, variables: Mapping[str, Any], is_needed: bool) -> str:
-    """Return a sentence, or "". `variables` has the results of the tasks that tried it. Readers are not needed."""
+def problem(host: str, variables: Mapping[str, Any]) -> str:
+    """Return a sentence, or "". `variables` has the results of the tasks that tried it."""
     root = variables.get("cluster_root", {})
     reason = " ".join(str(root.get("msg", "")).split())
     if not root.get("unreachable"):
         return reason or str(variables.get("lock_problems", {}).get(host, ""))
-    if not is_needed or is_true(variables.get("skip_unreachable")):
+    if variables.get("cluster_may_be_absent"):
         return ""
     address = variables.get("ansible_host", host)
     if "power_on" in variables:

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from .folders import Facts, foreign, misplaced_data
-from .settings import PORTS, Values, is_true, specifications, with_hosts
+from .settings import PORTS, Values, specifications, with_hosts
 
 _FOUND_BY = {
     "address": "master_port",
@@ -64,7 +64,7 @@ def _host(settings: Values, facts: Facts, is_member: bool) -> Iterator[str]:
     yield from _places(settings, facts)
     if is_member:
         yield from _data(settings, facts)
-    if facts["runs"] and facts["tls"] not in (None, is_true(settings["tinysns_mutual_tls"])):
+    if facts["runs"] and facts["tls"] not in (None, facts["wants_tls"]):
         yield (
             f"its master runs {'with' if facts['tls'] else 'without'} TLS, and tinysns_mutual_tls is"
             f" {'false' if facts['tls'] else 'true'}. Masters with and without TLS cannot connect, so stop all of them"

@@ -51,7 +51,6 @@ _CONTROL_MACHINE_PATHS = ("release_file",)  # can be any path, because no unit a
 _LIMITS = re.compile(r"\(([\d.]+) to ([\d.]+)\)")
 _PATH = re.compile(r"(/[\w.@+-]+)+")  # needs no quotes in shells, units and TOML
 _NAME = re.compile(r"[A-Za-z_][\w.-]{0,31}")
-_TRUE_WORDS = ("true", "yes", "on", "1")
 _FALSE_WORDS = ("false", "no", "off", "0")
 _HIDDEN = ("/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc", "/sys")  # temporary, or hidden from units
 _SYSTEM = ("/etc", "/usr", "/var", "/srv", "/opt", "/home", "/root", "/mnt", "/media", "/boot")  # never to be deleted
@@ -116,10 +115,6 @@ def limits(spec: Spec) -> tuple[float, float] | None:
     return (float(found[1]), float(found[2])) if found else None
 
 
-def is_true(value: object) -> bool:
-    return str(value).lower() in _TRUE_WORDS
-
-
 def is_false(value: object) -> bool:
     return str(value).lower() in _FALSE_WORDS
 
@@ -158,7 +153,7 @@ def _value_problem(name: str, value: object, spec: Spec) -> str:
         if not _is_number(value, kind) or not lowest <= float(str(value)) <= highest:
             return f"{name} is {value}; it must be {noun} between {lowest:.12g} and {highest:.12g}."
     elif kind == "bool":
-        if not is_true(value) and not is_false(value):
+        if str(value).lower() not in ("true", "yes", "on", "1", *_FALSE_WORDS):
             return f"{name} is '{value}'; it must be true or false."
     elif kind == "list":
         if not isinstance(value, list) or not all(isinstance(x, str) for x in value):

@@ -50,7 +50,7 @@ CONNECT_SECONDS = 4  # TCP repeats a lost request twice in this time
 def main(settings_json: str, *endpoints: str) -> None:
     settings = json.loads(settings_json)
     facts = system(settings) | network(settings, endpoints) | data(Path(settings["data"])) | service(settings)
-    print(json.dumps(facts))
+    print(json.dumps(facts | {"wants_tls": settings["tls"]}))
 
 
 def system(settings: Facts) -> Facts:

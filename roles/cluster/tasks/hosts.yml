@@ -6,6 +6,12 @@
   any_errors_fatal: false  # a later task reports unreachable hosts
   failed_when: false  # a failure here would only drop this host
 
+- name: Record whether the playbook may go on without a host
+  ansible.builtin.set_fact:
+    cluster_may_be_absent: >-
+      {{ skip_unreachable | default(false) | bool or inventory_hostname not in groups['router'] + groups['masters'] }}
+  when: cluster_root is unreachable
+
 - name: Inspect the hosts
   ansible.builtin.import_tasks: inspect.yml
   vars:

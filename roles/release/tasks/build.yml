@@ -27,13 +27,14 @@
   vars:
     ansible_become: false
     ansible_connection: local
-    release_pythons: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'service_python', 'version']) }}"
+    release_pythons: >-
+      {{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'service_python', 'version']) }}
     release_machines: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'machine']) }}"
 
 - name: Require a release for every host
   ansible.builtin.assert:
     that: release_failed == []
-    fail_msg: "{{ release_failed | map(attribute='stderr') | unique | join('\n') }}"
+    fail_msg: "{{ release_failed | map(attribute='stderr') | join('\n') }}"
     quiet: true
   run_once: true
   vars:
