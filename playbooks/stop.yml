@@ -20,6 +20,12 @@
         state: stopped
       when: "'slaves' in group_names"
 
+    - name: End the master
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: end_master.yml
+      when: "'slaves' in group_names"
+
     - name: Stop the router
       ansible.builtin.systemd_service:
         name: tinysns-router

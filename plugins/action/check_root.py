@@ -7,7 +7,14 @@ from typing import Any
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
-REMEDY = "check sudo there, and add -K if it needs a password. If you log in as root, set `ansible_user: root`."
+_REMEDY = "check sudo there, and add -K if it needs a password. If you log in as root, set `ansible_user: root`."
+
+
+def explain(problem: str) -> str:
+    """Return the sentence for a command that has failed to run as root."""
+    if "sshpass" in problem:  # Ansible has not tried to log in, and names the remedy
+        return f"cannot log in from this machine: {problem}"
+    return f"cannot become root ({problem}): {_REMEDY}"
 
 
 class ActionModule(ActionBase):
@@ -20,7 +27,7 @@ class ActionModule(ActionBase):
         if pipelining and not self._problem(with_terminal=True):
             message = "sudo needs a terminal (requiretty): set `ansible_pipelining: false` in the inventory."
         else:
-            message = f"cannot become root ({problem}): {REMEDY}"
+            message = explain(problem)
         return result | {"failed": True, "msg": message}
 
     def _problem(self, *, with_terminal: bool) -> str:

@@ -15,7 +15,7 @@ from typing import Any
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.action import ActionBase
 
-from .check_root import REMEDY
+from .check_root import explain
 
 _TAKE_SECONDS = 60
 _POLL_SECONDS = 0.1
@@ -34,7 +34,7 @@ class ActionModule(ActionBase):
         except AnsibleConnectionFailure:
             raise
         except AnsibleError as error:
-            return result | {"problem": f"cannot become root ({error}): {REMEDY}"}
+            return result | {"problem": explain(str(error))}
 
     def _take(self, path: str, is_first_try: bool = True) -> dict[str, str]:
         """Returns `holder` or `problem` if the lock was not taken. Raises AnsibleError without root access."""

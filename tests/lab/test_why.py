@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from tests.ansible.playbook import play
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, ROUTER, SLAVE, Service, run, ssh_to, wait_until
 from tinysns.runtime.failed_starts import QUICK_RESTARTS
@@ -205,3 +206,14 @@ def test_a_stop_ends_the_master_of_a_slave_that_cannot_start(deployed: Service) 
         wait_for(HOST, "pgrep -cx tinysns-master", r"\A0")
     finally:
         deployed.as_root(HOST, f"sed -i 1d {CONFIG}/slave.toml", START)
+
+
+def test_a_playbook_stops_the_master_of_a_unit_that_can_run_no_command(deployed: Service) -> None:
+    restart(deployed)
+    rename = "sed -i s/^{}:/{}:/ /etc/passwd".format
+    with deployed.changed(HOST, rename("tinysns", "aside"), f"{rename('aside', 'tinysns')}; {START}"):
+        deployed.kill_unit(HOST, SLAVE)
+        wait_for(HOST, f"systemctl show -P SubState {SLAVE}", "auto-restart")
+        deployed.as_root(HOST, "pgrep -x tinysns-master")
+        play("playbooks/stop.yml", "--limit", HOST).succeeded()
+        wait_for(HOST, "pgrep -cx tinysns-master", r"\A0")

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+_SSH_OPTIONS = {"ansible_user": "-l", "ansible_port": "-p"}
+
 
 def problem(host: str, variables: Mapping[str, Any]) -> str:
     """Return a sentence, or "". `variables` has the results of the tasks that tried it."""
@@ -16,7 +18,8 @@ def problem(host: str, variables: Mapping[str, Any]) -> str:
     if "power_on" in variables:
         remedy = f"Is it off? `{variables['power_on']}` boots it."
     else:
-        remedy = f"Try `ssh {address}`, and accept its host key. If it asks for a password, add -k."
+        options = "".join(f"{flag} {variables[name]} " for name, flag in _SSH_OPTIONS.items() if name in variables)
+        remedy = f"Try `ssh {options}{address}`, and accept its host key. If it asks for a password, add -k."
     return (
         f"{address} cannot be reached over SSH: {reason.rstrip('.')}. {remedy}"
         " (-e skip_unreachable=true deploys to the others.)"

@@ -6,6 +6,9 @@
     enabled: false
   loop: "{{ cluster_seen.units }}"
 
+- name: End the master
+  ansible.builtin.import_tasks: end_master.yml
+
 # Before the data: to preflight, a unit without data means a disk that is not mounted.
 - name: Remove the units and the commands
   ansible.builtin.file:

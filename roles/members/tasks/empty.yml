@@ -6,6 +6,12 @@
     enabled: false
   when: "'tinysns-slave' in cluster_seen.units"
 
+- name: End the master
+  ansible.builtin.import_role:
+    name: tinysns.cluster.cluster
+    tasks_from: end_master.yml
+  when: "'tinysns-slave' in cluster_seen.units"
+
 - name: Remove its unit  # before the data: to preflight, a unit without data means a disk that is not mounted
   ansible.builtin.file:
     path: /etc/systemd/system/tinysns-slave.service

@@ -13,3 +13,9 @@
         name: tinysns-slave
         state: stopped
       when: inventory_hostname in groups['slaves']
+
+    - name: End the master
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: end_master.yml
+      when: inventory_hostname in groups['slaves']

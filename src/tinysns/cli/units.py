@@ -15,6 +15,7 @@ from tinysns.runtime import failed_starts
 RUN = Path("/run")
 _COMMAND_SECONDS = 10.0
 _PROPERTIES = "ActiveState,SubState,LoadState,TasksMax,Result,ExecMainCode,ExecMainStatus,NRestarts"
+_EVENT_FIELDS = ' {"event":'  # as in domain/events.py, which needs a compiled library
 _READ_LINES = 40
 _SHOWN_LINES = 12
 _ENDINGS = {"1": "exit status", "2": "killed by signal", "3": "killed by signal"}  # by ExecMainCode
@@ -90,5 +91,6 @@ def _last_lines(name: str) -> tuple[str, ...]:
     journal = output_of("journalctl", f"--unit={name}", f"--lines={_READ_LINES}", "--no-hostname", "--quiet")
     newest_first: dict[str, str] = {}
     for line in reversed(journal.splitlines()):
-        newest_first.setdefault(re.sub(r"\d+", "", line), line.replace(f"{name}.service: ", "", 1))
+        sentence = line.partition(_EVENT_FIELDS)[0].replace(f"{name}.service: ", "", 1)
+        newest_first.setdefault(re.sub(r"\d+", "", sentence), sentence)
     return tuple(reversed(newest_first.values()))[-_SHOWN_LINES:]

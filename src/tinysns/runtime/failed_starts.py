@@ -49,7 +49,7 @@ def no_library(error: ImportError) -> str:
     if error.path and error.path.endswith(".so"):  # Python has found the file, so the system has refused it
         step = f"if `findmnt -T {Path(error.path).parent}` shows noexec, remount with exec"
         return f"the system cannot load a library: {first_line}; {step}, or else run ansible-playbook deploy.yml"
-    return f"this release does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
+    return f"this release is damaged, or does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
 
 
 def started(name: str) -> None:
