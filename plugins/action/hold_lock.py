@@ -7,6 +7,7 @@ import os
 import select
 import shlex
 import signal
+import subprocess
 import threading
 import time
 from pathlib import Path
@@ -18,6 +19,7 @@ from ansible.plugins.action import ActionBase
 from .check_root import explain
 
 _TAKE_SECONDS = 60
+_UNWIND_SECONDS = 10  # then the lock ends, even if a connection plugin has caught the interrupt
 _POLL_SECONDS = 0.1
 _MAX_DESCRIPTORS = 256  # Ansible has copied the terminal to one of the first
 _BUSY = 75  # the exit status of the holder if another process has the lock
@@ -69,13 +71,24 @@ class ActionModule(ActionBase):
         try:
             os.setsid()
             _release_output()
-            threading.Thread(target=_end_with, args=(playbook,), daemon=True).start()
+            subprocess.Popen = _InOurGroup  # type: ignore[misc, assignment]  # only in this process
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            threading.Thread(target=_interrupt_after, args=(playbook,), daemon=True).start()
             # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
             holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
             command = f"flock --wait 2 --conflict-exit-code {_BUSY} {path} sh -c {shlex.quote(holder)}"
             os.write(write_end, bytes([self._low_level_execute_command(command)["rc"]]))
+        except KeyboardInterrupt:  # on its way here, Ansible has deleted its copy of the SSH password
+            os.killpg(0, signal.SIGKILL)
         finally:
             os._exit(0)
+
+
+class _InOurGroup(subprocess.Popen[bytes]):
+    """For a password, Ansible starts ssh in a session of its own. There, it would outlive the holder."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options | {"start_new_session": False})
 
 
 def _refusal(exit_status: bytes, holder: str, path: str) -> dict[str, str]:
@@ -95,10 +108,12 @@ def _release_output() -> None:
         os.dup2(nothing, descriptor)
 
 
-def _end_with(playbook: int) -> None:
-    """Kills this process and its SSH connection when the playbook ends. It polls, because that works on any system."""
+def _interrupt_after(playbook: int) -> None:
+    """Interrupts the main thread when the playbook ends. It polls, because that works on any system."""
     with contextlib.suppress(ProcessLookupError, PermissionError):
         while True:
             os.kill(playbook, 0)
             time.sleep(_POLL_SECONDS)
+    signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+    time.sleep(_UNWIND_SECONDS)
     os.killpg(0, signal.SIGKILL)

@@ -13,16 +13,17 @@ DOCUMENTATION = """
 name: chaos_command
 short_description: Return the command that runs a chaos test on this cluster, and logs in as this run did
 description:
-  - The command works in the current folder. It has no password, and nothing from C(--extra-vars).
+  - The command works in the current folder. It has no password.
 options:
   _terms: {description: The id of the cluster.}
 """
 RETURN = """
 _raw:
-  description: One line for a shell.
+  description: One line for a shell. A note comes first if this run had variables that the command lacks.
 """
 
 _ROOT = Path(__file__).resolve().parents[2]
+_NOTE = "(It reads only this inventory. First move logins, ports and folders there from -e and other inventories.)"
 # Options of ansible-playbook, and how sns-chaos gets them.
 _FLAGS = {"ask_pass": "-k", "become_ask_pass": "-K"}
 _VARIABLES = {
@@ -38,15 +39,16 @@ _VARIABLES = {
 
 class LookupModule(LookupBase):
     def run(self, terms: list[str], variables: Any = None, **kwargs: Any) -> list[str]:
-        return [command(terms[0], context.CLIARGS, _ROOT, in_lab="lab_prefix" in variables)]
+        options, sources = context.CLIARGS, context.CLIARGS["inventory"]
+        with_hosts = next((one for one in sources if Path(variables["inventory_file"]).is_relative_to(one)), sources[0])
+        line = command(terms[0], {**options, "inventory": with_hosts}, _ROOT, in_lab="lab_prefix" in variables)
+        return [f"{_NOTE}\n{line}" if len(sources) > 1 or options["extra_vars"] else line]
 
 
 def command(cluster: str, options: Mapping[str, Any], root: Path, *, in_lab: bool) -> str:
     """`options`: those of ansible-playbook. `root`: the checkout, or the installed collection, which has no runner."""
     is_checkout, runner = (root / "chaos").is_dir(), root / ".venv/bin/sns-chaos"
-    words = [_short(runner) if is_checkout else runner.name, "run"]
-    for source in options["inventory"]:
-        words += ["-i", _short(Path(source))]
+    words = [_short(runner) if is_checkout else runner.name, "run", "-i", _short(Path(options["inventory"]))]
     words += ["--allow", cluster, *(flag for name, flag in _FLAGS.items() if options.get(name))]
     if assignments := list(_assignments(options)):
         words = ["env", *assignments, *words]

@@ -129,6 +129,12 @@ def test_a_damaged_release_is_replaced_and_a_whole_one_stays(project: Path, tmp_
     assert (tmp_path / "host/tinysns/one/program").read_text() == (tmp_path / "hosts.ini").read_text()
 
 
+def test_a_release_without_room_is_refused_and_leaves_nothing(project: Path, tmp_path: Path) -> None:
+    with pytest.raises(AssertionError, match="and the release needs 999999999: make room"):
+        check_release_file(project, tmp_path, BIN, "- {hosts: a, tasks: [set_fact: {release_needed_mb: 999999999}]}")
+    assert list((tmp_path / "host/tinysns").iterdir()) == []
+
+
 def test_the_oldest_control_machine_has_the_lowest_version_that_is_declared() -> None:
     ansible = yaml.safe_load((REPOSITORY / "meta/runtime.yml").read_text())["requires_ansible"]
     assert f"\nansible-core=={ansible.removeprefix('>=')} " in (LOCKS / "oldest-ansible.txt").read_text()

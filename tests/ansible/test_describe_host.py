@@ -1,6 +1,7 @@
 """The local facts describe a service of any release, also a damaged one. The lab tests check those of the system."""
 
 import importlib.util
+import shutil
 import tarfile
 import tomllib
 from pathlib import Path
@@ -120,6 +121,14 @@ def test_the_service_gets_the_named_python_or_the_first_usable_one_or_the_pinned
     assert chosen_with(newer, "echo 3.12") == {"path": str(newer), "version": "3.12"}
     assert chosen_with(default, "echo 3.11") == {"path": str(default), "version": "3.11"}
     assert host.program.service_python("/opt/python")["path"] == "/opt/python"
+
+
+@pytest.mark.programs
+def test_a_python_that_only_its_owner_can_reach_is_not_chosen(host: Host) -> None:
+    assert host.program.service_python("/usr/bin/python3")["path"] == "/usr/bin/python3"
+    host.folder.chmod(0o700)
+    host.program.DEFAULT_PYTHON, host.program.NEWER_PYTHONS = shutil.copy("/usr/bin/python3", host.folder), []
+    assert host.program.service_python(host.program.DEFAULT_PYTHON)["version"] == "pinned"
 
 
 def test_a_disk_of_fstab_that_is_not_mounted_is_found(host: Host) -> None:

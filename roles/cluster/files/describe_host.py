@@ -37,9 +37,11 @@ THIS_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 DEFAULT_PYTHON = "/usr/bin/python3"
 NEWER_PYTHONS = [f"{folder}/python3.{minor}" for minor in (14, 13, 12, 11) for folder in ("/usr/bin", "/usr/local/bin")]
 PRINT_VERSION_IF_USABLE = """
-import os, sqlite3, ssl, sys, zlib
+import pathlib, sqlite3, ssl, sys, zlib
 assert (3, 11, 0, "final") <= sys.version_info < (3, 15) and sqlite3.sqlite_version_info >= (3, 34)
-assert not os.path.realpath(sys.executable).startswith(("/home/", "/root/"))  # units cannot see these
+for file in (pathlib.Path(name).resolve() for name in (sys.executable, ssl.__file__)):
+    assert file.parts[1] not in ("home", "root")  # units cannot see these
+    assert file.stat().st_mode & 0o004 and all(folder.stat().st_mode & 0o001 for folder in file.parents)
 print("%d.%d" % sys.version_info[:2])
 """
 OLDEST_NEIGHBOUR = (0, 3)  # processes of older releases cannot run beside those of this one

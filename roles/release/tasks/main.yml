@@ -11,10 +11,26 @@
 - name: Install a new release, or replace a damaged one
   when: release_compared is changed and not ansible_check_mode  # with --check, the folder may not exist
   block:
-    - name: Create an empty folder for it
+    - name: Create an empty folder for it, and measure the free space
       tinysns.cluster.run_script:
-        script: rm -rf --one-file-system {{ cluster_unpacking }} && mkdir {{ cluster_unpacking }}
+        script: |
+          set -e
+          rm -rf --one-file-system {{ cluster_unpacking }}
+          mkdir {{ cluster_unpacking }}
+          echo "free_mb $(df --block-size=1M --output=avail {{ cluster_unpacking }} | tail -n 1)"
+      register: release_room
       changed_when: false
+
+    - name: Require room for the release  # the master may have its data on the same disk
+      ansible.builtin.assert:
+        that: release_free_mb | int >= release_needed_mb | int
+        fail_msg: >-
+          {{ release_root }} has {{ release_free_mb }} MB free, and the release needs {{ release_needed_mb }}: make
+          room, and run the same playbook again.
+        quiet: true
+      vars:
+        release_free_mb: "{{ release_room.stdout | regex_findall('free_mb +([0-9]+)') | last }}"
+        release_needed_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"
 
     - name: Unpack the release
       ansible.builtin.unarchive:
@@ -44,5 +60,9 @@
           [ ! -e {{ release_path }} ] || mv -T {{ release_path }} ../damaged
           mv -T "$PWD" {{ release_path }}
           sync {{ release_path | dirname }}
-          rm -r --one-file-system {{ cluster_unpacking }}
       changed_when: true
+  always:
+    - name: Remove the folder for unpacking
+      tinysns.cluster.run_script:
+        script: rm -rf --one-file-system {{ cluster_unpacking }}
+      changed_when: false
