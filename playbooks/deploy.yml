@@ -1,5 +1,6 @@
 # Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
 # It adds new hosts of the inventory. Confirm other changes with -e remove_hosts=h4,h5 or -e move_hosts=h4.
+# To deploy while a voter is down, add -e skip_unreachable=true.
 # If a release before 0.3.0 runs, all processes stop and then start together.
 #
 # In all playbooks, a play that must not fail has two keywords. With `any_errors_fatal`, an unreachable host counts as
