@@ -5,10 +5,14 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from bench.results import Entry, Results, number
+
+if TYPE_CHECKING:  # the package imports matplotlib
+    from chaos.report.tables import Table
 
 _MIN_SAMPLES_FOR_P99 = 100
 
@@ -18,6 +22,12 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, numeric: bo
     rule = "|---|" + ("--:|" if numeric else "---|") * (len(headings) - 1)
     head, *body = (f"| {' | '.join(cells)} |" for cells in (headings, *rows))
     return "\n".join((head, rule, *body))
+
+
+def of_report(found: "Table") -> str:
+    """Return a table of a chaos report."""
+    rows = ((name, *map(str, cells)) for name, cells in found.lines.items())
+    return table((found.title, *found.headings), rows, numeric=True)
 
 
 def paragraphs(*texts: str) -> str:

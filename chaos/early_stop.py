@@ -6,7 +6,8 @@ It ends a run early that has lost a post or exceeded a budget. The verdict comes
 from collections.abc import Container, Mapping
 from pathlib import Path
 
-from chaos.checks.downtime import longest_ns
+from chaos.checks.old_measures import gaps_ms
+from chaos.checks.waits import Client
 from chaos.history import Result, history_files
 from chaos.lines import HistoryLine, Tail
 from chaos.plan import kind_name
@@ -36,13 +37,11 @@ class EarlyStop:
 
     def _longest_ms(self, fault: FaultRecord) -> float:
         end_ns = fault.recovered_ns or fault.done_ns
-        acknowledged_ns = sorted(at for writer in self._writers for at in writer.times_ns)
-        waits_ns = [longest_ns(writer.times_ns, fault.asked_ns, end_ns) for writer in self._writers]
-        waits_ns += [
-            longest_ns(follower.times_ns, fault.asked_ns, end_ns, within=acknowledged_ns)
-            for follower in self._followers
-        ]
-        return max(waits_ns, default=0) / 1e6
+        successes_ns = {
+            Client.WRITES: [writer.times_ns for writer in self._writers],
+            Client.TIMELINE: [follower.times_ns for follower in self._followers],
+        }
+        return max(gaps_ms(successes_ns, fault.asked_ns, end_ns).values(), default=0)
 
 
 class _GrowingHistory:

@@ -52,7 +52,8 @@ def run_kills(session: BenchContext, targets: Sequence[Target], load: Load, wind
 
 def kill_leader(session: BenchContext) -> None:
     """Kill the leader several times. Add the downtime and the longest gap of a writer and a follower for each kill."""
-    faults = run_kills(session, [Target.AVAILABLE], one_author(_EVERY_MS), _WINDOW_SECONDS).verdict.faults
+    kills = run_kills(session, [Target.AVAILABLE], one_author(_EVERY_MS), _WINDOW_SECONDS)
+    faults = kills.measured
 
     def add(name: str, client: Client, values: Iterable[ByClient], baseline: str = "") -> None:
         session.sink.add(name, "ms", [found[client] for found in values if client in found], of=baseline)
@@ -60,7 +61,7 @@ def kill_leader(session: BenchContext) -> None:
     add("sham_downtime", Client.WRITES, (fault.sham_ms for fault in faults))
     for name, client in (("write", Client.WRITES), ("timeline", Client.TIMELINE)):
         add(f"leader_kill_{name}_downtime", client, (fault.downtime_ms for fault in faults), "baseline_kill_downtime")
-        add(f"leader_kill_{name}_gap", client, (fault.gaps_ms for fault in faults), "baseline_kill")
+        add(f"leader_kill_{name}_gap", client, (fault.gaps_ms for fault in kills.old_measures), "baseline_kill")
 
 
 def restart_to_serving(session: BenchContext) -> None:

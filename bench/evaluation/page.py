@@ -7,14 +7,15 @@ from pathlib import Path
 
 from bench.checkout import ROOT
 from bench.results import Measure, Results, entries
+from bench.tables import of_report
 from chaos.checks.percentiles import summarise
-from chaos.checks.waits import Client
 from chaos.faults import Target
 from chaos.history import Histories
 from chaos.plan import target_name
 from chaos.report.contents import Run
 from chaos.report.plots import COLOURS, new_figure
 from chaos.report.rendering import render_page
+from chaos.report.tables import downtimes
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
 
@@ -35,10 +36,9 @@ def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: s
         command=command,
         measures={measure.name: summarise(measure.values) for measure in measures},
         run=kills,
-        Client=Client,
         record=kills.record,
         verdict=kills.verdict,
-        by_target={target_name(target): kills.downtimes[f"kill {target}"] for target in TARGETS},
+        downtimes=of_report(downtimes(kills.rows)),
         every_ms=LOAD.pace.every_ms,
         course_every_ms=LOAD.course_every_ms,
         picture=PICTURE,

@@ -97,8 +97,8 @@ PARTS = {
     ),
     "faults": Part(
         target=_CHAOS,
-        # Without a target, leader and standby would take turns, and each row would have fewer samples.
-        options="--faults all:leader --each 3 --window-seconds 4 --seed 17",
+        # Without a plan, faults of 15 s need windows of 60 s, and the run takes three times as long.
+        options="--plan bench/figures/faults.json",
         result=_RUN / "report.json",
         blocks=runs.faults,
         needs_lab=True,

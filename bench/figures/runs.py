@@ -5,90 +5,80 @@ import os
 import shutil
 import subprocess
 import tempfile
-from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypeAlias
+
+import msgspec
 
 from bench.evaluation.page import MEASURES
 from bench.figures.pages import CHAOS, FIGURES, README, Block
 from bench.figures.results import Result
 from bench.results import Results, number
-from bench.tables import paragraphs, table
+from bench.tables import of_report, paragraphs, table
 from chaos.cannot_run import CannotRun
-from chaos.plan import fault_name, kind_name, target_name
+from chaos.checks.waits import Client
+from chaos.plan import LASTS
 from chaos.report import build
+from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
+from chaos.report.tables import PROBED, downtimes, faults_of, longest_waits
 
 _Report: TypeAlias = Mapping[str, Any]
-_Waits: TypeAlias = Mapping[str, float]  # `runs`, `p50` and `max` of the downtimes of one kind of client
 
 _EXAMPLE = Path("docs/chaos-report.html")
-_PICTURE_PIXELS = "1120,1290"
+_PICTURE_PIXELS = "1120,860"
 _PICTURE_SECONDS = 120.0
-_CLIENTS = {"writes": "writers", "timeline": "followers", "course": "course clients"}
-_CORNER = "ms: median (maximum)"
-_LEADER_KILLED = "kill available"  # rows of a report are called "KIND TARGET"
+MIN_FAULT_SECONDS = 15.0
 
 
 def hour(result: Result) -> Iterator[Block]:
     """Show the kills of a run. Raises CannotRun if it has other faults, or no kill of the leader."""
     run = result.content
-    times = _times(run)
-    if _LEADER_KILLED not in times or not all(map(_is_kill, times)):
+    rows = _rows(run)
+    if LEADER_KILLS not in rows or any(fault["kind"] != "kill" for fault in run["faults"]):
         raise CannotRun("this run must have only kills, some of the leader; repeat it with `make chaos-hour`")
-    rows: list[tuple[str, ...]] = []
-    for name, count in sorted(times.items()):
-        _, target = name.split()
-        waits = _shown_waits(run, name)
-        cells = _cell(waits.get("writes")), _cell(waits.get("timeline")), _course_cell(run, name)
-        rows.append((f"{target_name(target)} killed", str(count), *cells))
-    rows.append(("no fault", str(times.total()), *(_cell(run["sham_ms"].get(client)) for client in _CLIENTS)))
-    if baseline := run["baseline_ms"]:
-        rows.append(("baseline killed", str(baseline["runs"]), _cell(baseline), "", ""))
-    kills = f"{times.total()} kills in {run['seconds'] / 60:.0f} minutes"
-    downtimes = table((_CORNER, "samples", *_CLIENTS.values()), rows, numeric=True)
-    yield Block(FIGURES, "hour", paragraphs(result.stamp.code, f"The run had {kills}. {_outcome(run)}", downtimes))
+    kills = f"{len(run['faults'])} kills in {run['seconds'] / 60:.0f} minutes"
+    text = paragraphs(result.stamp.code, f"The run had {kills}. {_outcome(run)}", of_report(downtimes(rows)))
+    yield Block(FIGURES, "hour", text)
     main_rows = (
         ("posts lost or duplicated", f"{run['lost'] + run['duplicated']} of {run['acknowledged']:,}"),
-        ("writers' median downtime, leader killed", f"{number(run['probe_ms'][_LEADER_KILLED]['writes']['p50'])} ms"),
-        ("writers' median downtime, no fault", f"{number(run['sham_ms']['writes']['p50'])} ms"),
+        ("writers' median downtime, leader killed", f"{rows[LEADER_KILLS].downtime_ms[Client.WRITES].median:,} ms"),
+        ("writers' median downtime, no fault", f"{rows[NO_FAULT].downtime_ms[Client.WRITES].median:,} ms"),
     )
     yield Block(README, "hour", table((kills, "result"), main_rows, numeric=True))
 
 
 def faults(result: Result) -> Iterator[Block]:
-    """Show all faults but the kills, which belong to `hour`. Raises CannotRun if a figure has only one sample."""
+    """Show all faults but the kills, which belong to `hour`. Raises CannotRun if they were too few or too short."""
     run = result.content
-    times = {name: count for name, count in sorted(_times(run).items()) if not _is_kill(name)}
-    if not times:
+    rows = _rows(run)
+    if not (others := {name: row for name, row in faults_of(rows).items() if not row.downtime_ms}):
         raise CannotRun("this run has only kills; pass it as --hour, or repeat it with --faults all:leader")
-    rows = []
-    for name in times:
-        kind, target = name.split()
-        if min((waits["runs"] for waits in _shown_waits(run, name).values()), default=0) < 2:
-            raise CannotRun(f"{fault_name(kind, target)} has fewer than two samples; repeat the run with --each 3")
-        label = f"`{kind_name(kind)}`" + ("" if target == "available" else f" of {target}")
-        rows.append((label, _python_cell(run["probe_ms"][name]), _course_cell(run, name)))
-    rows.sort()
-    rows.append(("no fault", _python_cell(run["sham_ms"]), _cell(run["sham_ms"].get("course"))))
+    if single := [name for name, row in others.items() if row.times < 2]:
+        raise CannotRun(f"{single[0]} has fewer than two samples; repeat the run with --each 3")
+    seconds = run["plan"]["window_seconds"] * min(step["lasts"] for step in run["plan"]["steps"])
+    if seconds < MIN_FAULT_SECONDS and any(row.recovery for row in others.values()):
+        window_seconds = MIN_FAULT_SECONDS / LASTS
+        raise CannotRun(
+            f"faults of {seconds:g} s are too short; repeat the run with --window-seconds {window_seconds:g}"
+        )
     text = paragraphs(
         result.stamp.code,
-        f"Each fault ran at least {min(times.values())} times. {_outcome(run)}",
-        table((_CORNER, "Python clients", "course clients"), rows, numeric=True),
+        f"Lasting faults were undone after {seconds:g} s. {_outcome(run)}",
+        of_report(longest_waits(others | {NO_FAULT: rows[NO_FAULT]}, PROBED)),
         *(f"Not measured: {sentence}." for sentence in run["left_out"]),
     )
     yield Block(FIGURES, "faults", text)
 
 
-def _times(run: _Report) -> Counter[str]:
-    """Return how often each fault ran, by the name of its row. Raises CannotRun for a run without downtimes."""
-    if not run.get("sham_ms"):
+def _rows(run: _Report) -> dict[str, Row]:
+    """Return the rows of a report. Raises CannotRun for a run without downtimes."""
+    if "downtime" not in run:
+        raise CannotRun("this report has no key `downtime`; create it again with `sns-chaos report FOLDER`")
+    rows = msgspec.convert(run["downtime"], dict[str, Row])
+    if NO_FAULT not in rows or not rows[NO_FAULT].downtime_ms:
         raise CannotRun("this run did not measure the downtime; repeat it with this release")
-    return Counter(f"{one['kind']} {one['target']}" for one in run["faults"])
-
-
-def _is_kill(name: str) -> bool:
-    return name.startswith("kill ")
+    return rows
 
 
 def _outcome(run: _Report) -> str:
@@ -97,33 +87,6 @@ def _outcome(run: _Report) -> str:
         f" {run['out_of_order']} out of order.\nResult: `{run['verdict']}`."
         f" With `{run['load']}`, {run['idle_cores']:.1f} of {run['cores']} cores stayed idle."
     )
-
-
-def _disconnects(run: _Report, name: str) -> bool:
-    return any(one["course_disconnected"] for one in run["faults"] if f"{one['kind']} {one['target']}" == name)
-
-
-def _shown_waits(run: _Report, name: str) -> dict[str, _Waits]:
-    """Return the downtimes of a row by client. Course clients have none if the fault ever disconnected them."""
-    waits = dict(run["probe_ms"].get(name, {}))
-    if _disconnects(run, name):
-        waits.pop("course", None)
-    return waits
-
-
-def _course_cell(run: _Report, name: str) -> str:
-    return "disconnected" if _disconnects(run, name) else _cell(run["probe_ms"].get(name, {}).get("course"))
-
-
-def _python_cell(by_client: Mapping[str, _Waits]) -> str:
-    """Return the downtime of writers or of followers, whichever has the longer median."""
-    return _cell(max(by_client["writes"], by_client["timeline"], key=lambda waits: waits["p50"]))
-
-
-def _cell(waits: _Waits | None) -> str:
-    if not waits:
-        return ""
-    return f"{number(waits['p50'])} ({number(waits['max'])})" if waits["runs"] > 1 else number(waits["p50"])
 
 
 def _require_quiet(result: Result) -> None:
@@ -151,7 +114,7 @@ def example(result: Result) -> Iterator[Block]:
     page = result.file.with_name("report.html")
     _take_picture(page, _EXAMPLE.with_suffix(".png"))
     shutil.copyfile(page, _EXAMPLE)
-    picture = "![A report: the verdict and the downtime, a time line, and a table of downtimes](chaos-report.png)"
+    picture = "![A report: the verdict, tables of waits, and a time line](chaos-report.png)"
     yield Block(CHAOS, "example", paragraphs(picture, f"`{result.stamp.command}` made this report."))
 
 

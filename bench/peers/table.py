@@ -43,8 +43,8 @@ COUNTS = ("lost", "duplicated", "posts")  # their samples are added up
 _ROWS = {
     "kill_ms": "writer's downtime, leader killed, ms",
     "sham_ms": "writer's downtime, no fault, ms",
-    "stop_ms": "writer's downtime, leader hangs, ms",
-    "course_stop_ms": "course client's downtime, leader hangs, ms",
+    "stop_ms": "writer's longest wait, leader hangs, ms",
+    "course_stop_ms": "course client's longest wait, leader hangs, ms",
     "posts_per_second": "{writers} unbatched writers, posts/s",
     "silent_percent": "{subscribers} silent subscribers, CPU, % of a core",
     "deliveries_per_cpu_second": "{subscribers} subscribers, deliveries per CPU-second",

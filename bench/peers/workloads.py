@@ -21,7 +21,7 @@ from bench.peers.system import WAIT_SECONDS, Cluster, Writer
 from bench.peers.table import Plan, Samples
 from bench.peers.writers import Writers
 from chaos.cannot_run import CannotRun
-from chaos.checks.downtime import Wait, added_downtime_ms, downtime_ms
+from chaos.checks.downtime import Wait, downtime_ms, longest_ms
 from chaos.helpers import Helper
 from chaos.traffic.probe import QUICK_SECONDS
 from chaos.waiting import complete
@@ -130,7 +130,7 @@ def stop(cluster: Cluster, plan: Plan) -> Samples:
         authors[_COURSE_AUTHOR] = course
     waits, faults, counts = _faults(cluster, plan, authors, signal.SIGSTOP)
     return counts | {
-        name: _measured(added_downtime_ms(waits.get(author, ()), *fault.signal, fault.healthy_ns) for fault in faults)
+        name: _measured(longest_ms(waits.get(author, ()), fault.signal[0], fault.healthy_ns) for fault in faults)
         for name, author in (("stop_ms", _AUTHOR), ("course_stop_ms", _COURSE_AUTHOR))
     }
 

@@ -1,15 +1,26 @@
-"""Measures what each fault of a run cost the clients, beside the same measures without a fault."""
+"""Measures what each fault of a run cost the clients, and what they waited in all the time between the faults."""
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from chaos.checks.crowd import CrowdWait, CrowdWaits
-from chaos.checks.downtime import longest_span
-from chaos.checks.phases import Election, Phases, Steps, elections, phases, steps
+from chaos.checks.downtime import NEVER, downtime_ms, longest_between_ms, longest_ms, settled_ns
+from chaos.checks.phases import Election, Steps, elections, steps
+from chaos.checks.recovery import Recovery, recoveries
 from chaos.checks.waits import ByClient, Client, Excerpt, Excerpts
 from chaos.history import Histories
+from chaos.plan import Plan
 from chaos.record import FaultRecord, RunRecord, WindowRecord
+
+
+@dataclass(frozen=True, slots=True)
+class Waits:
+    """The longest waits in one part of a run."""
+
+    longest_ms: ByClient = field(default_factory=dict)
+    crowd_ms: CrowdWait | None = None  # None: no post was on its way to a crowd
+    disconnected: bool = False  # a timeline of course clients ended; their waits include the restart by the runner
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,59 +29,120 @@ class CheckedFault:
 
     fault: FaultRecord
     window: WindowRecord
-    downtime_ms: ByClient  # empty: the run had no probe
-    sham_ms: ByClient  # the downtime after signal 0
-    longest_ms: ByClient  # the longest wait until the cluster was healthy
-    control_ms: ByClient  # the same in an equally long time before the fault; empty: the last fault was too close
-    gaps_ms: ByClient  # until the cluster was healthy
-    gap_before_ms: float  # the longest gap of a writer in this window before the fault
-    in_flight: int  # posts at the instant of the signal
-    posts_per_second: float
-    steps: Steps | None  # of the first election
-    phases: Phases | None
-    crowd_ms: CrowdWait | None  # None: no post was on its way to a crowd
-    crowd_before_ms: CrowdWait | None  # in this window before the fault
-    course_disconnected: bool  # their timeline ended; only `gaps_ms` has them, with their restart by the runner
+    is_measured: bool  # False: its records are incomplete, so all measures are empty
+    waits: Waits = field(default_factory=Waits)  # until the cluster was healthy
+    downtime_ms: ByClient = field(default_factory=dict)  # only of a kill, in a run with a probe
+    sham_ms: ByClient = field(default_factory=dict)  # the downtime after signal 0
+    recovery: Mapping[Client, Recovery] = field(default_factory=dict)  # only of a fault that lasts until it is undone
+    in_flight: int = 0  # posts at the instant of the signal
+    posts_per_second: float = 0.0
+    elections: Sequence[Election] = ()
+    steps: Steps | None = None  # of the first election
 
     @property
-    def budgeted_ms(self) -> float:
-        """The longest gap of any client of the library."""
-        gaps_ms = [ms for client, ms in self.gaps_ms.items() if client is not Client.COURSE]
-        return max((*gaps_ms, self.crowd_ms.last if self.crowd_ms else 0))
+    def end_ns(self) -> int:
+        return self.fault.recovered_ns or self.window.end_ns
+
+    @property
+    def cost_ms(self) -> ByClient:
+        """The measure that stands for this fault: its downtime if it has one, and else the longest wait."""
+        return self.downtime_ms or self.waits.longest_ms
 
 
-def measure(record: RunRecord, seen: Histories, posts: Mapping[int, int]) -> Iterator[CheckedFault]:
-    """Measure the faults that were injected. `posts`: the acknowledged posts of the writers, by window."""
-    excerpts, crowd, elected = Excerpts(seen), CrowdWaits(seen), elections(record.journal)
-    windows, ends_ns = {window.number: window for window in record.windows}, _course_ends_ns(seen)
-    healthy_ns = record.began_ns  # since then, there was no fault
-    for fault in (fault for fault in record.faults if fault.asked_ns):
+def measure(
+    plan: Plan, record: RunRecord, seen: Histories, posts: Mapping[int, int]
+) -> tuple[tuple[CheckedFault, ...], tuple[Waits, ...]]:
+    """Measure the injected faults, and the times before, between and after them.
+
+    `posts`: the acknowledged posts of the writers, by window.
+    """
+    meter, windows = _Meter(plan, record, seen), {window.number: window for window in record.windows}
+    complete_ns = min(_early_ends_ns(seen), default=NEVER)
+    faults, between = list[CheckedFault](), list[Waits]()
+    healthy_ns = record.began_ns  # since then, there was no fault; NEVER: unknown
+
+    def measure_until(at_ns: int) -> None:
+        if healthy_ns < (end_ns := min(at_ns, complete_ns)):
+            between.append(meter.between(healthy_ns, end_ns))
+
+    for fault in record.faults:
         window = windows.get(fault.window) or _unfinished_window(fault, seen)
+        measure_until(fault.asked_ns or window.begin_ns)  # an injection that has failed can have had an effect
+        has_outcome = fault.recovered_ns or fault.problem
+        if fault.asked_ns and has_outcome and (fault.recovered_ns or window.end_ns) <= complete_ns:
+            faults.append(meter.fault(fault, window, min(healthy_ns, window.begin_ns), posts.get(window.number, 0)))
+        elif fault.asked_ns:
+            faults.append(CheckedFault(fault, window, is_measured=False))
+        healthy_ns = fault.recovered_ns or NEVER
+    measure_until(max((window.end_ns for window in record.windows), default=0))
+    return tuple(faults), tuple(between)
+
+
+class _Meter:
+    """Measures parts of a run. Ask for them in order of time."""
+
+    def __init__(self, plan: Plan, record: RunRecord, seen: Histories) -> None:
+        self._plan, self._elections = plan, elections(record.journal)
+        self._excerpts, self._crowd = Excerpts(seen), CrowdWaits(seen)
+        self._course_ends_ns = _course_ends_ns(seen)
+
+    def between(self, begin_ns: int, end_ns: int) -> Waits:
+        excerpt = self._excerpts.between(begin_ns, end_ns)
+        return Waits(
+            excerpt.slowest(lambda waits: longest_between_ms(waits, begin_ns, end_ns)),
+            self._crowd.around(begin_ns, end_ns, end_ns)[0],
+            self._is_disconnected(_course_settled_ns(excerpt, begin_ns), end_ns),
+        )
+
+    def fault(self, fault: FaultRecord, window: WindowRecord, healthy_ns: int, posts: int) -> CheckedFault:
         asked_ns, end_ns = fault.asked_ns, fault.recovered_ns or window.end_ns
-        excerpt = excerpts.between(min(healthy_ns, window.begin_ns), end_ns)
-        before, control_ns = excerpt.before(asked_ns), asked_ns - (end_ns - asked_ns)
-        disconnected = _is_disconnected(excerpt, ends_ns, asked_ns, end_ns)
-        during = elected[_count_until(elected, asked_ns) : _count_until(elected, end_ns)]
-        crowd_before_ms, crowd_ms = crowd.around(window.begin_ns, asked_ns, end_ns)
-        downtime_ms = excerpt.downtimes_ms(fault.at_ns, fault.clock_error_ns, None if fault.is_instant else end_ns)
-        yield CheckedFault(
+        excerpt = self._excerpts.between(healthy_ns, end_ns)
+        elected = self._elections[_count_until(self._elections, asked_ns) : _count_until(self._elections, end_ns)]
+
+        def downtimes_ms(signal_ns: int) -> ByClient:
+            return excerpt.slowest_for_probe(lambda waits: downtime_ms(waits, signal_ns, fault.clock_error_ns))
+
+        return CheckedFault(
             fault=fault,
             window=window,
-            downtime_ms=_connected(downtime_ms, disconnected),
-            sham_ms=excerpt.downtimes_ms(fault.sham_ns, fault.clock_error_ns) if fault.sham_ns else {},
-            longest_ms=_connected(excerpt.longest_ms(asked_ns, end_ns), disconnected),
-            control_ms=before.longest_ms(control_ns, asked_ns) if control_ns >= healthy_ns else {},
-            gaps_ms=excerpt.gaps_ms(asked_ns, end_ns),
-            gap_before_ms=before.gaps_ms(window.begin_ns, asked_ns).get(Client.WRITES, 0.0),
+            is_measured=True,
+            waits=Waits(
+                excerpt.slowest(lambda waits: longest_ms(waits, asked_ns, end_ns)),
+                self._crowd.around(healthy_ns, asked_ns, end_ns)[1],
+                self._is_disconnected(asked_ns, _course_settled_ns(excerpt, end_ns)),
+            ),
+            downtime_ms=downtimes_ms(fault.at_ns) if fault.is_instant else {},
+            sham_ms=downtimes_ms(fault.sham_ns) if fault.sham_ns else {},
+            recovery=self._recoveries(fault, excerpt, healthy_ns) if fault.healed_ns else {},
             in_flight=excerpt.in_flight(fault.at_ns),
-            posts_per_second=posts.get(window.number, 0) / max(window.seconds, 1e-9),
-            steps=_steps(fault, during[0], excerpt) if during else None,
-            phases=phases(during, excerpt.successes_ns[Client.WRITES], asked_ns, end_ns),
-            crowd_ms=crowd_ms,
-            crowd_before_ms=crowd_before_ms,
-            course_disconnected=disconnected,
+            posts_per_second=posts / max(window.seconds, 1e-9),
+            elections=elected,
+            steps=_steps(fault, elected[0], excerpt) if elected else None,
         )
-        healthy_ns = end_ns
+
+    def _recoveries(self, fault: FaultRecord, excerpt: Excerpt, healthy_ns: int) -> dict[Client, Recovery]:
+        seconds = self._plan.window_seconds * self._plan.steps[fault.window - 1].lasts  # `healed_ns` is much later
+        return recoveries(excerpt, (healthy_ns, fault.asked_ns), fault.done_ns, seconds)
+
+    def _is_disconnected(self, begin_ns: int, end_ns: int) -> bool:
+        return bisect_right(self._course_ends_ns, begin_ns) < bisect_right(self._course_ends_ns, end_ns)
+
+
+def _course_settled_ns(excerpt: Excerpt, healthy_ns: int) -> int:
+    """Return when course clients received posts again. They can notice a lost router only after it is back."""
+    return settled_ns((wait for waits in excerpt.of(Client.COURSE) for wait in waits), healthy_ns)
+
+
+def _early_ends_ns(seen: Histories) -> Iterator[int]:
+    """Yield the last time in each history that ends early. Such a client may have ended long before the run."""
+    for writer in (one for one in (*seen.writers, *seen.probes) if not one.ended):
+        yield max((write.answered_ns or write.invoked_ns for write in writer.writes), default=0)
+    for follower in (one for one in seen.followers if not one.ended):
+        yield max((delivery.at_ns for delivery in follower.deliveries), default=0)
+    for course in (one for one in seen.courses if not one.ended):
+        yield max((at_ns for _, at_ns in course.typed_ns), default=0)
+    yield from (max(visitor.reads_ns, default=0) for visitor in seen.visitors if not visitor.ended)
+    yield from (part.last_ns for part in seen.crowd if not part.ended)
 
 
 def _count_until(elected: Sequence[Election], at_ns: int) -> int:
@@ -95,15 +167,3 @@ def _course_ends_ns(seen: Histories) -> list[int]:
     followed = {client.follows for client in seen.courses}
     measured = (client for client in seen.courses if client.follows or client.author in followed)
     return sorted(timeline.ended_ns for client in measured for timeline in client.timelines if timeline.ended_ns)
-
-
-def _is_disconnected(excerpt: Excerpt, ends_ns: Sequence[int], begin_ns: int, end_ns: int) -> bool:
-    """Check whether a timeline ended in this time, or in the longest gap that overlaps it."""
-    for received_ns in excerpt.successes_ns[Client.COURSE]:
-        first_ns, last_ns = longest_span(received_ns, begin_ns, end_ns)
-        begin_ns, end_ns = min(begin_ns, first_ns), max(end_ns, last_ns)
-    return bisect_left(ends_ns, begin_ns) < bisect_right(ends_ns, end_ns)
-
-
-def _connected(waits_ms: ByClient, course_disconnected: bool) -> ByClient:
-    return {client: ms for client, ms in waits_ms.items() if not (course_disconnected and client is Client.COURSE)}

@@ -1,14 +1,13 @@
-"""The two measures of what a fault costs a client.
+"""The measures of what a fault costs one client.
 
-A *wait* lasts from the sending of a post until it, or a later one, is acknowledged or has arrived.
+A *wait* lasts from the start of a call until its answer, or from the sending of a post until it, or a later one, is
+acknowledged or has arrived.
 
-    downtime   from the signal until the end of the first wait that began after it. Only the probe's posts count,
-               because it has one in flight and sends the next at once. For a fault that lasts, long waits are added.
-    gap        the longest time between two successes of a client that tries all the time. It includes the interval of
-               that client, and everything else that slowed the machine down in that time.
-
-Reports lead with the downtime. The gap of a busy client mostly measures the machine, and misses posts that are slow but
-steady. A sham, which is signal 0, shows what the measure itself costs.
+    downtime       from a kill until the end of the first wait that began after it. Only the probe's posts count,
+                   because it has one in flight and sends the next at once. A sham, which is signal 0, shows what the
+                   measure itself costs.
+    longest wait   for every fault, and for the time between two faults.
+    usual wait     shows whether a client recovers while a fault lasts.
 """
 
 from bisect import bisect_left, bisect_right
@@ -19,12 +18,20 @@ from typing import NamedTuple
 
 NEVER = 1 << 62
 NS_PER_MS = 1_000_000
-LONG_WAIT_FACTOR = 5  # of the median wait without a fault
+_INSTANTS = 101  # from which a usual wait is taken
 
 
 class Wait(NamedTuple):
     began_ns: int
     ended_ns: int  # NEVER: the history ends before
+
+    @property
+    def ms(self) -> float:
+        return (self.ended_ns - self.began_ns) / NS_PER_MS
+
+    def or_until(self, end_ns: int) -> "Wait":
+        """Return this wait, with an end if it has none."""
+        return Wait(self.began_ns, end_ns) if self.ended_ns == NEVER else self
 
 
 def downtime_ms(waits: Iterable[tuple[int, int]], signal_ns: int, error_ns: int = 0) -> float | None:
@@ -36,25 +43,37 @@ def downtime_ms(waits: Iterable[tuple[int, int]], signal_ns: int, error_ns: int 
     return None if ended_ns == NEVER else (ended_ns - signal_ns) / NS_PER_MS
 
 
-def added_downtime_ms(
-    waits: Sequence[Wait], signal_ns: int, error_ns: int, end_ns: int, of_author: Sequence[Wait] = ()
-) -> float | None:
-    """Return `downtime_ms`, plus the later time until `end_ns` in which a post waited long.
+def longest_ms(waits: Iterable[Wait], begin_ns: int, end_ns: int) -> float | None:
+    """Return the longest wait that overlaps this time; None if there is none."""
+    overlapping = (wait for wait in waits if wait.began_ns < end_ns and wait.ended_ns > begin_ns)
+    return max((wait.or_until(end_ns).ms for wait in overlapping), default=None)
 
-    The waits before the signal show what is long. `of_author`: they also count for a follower, because an author that
-    waits for an acknowledgement sends nothing.
+
+def longest_between_ms(waits: Sequence[Wait], healthy_ns: int, fault_ns: int) -> float | None:
+    """Return the longest wait between two faults, without the time for which either can be the cause."""
+    begin_ns = settled_ns(waits, healthy_ns)
+    cut = (Wait(max(wait.began_ns, begin_ns), min(wait.ended_ns, fault_ns)) for wait in waits)
+    return max((wait.ms for wait in cut if wait.ms > 0), default=None)
+
+
+def settled_ns(waits: Iterable[Wait], at_ns: int) -> int:
+    """Return when the waits that were open at an instant had ended."""
+    return max((wait.ended_ns for wait in waits if wait.began_ns < at_ns < wait.ended_ns), default=at_ns)
+
+
+def usual_ms(waits: Iterable[Wait], begin_ns: int, end_ns: int) -> float | None:
+    """Return the median of the waits that were open, or next, at evenly spread instants; None if there are none.
+
+    The median of all waits would hide outages, because a client that waits makes few calls.
     """
-    if (total_ms := downtime_ms(waits, signal_ns, error_ns)) is None:
-        return None
-    usual_ns = median([ended_ns - began_ns for began_ns, ended_ns in waits if ended_ns < signal_ns] or [0])
-    counted_ns = signal_ns + round(total_ms * NS_PER_MS)  # until here
-    for began_ns, ended_ns in sorted((*waits, *of_author)):
-        if began_ns < end_ns and ended_ns > counted_ns and ended_ns - began_ns > LONG_WAIT_FACTOR * usual_ns:
-            if ended_ns == NEVER:
-                return None
-            total_ms += (ended_ns - max(began_ns, counted_ns)) / NS_PER_MS
-            counted_ns = ended_ns
-    return total_ms
+    found, later = [], (wait for wait in waits if wait.began_ns < end_ns)
+    wait = next(later, None)
+    for n in range(_INSTANTS):
+        while wait and wait.ended_ns <= begin_ns + (end_ns - begin_ns) * n // _INSTANTS:
+            wait = next(later, None)
+        if wait:
+            found.append(wait.or_until(end_ns).ms)
+    return median(found) if found else None
 
 
 def longest_ns(successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None) -> int:

@@ -1,10 +1,9 @@
 """Finds the elections in the masters' events, and splits a failover into its steps."""
 
-from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from chaos.checks.downtime import NS_PER_MS, Wait, downtime_ms, longest_span
+from chaos.checks.downtime import NS_PER_MS, Wait, downtime_ms
 from chaos.journal import JournalEntry
 from tinysns.domain.events import Elected
 
@@ -26,16 +25,6 @@ class Steps:
     acknowledged: float | None  # the first post that was sent during the failover; None: never
 
 
-@dataclass(frozen=True, slots=True)
-class Phases:
-    """The parts of the writers' longest gap, in ms since its begin."""
-
-    noticed: float  # a master noticed the fault
-    elected: float
-    first_answer: float  # to the first writer
-    last_answer: float  # to the writer with the longest gap
-
-
 def elections(journal: Iterable[JournalEntry]) -> list[Election]:
     """Return the elections whose winner has logged them, in order of time."""
     noticed_ns: dict[int, int] = {}
@@ -55,21 +44,3 @@ def steps(election: Election, waits: Sequence[Wait], signal_ns: int, since_ns: i
     noticed, elected = (max(0, at_ns - signal_ns) / NS_PER_MS for at_ns in (election.noticed_ns, election.elected_ns))
     acknowledged = downtime_ms(waits, signal_ns, since_ns - signal_ns)
     return Steps(round(noticed, 1), round(elected, 1), acknowledged and round(acknowledged, 1))
-
-
-def phases(found: Sequence[Election], writers: Sequence[Sequence[int]], fault_ns: int, end_ns: int) -> Phases | None:
-    """Return the parts of the longest gap that overlaps this fault; None if no leader was elected in it.
-
-    `found`: the elections during the fault. `writers`: the times of each one's acknowledgements.
-    """
-    gaps = [longest_span(answered_ns, fault_ns, end_ns) for answered_ns in writers]
-    begin_ns, last_ns = max(gaps, key=lambda gap: gap[1] - gap[0], default=(0, 0))
-    inside = [election for election in found if election.noticed_ns < last_ns and begin_ns < election.elected_ns]
-    if not inside:
-        return None
-    # The clocks of hosts differ a little.
-    noticed_ns, elected_ns = max(begin_ns, inside[-1].noticed_ns), min(inside[-1].elected_ns, last_ns)
-    after = [answered_ns[bisect_left(answered_ns, elected_ns) :][:1] for answered_ns in writers]
-    first_ns = min((at_ns for answers in after for at_ns in answers), default=last_ns)
-    instants = (noticed_ns, elected_ns, first_ns, last_ns)
-    return Phases(*(round((at_ns - begin_ns) / NS_PER_MS, 1) for at_ns in instants))

@@ -11,17 +11,17 @@ reported, but counts against no budget: they cannot leave a router that fails, s
 Their other lost posts fail the run.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
-from chaos.checks.costs import CheckedFault, measure
+from chaos.checks.costs import CheckedFault, Waits, measure
 from chaos.checks.course_posts import CoursePosts, as_writer, check_course, check_stopped_followers
 from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.crowd import check_crowd
 from chaos.checks.delivery import Delivered, Finding, check_delivery
 from chaos.checks.follows import check_follows
+from chaos.checks.old_measures import old_measures, over_budget
 from chaos.checks.waits import Client
 from chaos.history import Histories
 from chaos.plan import Plan
@@ -47,6 +47,7 @@ class Verdict:
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[CheckedFault, ...]
+    between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each one that missed posts
 
 
@@ -58,7 +59,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     follows = check_follows(seen.mixers, seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
-    faults = tuple(measure(record, seen, posts))
+    faults, between = measure(plan, record, seen, posts)
     stopped = tuple(check_stopped_followers(record, seen))
     failures = (
         *_wrong_posts(delivered, course),
@@ -68,11 +69,12 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         *states,
         *_not_recovered(record),
     )
-    waits_ms = {checked.fault.window: checked.gaps_ms.get(Client.WRITES, 0) for checked in faults}
-    slow, missing = _over_budget(plan, faults), coverage_gaps(plan, record, seen, posts, waits_ms)
+    waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
+    slow = tuple(over_budget(plan.budgets_ms, old_measures(faults, seen, record.began_ns)))
+    missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
-    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, stopped)
+    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, between, stopped)
 
 
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
@@ -89,17 +91,6 @@ def _not_recovered(record: RunRecord) -> list[str]:
         f"window {fault.window}, {fault.label} on {fault.host}: {fault.problem}"
         for fault in record.faults
         if fault.asked_ns and fault.problem
-    ]
-
-
-def _over_budget(plan: Plan, faults: Sequence[CheckedFault]) -> list[str]:
-    """Return a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
-    return [
-        f"window {checked.fault.window}, {checked.fault.label}: a client had a gap of"
-        f" {checked.budgeted_ms:.0f} ms, the budget is {budget_ms:.0f} ms"
-        for checked in faults
-        if (budget_ms := plan.budgets_ms.get(checked.fault.kind, 0))
-        and checked.budgeted_ms - checked.fault.bare_ms > budget_ms
     ]
 
 

@@ -1,12 +1,12 @@
-"""Turns histories into the waits and successes of each kind of client, and cuts out those around a fault."""
+"""Turns histories into the waits of each kind of client, and cuts out those around a fault."""
 
 import heapq
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, pairwise
 
-from chaos.checks.downtime import NEVER, NS_PER_MS, Wait, added_downtime_ms, downtime_ms, longest_ns
+from chaos.checks.downtime import NEVER, Wait
 from chaos.history import READ_PAUSE_NS, CourseHistory, Histories, ReceiverHistory, Result, WriterHistory, number_of
 from chaos.streams import Slices
 
@@ -22,6 +22,7 @@ class Client(StrEnum):
 
 
 ByClient = Mapping[Client, float]  # ms; lacks the kinds that were not measured
+Measure = Callable[[Sequence[Wait]], float | None]  # of the waits of one client, in ms
 
 
 def acknowledgements(writer: WriterHistory) -> Iterator[Wait]:
@@ -43,6 +44,11 @@ def deliveries(writers: Iterable[WriterHistory], follower: ReceiverHistory) -> I
     return _arrivals(sent, ((delivery.position, delivery.at_ns) for delivery in follower.deliveries))
 
 
+def course_pairs(seen: Histories) -> list[tuple[CourseHistory, CourseHistory]]:
+    """Return (author, follower) for the course clients whose posts are measured."""
+    return [(author, one) for author in seen.courses for one in seen.courses if one.follows == author.author]
+
+
 def _arrivals(sent: Iterable[tuple[int, int]], received: Iterable[tuple[int, int]]) -> Iterator[Wait]:
     """Match (key, time) of posts, by keys that grow. End with the first post that never arrived."""
     arrivals, reached, arrived_ns = iter(received), 0, 0
@@ -58,78 +64,32 @@ def _arrivals(sent: Iterable[tuple[int, int]], received: Iterable[tuple[int, int
 class Excerpt:
     """What the clients saw in a part of a run. Each kind has one list for each of its clients, in order of time."""
 
-    successes_ns: Mapping[Client, Sequence[Sequence[int]]]
     waits: Mapping[Client, Sequence[Sequence[Wait]]]  # of all clients but the probe
     probe: Mapping[Client, Sequence[Sequence[Wait]]]  # for the posts of the probe
 
-    def downtimes_ms(self, signal_ns: int, error_ns: int, end_ns: int | None = None) -> ByClient:
-        """Return the downtime of the slowest client of each kind. With `end_ns`, the fault lasts until then."""
-        found, of_probe = {}, [wait for waits in self.probe[Client.WRITES] for wait in waits]
-        for client, several in self.probe.items():
-            each_ms = [
-                added_downtime_ms(waits, signal_ns, error_ns, end_ns, of_probe)
-                if end_ns
-                else downtime_ms(waits, signal_ns, error_ns)
-                for waits in several
-            ]
-            if each_ms and None not in each_ms:
-                found[client] = max(ms or 0 for ms in each_ms)
-        return found
+    def of(self, kind: Client) -> list[Sequence[Wait]]:
+        return [*self.waits[kind], *self.probe.get(kind, ())]
 
-    def gaps_ms(self, begin_ns: int, end_ns: int) -> ByClient:
-        """Return the longest gaps that overlap this time. For new clients, return the longest login."""
-        answered_ns = sorted(at_ns for times_ns in self.successes_ns[Client.WRITES] for at_ns in times_ns)
-        found = {}
-        for client, several in self.successes_ns.items():
-            within = answered_ns if client is Client.TIMELINE else None  # without posts, no follower misses one
-            if gaps_ns := [longest_ns(times_ns, begin_ns, end_ns, within=within) for times_ns in several]:
-                found[client] = max(gaps_ns) / NS_PER_MS
-        return found | _longest_ms({Client.ARRIVALS: self.waits[Client.ARRIVALS]}, begin_ns, end_ns)
+    def slowest(self, measure: Measure) -> ByClient:
+        """Return the highest value among the clients of each kind."""
+        found = {kind: [ms for ms in map(measure, self.of(kind)) if ms is not None] for kind in Client}
+        return {kind: max(each_ms) for kind, each_ms in found.items() if each_ms}
 
-    def longest_ms(self, begin_ns: int, end_ns: int) -> ByClient:
-        """Return the longest wait of each kind of client that overlaps this time."""
-        found = [_longest_ms(waits, begin_ns, end_ns) for waits in (self.waits, self.probe)]
-        return {client: ms for client in Client if (ms := max(one.get(client, 0) for one in found))}
+    def slowest_for_probe(self, measure: Measure) -> ByClient:
+        """Return the highest value for the probe's posts. Leave out a kind if one of its clients has none."""
+        found = {kind: [measure(waits) for waits in several] for kind, several in self.probe.items()}
+        return {kind: max(ms or 0 for ms in each) for kind, each in found.items() if each and None not in each}
 
     def in_flight(self, at_ns: int) -> int:
         """Count the posts of the writers and the probe that waited for their acknowledgement at this instant."""
-        several = (*self.waits[Client.WRITES], *self.probe[Client.WRITES])
-        return sum(began_ns <= at_ns < ended_ns for waits in several for began_ns, ended_ns in waits)
-
-    def before(self, at_ns: int) -> "Excerpt":
-        """Return only what had ended at this instant."""
-        successes_ns = {
-            client: [[one for one in times_ns if one <= at_ns] for times_ns in several]
-            for client, several in self.successes_ns.items()
-        }
-        waits, probe = (
-            {client: [[one for one in waits if one.ended_ns <= at_ns] for waits in kind[client]] for client in kind}
-            for kind in (self.waits, self.probe)
-        )
-        return Excerpt(successes_ns, waits, probe)
-
-
-def _longest_ms(kinds: Mapping[Client, Sequence[Sequence[Wait]]], begin_ns: int, end_ns: int) -> dict[Client, float]:
-    found: dict[Client, float] = {}
-    for client, several in kinds.items():
-        for began_ns, ended_ns in (wait for waits in several for wait in waits):
-            if began_ns < end_ns and ended_ns > begin_ns:
-                waited_ns = (end_ns if ended_ns == NEVER else ended_ns) - began_ns
-                found[client] = max(found.get(client, 0), waited_ns / NS_PER_MS)
-    return found
+        return sum(began_ns <= at_ns < ended_ns for waits in self.of(Client.WRITES) for began_ns, ended_ns in waits)
 
 
 class Excerpts:
     """Reads all histories side by side, once."""
 
     def __init__(self, seen: Histories) -> None:
-        pairs = [(author, one) for author in seen.courses for one in seen.courses if one.follows == author.author]
-        successes: dict[Client, Sequence[Iterable[int]]] = {
-            Client.WRITES: [(write.answered_ns for write in writer.acknowledged) for writer in seen.writers],
-            Client.COURSE: [(at_ns for _, at_ns in follower.received_ns) for _, follower in pairs],
-            Client.TIMELINE: [(one.at_ns for one in follower.deliveries) for follower in seen.followers],
-            Client.READS: [visitor.reads_ns for visitor in seen.visitors],
-        }
+        pairs = course_pairs(seen)
         waits: dict[Client, Sequence[Iterable[Wait]]] = {
             Client.WRITES: [acknowledgements(writer) for writer in seen.writers],
             Client.COURSE: [_arrivals(author.typed_ns, follower.received_ns) for author, follower in pairs],
@@ -142,7 +102,6 @@ class Excerpts:
             Client.COURSE: [_to_course(p, one) for p in seen.probes for one in seen.courses if one.follows == p.author],
             Client.TIMELINE: [_to_follower(probe, follower) for probe in seen.probes for follower in seen.followers],
         }
-        self._successes = {kind: [Slices(one, lambda at: (at, at)) for one in successes[kind]] for kind in successes}
         self._waits, self._probe = (
             {kind: [Slices(one, lambda wait: wait) for one in streams[kind]] for kind in streams}
             for streams in (waits, probe)
@@ -150,15 +109,11 @@ class Excerpts:
 
     def between(self, begin_ns: int, end_ns: int) -> Excerpt:
         """Return the excerpt for this time. `begin_ns` must not be lower than in the call before."""
-        successes_ns = {
-            kind: [sorted(one.between(begin_ns, end_ns)) for one in several]
-            for kind, several in self._successes.items()
-        }
         waits, probe = (
             {kind: [one.between(begin_ns, end_ns) for one in several] for kind, several in kinds.items()}
             for kinds in (self._waits, self._probe)
         )
-        return Excerpt(successes_ns, waits, probe)
+        return Excerpt(waits, probe)
 
 
 def _reads(answered_ns: Iterable[int]) -> Iterator[Wait]:

@@ -24,7 +24,7 @@ and `t` its time in ns of the runner's monotonic clock (lines.py).
 Terms
 -----
 
-    downtime   from a fault until the probe's first later post is acknowledged, or has arrived (checks/downtime.py)
+    downtime   from a kill until the probe's first later post is acknowledged, or has arrived (checks/downtime.py)
     wait       from the start of any call or post until its answer or arrival
     gap        the time between two successes of one client, including its own interval
     sham       signal 0, sent just before each fault and measured like it
@@ -32,7 +32,7 @@ Terms
     summary    an object with `runs`, `min`, `p50`, `p99` and `max`
     by fault   an object with keys such as "kill available": the kind and the target
     by client  an object with the keys `writes`, `timeline` (followers) and `course`. Waits also have `reads`, and
-               `arrivals` for the logins of new clients. A client that was disconnected or never continued is missing
+               `arrivals` for the logins of new clients. A client that never continued is missing
 
 Files call the target `leader` "available". They call the kinds `drop-incoming`, `drop-outgoing` and `throttle` "deaf",
 "mute" and "narrow". A name in brackets below is a second key with the same value.
@@ -43,6 +43,7 @@ report.json
     version                   2; it grows when a field is removed or changes its meaning
     verdict, reasons          "pass", "fail", "too slow" or "no verdict"; a sentence for each reason
     summary, warning          the first lines of the report; its warning (empty: none)
+    downtime                  the figures of the page's tables, by row (rows.py; docs/chaos.md has an example)
     too_busy                  whether a tenth of the shams were as slow as the median kill of the leader
     checks                    the guarantees: `name`, `title` (for people), `looked_at` (the amount of data; empty:
                               none), `problem` (empty: passed) and `needs` (what a run must have for this check)
@@ -52,16 +53,6 @@ report.json
                               `follows`, each with its `text` and a `sentence`
     faults                    see below
     elections                 the number of leaders that were elected during the run
-    probe_ms, longest_ms      summaries of downtimes and of longest waits, by fault and then by client
-    sham_ms, control_ms       summaries of downtimes and of longest waits without a fault, by client
-    baseline_ms               a summary of the baseline's downtimes (null: not measured)
-    downtime_ms               summaries of the writers' longest gaps, by fault. The true median is in `p50_between`
-                              with 95 % confidence (null: fewer than ten faults)
-    timeline_downtime_ms      summaries of the followers' longest gaps, by fault
-    course_downtime_ms        summaries of the longest gaps of course clients that stayed connected, by fault
-    gap_before_ms (calm_ms)   a summary of the writers' longest gaps before the faults (null: no fault)
-    baseline_gap_ms (floor_ms)
-                              a summary of the longest gaps after kills of the baseline (null: not measured)
     visible_ms                a summary of the times from the first attempt to post until a follower has the post
     writers                   each one's `name`, `author`, and numbers of `attempted` and `acknowledged` posts
     receivers (readers)       followers (`live`) and full reads: `name`, the number of posts `received`, whether it
@@ -76,11 +67,26 @@ report.json
     revision, release         the commit of the runner, and the release of the service
     load, cores, idle_cores   the options that repeat the load; the runner's cores, and how many stayed idle
 
+These keys are for existing programs (checks/old_measures.py). They leave out course clients that were disconnected. For
+other faults than a kill, `probe_ms` adds up all slow posts, even if the fault has not caused them.
+
+    probe_ms, longest_ms      summaries of downtimes and of longest waits, by fault and then by client
+    sham_ms, control_ms       summaries of downtimes and of longest waits without a fault, by client
+    baseline_ms               a summary of the baseline's downtimes (null: not measured)
+    downtime_ms               summaries of the writers' longest gaps, by fault. The true median is in `p50_between`
+                              with 95 % confidence (null: fewer than ten faults)
+    timeline_downtime_ms      summaries of the followers' longest gaps, by fault
+    course_downtime_ms        summaries of the longest gaps of course clients that stayed connected, by fault
+    gap_before_ms (calm_ms)   a summary of the writers' longest gaps before the faults (null: no fault)
+    baseline_gap_ms (floor_ms)
+                              a summary of the longest gaps after kills of the baseline (null: not measured)
+
 Each of `faults` has:
 
     window, window_seconds    the number of its window; its `begin` and `end`, from the start of the clients
     at_seconds                its time, from the start of the clients
     kind, target, host        what was done, and to which process or host
+    measured                  false: its records are incomplete, so its measures are empty, null or 0
     probe_ms, sham_ms         the downtime by client; that after the sham
     clock_error_ms            the most by which both can be wrong
     longest_ms, control_ms    the longest wait by client; that in an equally long time before (empty: the previous

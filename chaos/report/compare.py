@@ -51,10 +51,16 @@ def _figures(report: Report) -> dict[str, list[float]]:
         name = fault_name(fault["kind"], fault["target"])
         crowd = {f"{client} client": ms for client, ms in (fault.get("crowd_ms") or {}).items()}
         course = {} if fault.get("course_disconnected") else {"course": fault.get("course_ms")}
-        probe = {f"downtime of {client}": ms for client, ms in fault.get("probe_ms", {}).items()}
-        for what, ms in (probe | fault["downtime_ms"] | course | crowd).items():
+        measure, key = ("downtime", "probe_ms") if fault["kind"] == "kill" else ("longest wait", "longest_ms")
+        waits = {f"{measure} of {client}": ms for client, ms in fault.get(key, {}).items()}
+        gaps = {f"gap of {client}": ms for client, ms in (fault["downtime_ms"] | course).items()}
+        for what, ms in (waits | gaps | crowd).items():
             found.setdefault(f"{name}, {what} ms", []).append(ms)
-    for name, key in ((_RATE, "posts_per_second"), ("without a fault, writes ms", "calm_ms"), (_BASELINE, "bare_ms")):
+    for name, key in (
+        (_RATE, "posts_per_second"),
+        ("without a fault, gap of writes ms", "calm_ms"),
+        (_BASELINE, "bare_ms"),
+    ):
         found[name] = [fault[key] for fault in report["faults"]]
     return {name: [value for value in values if value] for name, values in found.items() if any(values)}
 

@@ -1,7 +1,6 @@
 """What all reports share: the records of a run, and the waits for each kind of fault."""
 
 from bisect import bisect_right
-from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -9,69 +8,22 @@ from pathlib import Path
 import numpy
 
 from chaos.capacity import LIGHTEST, RESERVE
-from chaos.checks.bootstrap import interval
 from chaos.checks.costs import CheckedFault
-from chaos.checks.crowd import CrowdWait
 from chaos.checks.downtime import NEVER, NS_PER_MS
-from chaos.checks.percentiles import Summary, summarise, summarise_many
+from chaos.checks.old_measures import OldMeasures, old_measures
+from chaos.checks.percentiles import Summary, summarise_many
 from chaos.checks.verdict import Verdict, check_run
-from chaos.checks.waits import ByClient, Client, deliveries
+from chaos.checks.waits import Client, deliveries
 from chaos.history import Histories
-from chaos.plan import Plan, fault_name
+from chaos.plan import Plan
 from chaos.record import RunRecord
 from chaos.report.leadership import Leadership, leaderships
-
-NAMES = {
-    Client.WRITES: "writers",
-    Client.COURSE: "course clients",
-    Client.TIMELINE: "followers",
-    Client.READS: "list calls",
-    Client.ARRIVALS: "new clients",
-}
-PROBED = (Client.WRITES, Client.COURSE, Client.TIMELINE)  # the kinds that have a downtime
-LEADER_KILLS = "kill available"  # a key of `Run.downtimes`
+from chaos.report.rows import LEADER_KILLS, Row, rows
 
 
 def duration(ms: float) -> str:
     """Return a wait with its unit."""
     return f"{ms:,.0f} ms" if ms < 10_000 else f"{ms / 1000:,.1f} s"
-
-
-def by_client(several: Iterable[ByClient]) -> dict[Client, Summary]:
-    """Summarise the values of each kind of client that has any."""
-    found = list(several)
-    values = {client: [one[client] for one in found if client in one] for client in Client}
-    return {client: summarise(of_client) for client, of_client in values.items() if of_client}
-
-
-class Downtime:
-    """The measures of all faults of one kind and target, in ms."""
-
-    def __init__(self, faults: Sequence[CheckedFault]) -> None:
-        self.kind, self.target, self.times = faults[0].fault.kind, faults[0].fault.target, len(faults)
-        self.name = fault_name(self.kind, self.target)
-        self.downtime = by_client(checked.downtime_ms for checked in faults)
-        self.longest = by_client(checked.longest_ms for checked in faults)
-        writes_ms = [checked.gaps_ms.get(Client.WRITES, 0) for checked in faults]
-        self.write_gaps, self.write_gaps_p50_between = summarise(writes_ms), interval(writes_ms)
-        self.timeline_gaps = summarise([checked.gaps_ms.get(Client.TIMELINE, 0) for checked in faults])
-        self.course_gaps = by_client(one.gaps_ms for one in faults if not one.course_disconnected).get(Client.COURSE)
-        self.disconnects = sum(checked.course_disconnected for checked in faults)  # of course clients
-        self.crowd = _crowd_downtime(checked.crowd_ms for checked in faults)
-
-
-@dataclass(frozen=True, slots=True)
-class CrowdDowntime:
-    """The waits of the crowd's median client and of its last client for several faults, in ms."""
-
-    median: Summary
-    last: Summary
-
-
-def _crowd_downtime(waits: Iterable[CrowdWait | None]) -> CrowdDowntime | None:
-    if not (found := [wait for wait in waits if wait]):
-        return None
-    return CrowdDowntime(summarise([wait.median for wait in found]), summarise([wait.last for wait in found]))
 
 
 @dataclass(frozen=True)
@@ -88,37 +40,17 @@ class Run:
         return check_run(self.plan, self.record, self.seen)
 
     @cached_property
-    def downtimes(self) -> dict[str, Downtime]:
-        """The waits by "kind target", in the order in which these first occurred."""
-        groups: dict[str, list[CheckedFault]] = {}
-        for checked in self.verdict.faults:
-            groups.setdefault(f"{checked.fault.kind} {checked.fault.target}", []).append(checked)
-        return {name: Downtime(faults) for name, faults in groups.items()}
+    def measured(self) -> list[CheckedFault]:
+        """The faults whose records are complete."""
+        return [checked for checked in self.verdict.faults if checked.is_measured]
 
     @cached_property
-    def sham(self) -> dict[Client, Summary]:
-        """The downtimes after signal 0, in ms."""
-        return by_client(checked.sham_ms for checked in self.verdict.faults)
+    def rows(self) -> dict[str, Row]:
+        return rows(self.measured, self.verdict.between_faults, self.record.baseline_downtimes_ms)
 
     @cached_property
-    def control(self) -> dict[Client, Summary]:
-        """The longest waits in times without a fault that are as long as the recoveries, in ms."""
-        return by_client(checked.control_ms for checked in self.verdict.faults)
-
-    @property
-    def gaps_before(self) -> Summary | None:
-        """The longest gaps of writers before the faults, in ms; None: there was no fault."""
-        return summarise([checked.gap_before_ms for checked in self.verdict.faults]) if self.verdict.faults else None
-
-    @property
-    def crowd_before(self) -> CrowdDowntime | None:
-        """The waits of the crowd before the faults; None: not measured."""
-        return _crowd_downtime(checked.crowd_before_ms for checked in self.verdict.faults)
-
-    @property
-    def baseline(self) -> Summary | None:
-        """The downtimes of the baseline's client when its server is killed, in ms; None: not measured."""
-        return summarise(self.record.baseline_downtimes_ms) if self.record.baseline_downtimes_ms else None
+    def old_measures(self) -> list[OldMeasures]:
+        return list(old_measures(self.verdict.faults, self.seen, self.record.began_ns))
 
     @cached_property
     def visible(self) -> Summary | None:
@@ -138,7 +70,7 @@ class Run:
 
     def elections_after(self, checked: CheckedFault) -> list[Leadership]:
         """Return the leaders that were elected from a fault until the cluster was healthy."""
-        span_ns = checked.fault.asked_ns, checked.fault.recovered_ns or checked.window.end_ns
+        span_ns = checked.fault.asked_ns, checked.end_ns
         first, last = (bisect_right(self.elections, at_ns, key=lambda one: one.since_ns) for at_ns in span_ns)
         return self.elections[first:last]
 
@@ -157,9 +89,10 @@ class Run:
     @property
     def is_too_busy(self) -> bool:
         """Whether a tenth of the shams took as long as the median kill of the leader, which surely costs time."""
-        kills = self.downtimes[LEADER_KILLS].downtime.get(Client.WRITES) if LEADER_KILLS in self.downtimes else None
-        shams_ms = [one.sham_ms[Client.WRITES] for one in self.verdict.faults if Client.WRITES in one.sham_ms]
-        return bool(kills and shams_ms and numpy.quantile(shams_ms, 0.9, method="lower") >= kills.p50)
+        kills = [one.downtime_ms for one in self.measured if one.fault.label == LEADER_KILLS]
+        kills_ms = [one[Client.WRITES] for one in kills if Client.WRITES in one]
+        shams_ms = [one.sham_ms[Client.WRITES] for one in self.measured if Client.WRITES in one.sham_ms]
+        return bool(kills_ms and shams_ms and numpy.quantile(shams_ms, 0.9, method="lower") >= numpy.median(kills_ms))
 
     @property
     def warning(self) -> str:

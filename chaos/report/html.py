@@ -10,14 +10,14 @@ from pathlib import Path
 
 from markupsafe import Markup, escape
 
+from chaos.checks import recovery
 from chaos.checks.costs import CheckedFault
-from chaos.checks.downtime import LONG_WAIT_FACTOR
 from chaos.checks.waits import Client
 from chaos.faults import FAULTS
 from chaos.journal import JournalEntry
-from chaos.plan import fault_name
 from chaos.record import FaultRecord
-from chaos.report.contents import NAMES, PROBED, Run, duration
+from chaos.report import tables
+from chaos.report.contents import Run, duration
 from chaos.report.guarantees import checks
 from chaos.report.plots import COLOURS, timeline
 from chaos.report.rendering import render_parts
@@ -26,7 +26,7 @@ from chaos.streams import Slices
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_FIGURE = re.compile(r"(waited |clients |took )?([\d,.]+ m?s)\b")  # bold after one of these words
+_FIGURE = re.compile(r"(waited |up to )?([\d,.]+ m?s)\b")  # bold after one of these words
 
 
 def write_html(run: Run) -> None:
@@ -39,16 +39,15 @@ def write_html(run: Run) -> None:
         summary=summary(run),
         bold_figures=_bold_figures,
         checks=checks(run),
-        names=NAMES,
-        probed=PROBED,
+        tables=tables,
         Client=Client,
-        long_wait_factor=LONG_WAIT_FACTOR,
+        recovery=recovery,
         duration=duration,
         why=partial(_why, run),
         repeat=repeat_command(run),
         meanings={fault.kind: fault.__doc__ for fault in FAULTS.values()},
         around=partial(_around, Slices(run.record.journal, lambda entry: (entry.at_ns, entry.at_ns))),
-        fault_name=fault_name,
+        faults={fault.label: fault for fault in run.record.faults},
         colours=COLOURS,
         timeline=Markup(svg),
         values=asdict(values),

@@ -1,13 +1,12 @@
 """Writes report.json, the report for programs. The docstring of this package describes its fields."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import asdict
 
-from chaos.checks.costs import CheckedFault
+from chaos.checks import old_measures as old
 from chaos.checks.delivery import Finding
 from chaos.checks.downtime import NS_PER_MS
-from chaos.checks.percentiles import Summary, summarise
 from chaos.checks.waits import ByClient, Client
 from chaos.report.contents import Run
 from chaos.report.guarantees import checks
@@ -19,13 +18,15 @@ _MAX_FINDINGS = 100
 
 def write_json(run: Run) -> None:
     record, verdict, delivered = run.record, run.verdict, run.verdict.delivered
-    gaps_before = asdict(run.gaps_before) if run.gaps_before else None
-    baseline_gaps = asdict(summarise(record.baseline_kills_ms)) if record.baseline_kills_ms else None
+    measured = [one for one in run.old_measures if one.checked.is_measured]
+    gaps_before = old.summary(one.gap_before_ms for one in measured)
+    baseline_gaps = old.summary(record.baseline_kills_ms)
     report = {
         "version": VERSION,
         "verdict": str(verdict.word),
         "reasons": verdict.reasons,
         "summary": summary(run),
+        "downtime": {name: asdict(row) for name, row in run.rows.items()},
         "too_busy": run.is_too_busy,
         "warning": run.warning,
         "acknowledged": delivered.acknowledged,
@@ -33,25 +34,22 @@ def write_json(run: Run) -> None:
         "duplicated": len(delivered.duplicated),
         "out_of_order": len(delivered.disordered),
         "invented": len(delivered.invented),
-        "faults": [_fault(run, checked) for checked in verdict.faults],
+        "faults": [_fault(run, one) for one in run.old_measures],
         "elections": len(run.elections),
-        "probe_ms": {name: _summaries(row.downtime) for name, row in run.downtimes.items() if row.downtime},
-        "sham_ms": _summaries(run.sham),
-        "baseline_ms": asdict(run.baseline) if run.baseline else None,
-        "longest_ms": {name: _summaries(row.longest) for name, row in run.downtimes.items()},
-        "control_ms": _summaries(run.control),
-        "downtime_ms": {
-            name: asdict(row.write_gaps) | {"p50_between": row.write_gaps_p50_between}
-            for name, row in run.downtimes.items()
-        },
-        "timeline_downtime_ms": {name: asdict(row.timeline_gaps) for name, row in run.downtimes.items()},
-        "course_downtime_ms": {name: asdict(row.course_gaps) for name, row in run.downtimes.items() if row.course_gaps},
+        "probe_ms": old.by_fault(measured, lambda one: one.probe_ms, old.summaries),
+        "sham_ms": old.summaries([one.checked.sham_ms for one in measured]),
+        "baseline_ms": old.summary(record.baseline_downtimes_ms),
+        "longest_ms": old.by_fault(measured, lambda one: one.longest_ms, old.summaries),
+        "control_ms": old.summaries([one.control_ms for one in measured]),
+        "downtime_ms": old.by_fault(measured, lambda one: one.gaps_ms.get(Client.WRITES, 0), old.summary_with_interval),
+        "timeline_downtime_ms": old.by_fault(measured, lambda one: one.gaps_ms.get(Client.TIMELINE, 0), old.summary),
+        "course_downtime_ms": old.by_fault(measured, lambda one: one.connected_course_gap_ms, old.summary),
         "gap_before_ms": gaps_before,
         "calm_ms": gaps_before,
         "baseline_gap_ms": baseline_gaps,
         "floor_ms": baseline_gaps,
         "visible_ms": asdict(run.visible) if run.visible else None,
-        "crowd": _crowd(run) if run.seen.crowd else None,
+        "crowd": _crowd(run, measured) if run.seen.crowd else None,
         "checks": [asdict(check) for check in checks(run)],
         "left_out": record.left_out,
         "writers": [
@@ -90,40 +88,38 @@ def write_json(run: Run) -> None:
         file.write("\n")
 
 
-def _summaries(found: Mapping[Client, Summary]) -> dict[str, object]:
-    return {client: asdict(waits) for client, waits in found.items()}
-
-
 def _rounded(found: ByClient) -> dict[Client, float]:
     return {client: round(ms, 3) for client, ms in found.items()}
 
 
-def _crowd(run: Run) -> dict[str, object]:
-    before = asdict(run.crowd_before) if run.crowd_before else None
+def _crowd(run: Run, measured: Sequence[old.OldMeasures]) -> dict[str, object]:
+    before = old.crowd_summaries(one.crowd_before_ms for one in measured)
     return {
         "clients": run.seen.crowd_size,
         "readers": run.seen.crowd_size,
         "acknowledged": sum(len(author.acknowledged) for author in run.seen.crowd_authors),
         "received": sum(part.received for part in run.seen.crowd),
-        "downtime_ms": {name: asdict(downtime.crowd) for name, downtime in run.downtimes.items() if downtime.crowd},
+        "downtime_ms": old.by_fault(measured, lambda one: one.checked.waits.crowd_ms, old.crowd_summaries),
         "wait_before_ms": before,
         "calm_ms": before,
     }
 
 
-def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
-    fault, gaps_ms = checked.fault, _rounded(checked.gaps_ms)
+def _fault(run: Run, measures: old.OldMeasures) -> dict[str, object]:
+    checked = measures.checked
+    fault, gaps_ms = checked.fault, _rounded(measures.gaps_ms)
     return {
         "kind": fault.kind,
         "target": fault.target,
         "host": fault.host,
         "at_seconds": round(run.seconds(fault.asked_ns), 3),
-        "probe_ms": _rounded(checked.downtime_ms),
+        "measured": checked.is_measured,
+        "probe_ms": _rounded(measures.probe_ms),
         "sham_ms": _rounded(checked.sham_ms),
         "clock_error_ms": fault.clock_error_ns / NS_PER_MS,
         "steps_ms": asdict(checked.steps) if checked.steps else None,
-        "longest_ms": _rounded(checked.longest_ms),
-        "control_ms": _rounded(checked.control_ms),
+        "longest_ms": _rounded(measures.longest_ms),
+        "control_ms": _rounded(measures.control_ms),
         "in_flight": checked.in_flight,
         "downtime_ms": {
             "writes": gaps_ms.get(Client.WRITES, 0),
@@ -132,11 +128,11 @@ def _fault(run: Run, checked: CheckedFault) -> dict[str, object]:
             "arrivals": gaps_ms.get(Client.ARRIVALS, 0),
         },
         "course_ms": gaps_ms.get(Client.COURSE),
-        "course_disconnected": checked.course_disconnected,
-        "crowd_ms": asdict(checked.crowd_ms) if checked.crowd_ms else None,
-        "gap_before_ms": round(checked.gap_before_ms, 3),
-        "calm_ms": round(checked.gap_before_ms, 3),
-        "phases_ms": asdict(checked.phases) if checked.phases else None,
+        "course_disconnected": checked.waits.disconnected,
+        "crowd_ms": asdict(checked.waits.crowd_ms) if checked.waits.crowd_ms else None,
+        "gap_before_ms": round(measures.gap_before_ms, 3),
+        "calm_ms": round(measures.gap_before_ms, 3),
+        "phases_ms": asdict(measures.phases) if measures.phases else None,
         "baseline_wait_ms": fault.bare_ms,
         "bare_ms": fault.bare_ms,
         "pace": fault.pace,

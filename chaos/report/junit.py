@@ -11,12 +11,14 @@ from chaos.report.guarantees import checks
 def write_junit(run: Run) -> None:
     """Write junit.xml. A run without a verdict is an error, not a failure."""
     verdict, suite = run.verdict, TestSuite("chaos")
-    for checked in verdict.faults:
-        fault = checked.fault
+    for measures in run.old_measures:
+        fault = measures.checked.fault
         case = TestCase(f"window {fault.window}: {fault.kind} of {fault.target} on {fault.host}", "chaos.faults")
-        case.time = checked.gaps_ms.get(Client.WRITES, 0) / 1000
+        case.time = measures.gaps_ms.get(Client.WRITES, 0) / 1000
         if fault.problem:
             case.result = [Failure(fault.problem)]
+        elif not measures.checked.is_measured:
+            case.result = [Skipped("its records are incomplete")]
         suite.add_testcase(case)
     for check in checks(run):
         case = TestCase(check.name, "chaos.checks")

@@ -115,7 +115,7 @@ def _faults(figure: Figure, run: Run) -> list[tuple[float, float, str]]:
     """Draw a line at each fault, and a shade until the cluster had recovered. Return both times, and its name."""
     found = run.verdict.faults
     begins = [run.seconds(checked.fault.at_ns) for checked in found]
-    ends = [run.seconds(checked.fault.recovered_ns or checked.window.end_ns) for checked in found]
+    ends = [run.seconds(checked.end_ns) for checked in found]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in found]
     for axes in figure.axes if found else ():
         spans, height = [(at, back - at) for at, back in zip(begins, ends, strict=True)], axes.get_xaxis_transform()
@@ -155,14 +155,21 @@ def _leaders(axes: Axes, run: Run, end: float) -> list[tuple[float, float, str]]
 
 
 def _downtimes(axes: Axes, run: Run) -> None:
-    """Mark the downtime of writers at each fault. If there are many faults, label only the longest one."""
-    measured = (checked for checked in run.verdict.faults if Client.WRITES in checked.downtime_ms)
-    faults = sorted(measured, key=lambda checked: -checked.downtime_ms[Client.WRITES])
-    marks = [(run.seconds(checked.fault.at_ns), checked.downtime_ms[Client.WRITES]) for checked in faults]
+    """Mark what each fault cost the writers. If there are many faults, label only the longest one."""
+    measured = (checked for checked in run.verdict.faults if Client.WRITES in checked.cost_ms)
+    faults = sorted(measured, key=lambda checked: -checked.cost_ms[Client.WRITES])
+    marks = [(run.seconds(checked.fault.at_ns), checked.cost_ms[Client.WRITES]) for checked in faults]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
     if marks:
-        axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the downtime of writers")
+        axes.scatter(
+            [],
+            [],
+            s=30,
+            marker="D",
+            color=_OTHER,
+            label="what the fault cost the writers",
+        )
     for (at, ms), colour in zip(marks if len(marks) <= _MAX_LABELS else marks[:1], colours, strict=False):
         label = axes.annotate(duration(ms), (at, ms), xytext=(7, 4), textcoords="offset points", color=colour)
         label.set(weight="bold", bbox={"facecolor": "white", "alpha": 0.8, "linewidth": 0, "pad": 1})

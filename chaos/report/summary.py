@@ -1,32 +1,33 @@
-"""The first lines of a report, on page and console. Each is true of the whole run, or names its fault."""
+"""The first lines of a report, on page and console: the verdict, one sentence, and only what else stands out."""
 
-import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
-from chaos.checks.costs import CheckedFault
-from chaos.checks.percentiles import Summary
+from chaos.checks.recovery import Outcome
 from chaos.checks.verdict import Word
 from chaos.checks.waits import Client
-from chaos.report.contents import LEADER_KILLS, Downtime, Run, duration
+from chaos.report.contents import Run, duration
+from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
+from chaos.report.tables import NAMES, PROBED, faults_of
 
-_CALLS = {
-    Client.WRITES: "single post",
-    Client.COURSE: "delivery to a course client",
-    Client.TIMELINE: "delivery to a follower",
-    Client.READS: "list call",
-    Client.ARRIVALS: "login",
-}
-# Keys of `Run.downtimes`. These faults kill the leader as well, but their downtime is not that of one kill.
-_OTHER_LEADER_KILLS = ("kill-again available", "minority available", "power available", "blackout available")
 _LOCAL = "The hosts were processes on one machine: Ansible and SSH were not used."
+# A wait stands out if a person notices it, and the first tables let the reader expect much less.
+_NOTICED_MS = 200
+_UNEXPECTED_FACTOR = 2
+
+
+class _Longest(NamedTuple):
+    ms: int
+    expected_ms: int
+    clients: str
+    row: str
+
+    def __str__(self) -> str:
+        return f"{self.clients} waited up to {duration(self.ms)}"
 
 
 def summary(run: Run) -> list[str]:
-    """Return whether the guarantees held, what faults cost, the same without a fault, elections and longest wait."""
-    place = [_LOCAL] if run.record.local else []
-    if not run.verdict.faults:
-        return [_result(run), "No fault was injected.", *place]
-    return [_result(run), _faults(run), _shams(run), _elections(run), _longest(run), *place]
+    return [_result(run), _headline(run), *_remarks(run), *([_LOCAL] if run.record.local else [])]
 
 
 def _result(run: Run) -> str:
@@ -42,82 +43,58 @@ def _result(run: Run) -> str:
             return "No verdict: this run collected too little data."
 
 
-def _faults(run: Run) -> str:
-    others = " and ".join(row.name for key, row in run.downtimes.items() if key in _OTHER_LEADER_KILLS)
-    if kills := run.downtimes.get(LEADER_KILLS):
-        without = f", not counting {others}" if others else ""
-        return f"The leader was killed {_times(kills.times)}{without}.{_cost(run, kills)}"
-    killed = f"The leader was killed only by {others}." if others else "The run did not kill the leader."
-    if not run.seen.probes:
-        return killed
-    row = max(run.downtimes.values(), key=_severity)
-    return f"{killed} The worst fault was {row.name}, {_times(row.times)}.{_cost(run, row)}"
+def _headline(run: Run) -> str:
+    if not run.verdict.faults:
+        return "No fault was injected."
+    if LEADER_KILLS in run.rows and (kills := run.rows[LEADER_KILLS].downtime_ms.get(Client.WRITES)):
+        median = f" (median of {kills.samples})" if kills.samples > 1 else ""
+        return f"After a kill of the leader, writers waited {duration(kills.median)}{median}."
+    if worst := max(_longest(run, faults_of(run.rows)), default=None):
+        return f"The worst fault was {worst.row}: {worst}."
+    return "No fault was measured."
 
 
-def _severity(row: Downtime) -> float:
-    """Return the median downtime of writers, which is infinite if they did not continue after a fault."""
-    writes = row.downtime.get(Client.WRITES)
-    return writes.p50 if writes and writes.runs == row.times else math.inf
+def _remarks(run: Run) -> Iterator[str]:
+    if incomplete := [str(one.fault.window) for one in run.verdict.faults if not one.is_measured]:
+        yield f"The records of window {', '.join(incomplete)} are incomplete, so they give no figures."
+    if not run.measured:
+        return
+    yield from _never_continued(run)
+    if lasting := [name for name, row in run.rows.items() if _has(row, Outcome.NOT_RECOVERED)]:
+        yield f"Some clients did not recover during {', '.join(lasting)}."
+    if (longest := _standing_out(run, faults_of(run.rows))) and str(longest) not in _headline(run):
+        yield f"After {longest.row}, {longest}."
+    if longest := _standing_out(run, [NO_FAULT]):
+        yield f"Without a fault, {longest}."
+    outside = len(run.elections) - sum(len(run.elections_after(checked)) for checked in run.measured)
+    if outside and len(run.measured) == len(run.plan.steps):  # in the other windows, the cause is unknown
+        yield f"Without a fault, {'one election' if outside == 1 else f'{outside} elections'} took place."
 
 
-def _cost(run: Run, row: Downtime) -> str:
-    if not run.seen.probes:
-        return ""
-    if not (writes := row.downtime.get(Client.WRITES)):
-        return " Writers never continued."
-    never = f" Writers never continued after {row.times - writes.runs} of these." if writes.runs < row.times else ""
-    disconnected = f" Course clients were disconnected {_times(row.disconnects)}." if row.disconnects else ""
-    return f" Writers waited {_waits(row.downtime)}.{never}{disconnected}"
+def _never_continued(run: Run) -> Iterator[str]:
+    """Name the first kill that is missing from the downtimes of a kind of client."""
+    for checked in (one for one in run.measured if one.fault.is_instant):
+        if stuck := [NAMES[kind] for kind in PROBED if kind in checked.sham_ms and kind not in checked.downtime_ms]:
+            yield f"After {checked.fault.label} in window {checked.fault.window}, {stuck[0]} never continued."
+            return
 
 
-def _shams(run: Run) -> str:
-    if Client.WRITES not in run.sham:
-        return "This run did not measure the downtime. It shows only the longest waits."
-    return f"Without a fault, writers waited {_waits(run.sham)}."
+def _has(row: Row, outcome: Outcome) -> bool:
+    return any(outcome in counts for counts in row.recovery.values())
 
 
-def _waits(found: Mapping[Client, Summary]) -> str:
-    course = found.get(Client.COURSE)
-    return _median(found[Client.WRITES]) + (f", and course clients {_median(course)}" if course else "")
+def _standing_out(run: Run, names: Iterable[str]) -> _Longest | None:
+    found = (one for one in _longest(run, names) if one.ms > max(_NOTICED_MS, _UNEXPECTED_FACTOR * one.expected_ms))
+    return max(found, default=None)
 
 
-def _median(waits: Summary) -> str:
-    return duration(waits.p50) + (f" (median; at most {duration(waits.max)})" if waits.runs > 1 else "")
-
-
-def _elections(run: Run) -> str:
-    count = len(run.elections)
-    outside = count - sum(len(run.elections_after(checked)) for checked in run.verdict.faults)
-    sentence = {0: "No election took place", 1: "One election took place"}.get(count, f"{count} elections took place")
-    return sentence + (f", {outside} of them without a fault." if outside else ".")
-
-
-def _longest(run: Run) -> str:
-    """Name the longest wait of the writers, and that of another kind of client if it is longer."""
-    waits = [(ms, client, checked) for checked in run.verdict.faults for client, ms in checked.longest_ms.items()]
-    if not waits:
-        return "No client was measured."
-    longest = max(waits, key=lambda wait: wait[0])
-    of_writers = max((wait for wait in waits if wait[1] is Client.WRITES), key=lambda wait: wait[0], default=longest)
-    is_healthy = all(checked.fault.recovered_ns for checked in run.verdict.faults)
-    sentence = f"Until {'the cluster was healthy again' if is_healthy else 'the run ended'}, {_wait(run, *of_writers)}"
-    if longest[0] > of_writers[0]:
-        other = _wait(run, *longest)
-        sentence += f" {other[0].upper()}{other[1:]}"
-    return sentence + _disconnects(run)
-
-
-def _disconnects(run: Run) -> str:
-    """Name the faults that have no wait of course clients, because they ended their timelines."""
-    rows = [row for row in run.downtimes.values() if row.disconnects]
-    names = ", ".join(row.name for row in rows)
-    return f" Course clients were disconnected {_times(sum(r.disconnects for r in rows))} ({names})." if rows else ""
-
-
-def _wait(run: Run, ms: float, client: Client, checked: CheckedFault) -> str:
-    control = f"; {duration(run.control[client].max)} without a fault" if client in run.control else ""
-    return f"the slowest {_CALLS[client]} took {duration(ms)} ({checked.fault.label} on {checked.fault.host}{control})."
-
-
-def _times(count: int) -> str:
-    return "once" if count == 1 else f"{count} times"
+def _longest(run: Run, names: Iterable[str]) -> Iterator[_Longest]:
+    """Yield the longest wait of each kind of client in these rows. For one without a column, expect that of writers."""
+    for name in names:
+        row = run.rows[name]
+        shown_ms = {kind: one.max for kind, one in (row.downtime_ms or row.longest_wait_ms).items() if kind in PROBED}
+        writers_ms = shown_ms.get(Client.WRITES, 0)
+        for kind, figure in row.longest_wait_ms.items():
+            yield _Longest(figure.max, shown_ms.get(kind, writers_ms), NAMES[kind], name)
+        if row.crowd_ms:
+            yield _Longest(row.crowd_ms["last"].max, writers_ms, "clients of the crowd", name)

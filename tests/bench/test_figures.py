@@ -15,13 +15,14 @@ from bench.figures.command import command
 from bench.figures.pages import CHAOS, FIGURES, README, read_block
 from bench.figures.parts import PARTS
 from bench.figures.results import stamp_now
+from bench.figures.runs import MIN_FAULT_SECONDS
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
 from chaos.faults import FAULTS
-from chaos.plan import make_rounds
-from chaos.preflight import read_faults
+from chaos.plan import read_plan
 from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
+from tests.chaos.lasting_run import simulate_lasting
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
 
 pytestmark = pytest.mark.git
@@ -103,7 +104,7 @@ def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     Results(entries(ours), asdict(Sizes()), options="--large").write(checkout / "crowd.json")
     assert run(*(f"--{part}=." for part in ("peers", "hour", "crowd", "million"))).exception is None
     page, readme = FIGURES.read_text(), README.read_text()
-    assert "| leader killed | 1 | 50 | 51 | 51 |\n" in page
+    assert "| kill of leader | 1 | 50 | 51 | 51 |\n" in page
     assert "| 1,234 (2,000; 3) |" in page
     assert read_block(FIGURES, "peers").endswith("|\n\n- **etcd:** Version 3.4.23 without TLS.")
     assert "leader killed | 2.5 s |" in page
@@ -124,15 +125,21 @@ def test_the_table_of_faults_refuses_a_row_of_one_sample(checkout: Path, targets
         assert "pause of standby has fewer than two samples" in found.output
         assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
     else:
-        assert "| `pause` | 51 (55) | 51 (55) |" in read_block(FIGURES, "faults")
+        assert re.search(r"pause of leader \| 2 (\| 5\d \(5\d\) ){3}", read_block(FIGURES, "faults"))
 
 
-def test_the_run_for_the_table_of_faults_has_three_samples_of_each_kind() -> None:
-    words = PARTS["faults"].options.split()
-    options = dict(zip(words[::2], words[1::2], strict=True))
-    steps = make_rounds(1, int(options["--each"]), 4, read_faults(options["--faults"])).steps
-    names = [(step.kind, step.target) for step in steps]
-    assert {kind for kind, _ in names} == {kind for kind, _ in FAULTS}
+@pytest.mark.usefixtures("empty_picture")
+def test_the_table_of_faults_refuses_short_faults(checkout: Path) -> None:
+    simulate_lasting(checkout, windows=2)
+    build(checkout)
+    assert "--window-seconds 60" in run("--faults", ".").output
+
+
+def test_the_run_for_the_table_of_faults_has_three_long_samples_of_each_kind() -> None:
+    plan = read_plan(ROOT / PARTS["faults"].options.split()[1])
+    names = [(step.kind, step.target) for step in plan.steps]
+    assert {kind for kind, _ in FAULTS} - {kind for kind, _ in names} == {"kill", "delay"}  # `delay` needs netem
+    assert min(step.lasts for step in plan.steps) * plan.window_seconds >= MIN_FAULT_SECONDS
     assert min(map(names.count, names)) >= 3
 
 

@@ -83,14 +83,14 @@ def test_the_median_and_the_last_client_are_measured_for_each_fault(tmp_path: Pa
     write_crowd(tmp_path, late_after_the_first_fault)
     verdict = check(tmp_path)
     assert verdict.word is Word.PASS
-    assert [checked.crowd_ms for checked in verdict.faults] == [CrowdWait(4, 500), CrowdWait(4, 4)]
-    assert [checked.crowd_before_ms for checked in verdict.faults] == [CrowdWait(4, 4)] * 2
+    assert [checked.waits.crowd_ms for checked in verdict.faults] == [CrowdWait(4, 500), CrowdWait(4, 4)]
+    assert [waits.crowd_ms for waits in verdict.between_faults[:2]] == [CrowdWait(4, 4)] * 2
     assert check(tmp_path, Plan(1, 1.0, PLAN.steps, {"kill": 499})).word is Word.TOO_SLOW
 
 
 def test_a_client_that_never_continues_waits_until_the_end(tmp_path: Path) -> None:
     write_crowd(tmp_path, {0: ALL[:1]}.get)
-    assert check(tmp_path).faults[0].crowd_ms == CrowdWait(4, 3000 - SENT_MS[2])
+    assert check(tmp_path).faults[0].waits.crowd_ms == CrowdWait(4, 3000 - SENT_MS[2])
 
 
 def test_a_crowd_whose_record_is_torn_gives_no_verdict(tmp_path: Path) -> None:
@@ -114,7 +114,7 @@ def test_all_reports_show_the_waits_of_the_crowd(tmp_path: Path) -> None:
     write_crowd(folder, late_after_the_first_fault)
     printed = CliRunner().invoke(cli, ["report", str(folder)]).output
     rows = [line.replace("│", " ").split() for line in printed.partition("crowd of 10 clients")[2].splitlines()]
-    assert ["leader", "1", "4", "500"] in [list(dict.fromkeys(row)) for row in rows]
+    assert ["kill", "of", "leader", "1", "4", "500"] in rows
     assert "the median client waited 4 ms, the last client 500 ms" in (folder / "report.html").read_text()
     report = json.loads((folder / "report.json").read_text())
     assert report["faults"][0]["crowd_ms"] == {"median": 4, "last": 500}

@@ -9,16 +9,23 @@ from hypothesis import strategies as st
 
 from chaos.checks.costs import measure
 from chaos.checks.coverage import by_window
-from chaos.checks.downtime import NEVER, Wait, added_downtime_ms, downtime_ms, longest_ns
+from chaos.checks.downtime import NEVER, Wait, downtime_ms, longest_between_ms, longest_ns
+from chaos.checks.old_measures import OldMeasures, added_downtime_ms, old_measures
 from chaos.checks.percentiles import Summary, summarise, summarise_many
-from chaos.checks.waits import ByClient, Client, Excerpts, acknowledgements
+from chaos.checks.waits import ByClient, Client, acknowledgements
 from chaos.history import CourseHistory, CourseTimeline, Histories, ReceiverHistory, Result, VisitorHistory
+from chaos.record import RunRecord
 from chaos.streams import Slices
-from tests.chaos.factories import MS, RECEIVERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
+from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
+
+
+def measured(record: RunRecord, seen: Histories) -> list[OldMeasures]:
+    return list(old_measures(measure(PLAN, record, seen, {})[0], seen, record.began_ns))
 
 
 def gaps_ms(begin_ms: int, end_ms: int, **clients: object) -> ByClient:
-    return Excerpts(Histories(**clients)).between(begin_ms * MS, end_ms * MS).gaps_ms(begin_ms * MS, end_ms * MS)
+    fault = dataclasses.replace(RECORD.faults[0], asked_ns=begin_ms * MS, recovered_ns=end_ms * MS)
+    return measured(dataclasses.replace(RECORD, faults=(fault,)), Histories(**clients))[0].gaps_ms
 
 
 def waits(*spans_ms: tuple[int, int]) -> list[Wait]:
@@ -46,6 +53,12 @@ def test_a_follower_is_down_while_its_author_waits_for_a_post_that_has_arrived()
     assert added_downtime_ms(follower, 10 * MS, 0, 8000 * MS, author) == 3 + 6986
 
 
+def test_the_time_between_faults_has_no_wait_that_either_has_caused() -> None:
+    backlog, stopped_by_next = waits((50, 400), (150, 401)), waits((995, 1500))
+    assert longest_between_ms(backlog + waits((500, 520)) + stopped_by_next, 100 * MS, 1000 * MS) == 20
+    assert longest_between_ms(waits((700, 1500)), 100 * MS, 1000 * MS) == 300, "this outage began before the fault"
+
+
 def test_a_failed_post_waits_for_the_next_acknowledgement() -> None:
     writer = spoil_writer(WRITERS[0], 2, result=Result.UNKNOWN)
     assert list(acknowledgements(writer))[:3] == waits((5, 6), (10, 16), (15, 16))
@@ -54,8 +67,8 @@ def test_a_failed_post_waits_for_the_next_acknowledgement() -> None:
 def test_slow_posts_count_even_if_their_answers_come_steadily() -> None:
     late = (dataclasses.replace(write, answered_ns=write.invoked_ns + 250 * MS) for write in WRITERS[0].writes)
     seen = Histories((dataclasses.replace(WRITERS[0], writes=tuple(late)),))
-    checked = next(measure(RECORD, seen, {}))
-    assert (checked.gaps_ms[Client.WRITES], checked.longest_ms[Client.WRITES]) == (5, 250)
+    old = measured(RECORD, seen)[0]
+    assert (old.gaps_ms[Client.WRITES], old.longest_ms[Client.WRITES]) == (5, 250)
 
 
 def test_the_control_is_as_long_as_the_recovery_and_has_no_fault() -> None:
@@ -65,9 +78,9 @@ def test_the_control_is_as_long_as_the_recovery_and_has_no_fault() -> None:
     for sent_ms, wait_ms in ((900, 90), (1150, 30), (1295, 100)):
         writer = spoil_writer(writer, sent_ms // 5, answered_ns=(sent_ms + wait_ms) * MS)
     seen = Histories((writer,))
-    _, checked = measure(dataclasses.replace(RECORD, faults=(first, second)), seen, {})
-    assert (checked.control_ms[Client.WRITES], checked.longest_ms[Client.WRITES]) == (30, 100)
-    assert [checked.control_ms for checked in measure(RECORD, SEEN, {})] == [{}, {}], "the faults are too close"
+    _, old = measured(dataclasses.replace(RECORD, faults=(first, second)), seen)
+    assert (old.control_ms[Client.WRITES], old.longest_ms[Client.WRITES]) == (30, 100)
+    assert [old.control_ms for old in measured(RECORD, SEEN)] == [{}, {}], "the faults are too close"
 
 
 @given(st.lists(st.integers(0, 1000), max_size=50), st.lists(st.tuples(st.integers(0, 900), st.integers(1, 200))))
@@ -143,17 +156,18 @@ def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
     received_ns = [(n, n * 20 * MS) for n in range(100) if not 15 < n < 25]
     follower = CourseHistory("course-2", "b", (), ended=True, follows="a", received_ns=received_ns)
     other = CourseHistory("course-3", "c", (CourseTimeline("h2:3010", (), 310 * MS),), ended=True)
-    checked = next(measure(RECORD, Histories(courses=(author, follower, other)), {}))
-    assert (checked.gaps_ms[Client.COURSE], checked.course_disconnected) == (200, disconnected)
-    assert (Client.COURSE in checked.longest_ms) != disconnected
-    checked = next(measure(RECORD, Histories(courses=(author, other)), {}))
-    assert (checked.gaps_ms, checked.course_disconnected) == ({}, False)
+    old = measured(RECORD, Histories(courses=(author, follower, other)))[0]
+    assert (old.gaps_ms[Client.COURSE], old.checked.waits.disconnected) == (200, disconnected)
+    assert (Client.COURSE in old.longest_ms) != disconnected
+    assert old.checked.waits.longest_ms[Client.COURSE] == 180, "the page has the time beside the disconnection"
+    old = measured(RECORD, Histories(courses=(author, other)))[0]
+    assert (old.gaps_ms, old.checked.waits.disconnected) == ({}, False)
 
 
 def test_the_longest_wait_leaves_out_the_pauses_of_a_client() -> None:
     visitor = VisitorHistory("visitor-1", [ms * MS for ms in (250, 302, 372, *range(424, 2000, 52))], (), ended=True)
-    checked = next(measure(RECORD, Histories(WRITERS, visitors=(visitor,)), {}))
-    assert checked.longest_ms == {Client.WRITES: 1, Client.READS: 20}
+    old = measured(RECORD, Histories(WRITERS, visitors=(visitor,)))[0]
+    assert old.longest_ms == {Client.WRITES: 1, Client.READS: 20}
 
 
 def test_fresh_reads_have_no_downtime() -> None:
@@ -172,4 +186,4 @@ def test_percentiles_are_measured_values() -> None:
 
 def test_the_wait_before_the_fault_leaves_out_later_pauses() -> None:
     writers = (silent(WRITERS[0], 101, 151), silent(WRITERS[1], 299, 901))
-    assert next(measure(RECORD, Histories(writers), {})).gap_before_ms == pytest.approx(50)
+    assert measured(RECORD, Histories(writers))[0].gap_before_ms == pytest.approx(50)

@@ -1,4 +1,4 @@
-"""Each sentence on the first screen of a real run agrees with the raw records of that run."""
+"""The first screen of a real run agrees with the raw records of that run."""
 
 import json
 import os
@@ -6,7 +6,7 @@ import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
-from statistics import median_low
+from statistics import median
 
 import pytest
 
@@ -34,15 +34,15 @@ class Raw:
     def times_ns(self, name: str, event: str) -> dict[int, int]:
         return {line["n"]: line["t"] for line in self.lines(name, event)}
 
-    def waits(self, signals_ns: list[int]) -> str:
-        """Describe the waits for the first post of the probe after each signal."""
+    def waits(self, signals_ns: list[int]) -> list[str]:
+        """Return the cells of writers and course clients: their waits for the first post after each signal."""
         firsts = {at_ns: min(n for n, sent_ns in self.sent_ns.items() if sent_ns >= at_ns) for at_ns in signals_ns}
 
         def describe(ended_ns: dict[int, int]) -> str:
             waits_ms = [(min(t for m, t in ended_ns.items() if m >= n) - at_ns) / 1e6 for at_ns, n in firsts.items()]
-            return f"{median_low(waits_ms):,.0f} ms (median; at most {max(waits_ms):,.0f} ms)"
+            return f"{median(waits_ms):,.0f} ({max(waits_ms):,.0f})"
 
-        return f"waited {describe(self.answered_ns)}, and course clients {describe(self.times_ns('course-1', 'got'))}."
+        return [describe(self.answered_ns), describe(self.times_ns("course-1", "got"))]
 
 
 @pytest.fixture(scope="module")
@@ -73,42 +73,45 @@ def page(run: tuple[Raw, str], tmp_path_factory: pytest.TempPathFactory) -> Iter
         yield page
 
 
-def test_each_sentence_says_what_happened(run: tuple[Raw, str], page: Page) -> None:
+def test_the_sentences_and_the_table_say_what_happened(run: tuple[Raw, str], page: Page) -> None:
     raw, printed = run
     visible = (
         f"[...document.querySelectorAll('.verdict > *')].filter(e => e.getBoundingClientRect().bottom < {_HEIGHT})"
     )
     sentences = page.value(f"{visible}.map(e => e.innerText)")
-    assert sentences == printed.splitlines()[-6:]
-    verdict, kills, shams, elections, slowest, place = sentences
+    assert sentences == printed.splitlines()[-len(sentences) :]
+    verdict, headline, *_, place = sentences  # on a busy machine, further waits stand out
     assert "Ansible and SSH were not used" in place
-    of_leader = raw.faults[:2]
     assert verdict == "Passed: 3 faults, and no acknowledged post was lost."
-    assert kills == f"The leader was killed 2 times. Writers {raw.waits([f['signal_ns'] for f in of_leader])}"
-    assert shams == f"Without a fault, writers {raw.waits([fault['sham_ns'] for fault in raw.faults])}"
+    kills = raw.waits([fault["signal_ns"] for fault in raw.faults[:2]])
+    assert headline == f"After a kill of the leader, writers waited {kills[0].split()[0]} ms (median of 2)."
+
+    assert page.value("document.querySelector('#first').getBoundingClientRect().bottom") < _HEIGHT
+    cells = page.value("[...document.querySelectorAll('#first tr')].map(row => [...row.cells].map(e => e.innerText))")
+    rows = {name: [writers, course] for name, _, writers, _, course in cells}
+    assert rows["kill of leader"] == kills
+    assert rows["no fault"] == raw.waits([fault["sham_ns"] for fault in raw.faults])
+    assert raw.lines("course-1", "thrown out")
+    assert re.fullmatch(r"[\d,]+\n1 x disconnected", rows["kill of router"][1])
 
     events = "".join(file.read_text() for file in (raw.folder / "events").iterdir())
     terms = {int(term) for term in re.findall(r"\(this master\) leads in term (\d+)", events)}
     elected = {term for term in terms if term > raw.lines("run", "leader")[0]["term"]}
     assert len(elected) >= 2, "a busy machine can add elections"
-    assert elections.startswith(f"{len(elected)} elections took place")
-
-    ms, target, host = re.search(r"slowest single post took ([\d,]+) ms \(kill of (\w+) on (\w+)", slowest).groups()
-    assert raw.lines("course-1", "thrown out")
-    assert slowest.endswith("Course clients were disconnected once (kill of router).")
     report = json.loads((raw.folder / "report.json").read_text())
-    worst = max(report["faults"], key=lambda fault: fault["longest_ms"]["writes"])
-    assert (target, host) == (worst["target"].replace("available", "leader"), worst["host"])
+    assert report["elections"] == len(elected)
+
+    ms = max(report["downtime"][f"kill of {x}"]["longest_wait_ms"]["writes"]["max"] for x in ("leader", "router"))
     for fault in raw.faults:
         during = [n for n, at_ns in raw.sent_ns.items() if fault["asked_ns"] < at_ns < fault["recovered_ns"]]
-        assert max(raw.answered_ns[n] - raw.sent_ns[n] for n in during) / 1e6 <= int(ms.replace(",", "")) + 0.5
+        assert max(raw.answered_ns[n] - raw.sent_ns[n] for n in during) / 1e6 <= ms + 0.5
 
 
 def test_the_chart_marks_the_downtime_and_each_kill_of_the_leader_has_its_steps(
     run: tuple[Raw, str], page: Page
 ) -> None:
     faults = json.loads((run[0].folder / "report.json").read_text())["faults"]
-    assert page.value("document.querySelector('.picture').getBoundingClientRect().top") < _HEIGHT / 2 + 100
+    assert page.value("document.querySelector('.picture').getBoundingClientRect().top") < _HEIGHT
     chart = page.value("document.querySelector('.picture').innerHTML")
     assert all(f"{fault['probe_ms']['writes']:,.0f} ms" in chart for fault in faults)
     for text in page.value("[...document.querySelectorAll('.fault')].map(e => e.innerText)")[:2]:

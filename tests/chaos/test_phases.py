@@ -8,7 +8,8 @@ import pytest
 from msgspec import structs
 
 from chaos.checks.downtime import Wait
-from chaos.checks.phases import Phases, Steps, elections, phases, steps
+from chaos.checks.old_measures import Phases, phases
+from chaos.checks.phases import Steps, elections, steps
 from chaos.history import WriterHistory
 from chaos.journal import JournalEntry, fetch_journals, read_journal
 from tests.chaos.factories import MS, WRITERS, silent

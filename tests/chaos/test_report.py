@@ -175,4 +175,4 @@ def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores
     assert ("waited for CPU time" in printed) == warns
     first_screen = (folder / "report.html").read_text().partition('<div class="scroll">')[0]
     assert ("waited for CPU time" in first_screen) == warns
-    assert "the slowest single post took <b>1 ms</b>" in first_screen
+    assert "followers waited up to <b>2 ms</b>" in first_screen

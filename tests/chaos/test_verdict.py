@@ -87,7 +87,7 @@ def only(acknowledged: Callable[[Write], bool]) -> Histories:
 def test_a_window_with_hardly_a_post_gives_no_verdict() -> None:
     verdict = check_run(PLAN, RECORD, only(lambda write: write.number % 100 == 0))
     assert verdict.word is Word.NO_VERDICT
-    assert "window 2: only 4 acknowledged posts, at least 5 are needed" in verdict.reasons
+    assert "window 2: only 4 acknowledged posts, at least 10 are needed" in verdict.reasons
 
 
 def test_fewer_posts_are_expected_during_an_outage_or_on_a_slow_machine() -> None:

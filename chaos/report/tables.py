@@ -1,0 +1,99 @@
+"""Turns rows into tables of text, which the page, the console and the docs show alike."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from chaos.checks.recovery import Outcome
+from chaos.checks.waits import Client
+from chaos.report.rows import BASELINE, NO_FAULT, Row
+
+NAMES = {
+    Client.WRITES: "writers",
+    Client.TIMELINE: "followers",
+    Client.COURSE: "course clients",
+    Client.READS: "list calls",
+    Client.ARRIVALS: "new clients",
+}
+PROBED = (Client.WRITES, Client.TIMELINE, Client.COURSE)  # the kinds that have a downtime
+_MAX_WORST = 3  # faults on the first screen, apart from kills
+_UNIT = "in ms: median (maximum)"
+
+Rows = Mapping[str, Row]
+
+
+@dataclass(frozen=True, slots=True)
+class Cell:
+    """A figure, and what a reader must know beside it."""
+
+    figure: str
+    notes: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return "; ".join((self.figure, *self.notes))
+
+
+@dataclass(frozen=True, slots=True)
+class Table:
+    title: str
+    headings: Sequence[str]
+    lines: Mapping[str, Sequence[Cell]]  # by the name of the row
+
+
+def first_screen(rows: Rows) -> list[Table]:
+    """Return the downtimes of all kills, and the longest waits of the worst other faults."""
+    found = [downtimes(rows)] if any(row.downtime_ms for row in faults_of(rows).values()) else []
+    if others := [name for name in worst_first(rows) if not rows[name].downtime_ms]:
+        table = longest_waits({name: rows[name] for name in (*others[:_MAX_WORST], NO_FAULT)}, PROBED)
+        part = f". The worst {_MAX_WORST} of {len(others)} kinds" if others[_MAX_WORST:] else ""
+        found.append(replace(table, title=table.title + part))
+    return found
+
+
+def faults_of(rows: Rows) -> Rows:
+    return {name: row for name, row in rows.items() if name not in (NO_FAULT, BASELINE)}
+
+
+def worst_first(rows: Rows) -> list[str]:
+    """Return the names of the faults, by the longest wait of any client."""
+    return sorted(
+        faults_of(rows), key=lambda name: -max((x.max for x in rows[name].longest_wait_ms.values()), default=0)
+    )
+
+
+def downtimes(rows: Rows) -> Table:
+    lines = {}
+    for name, row in rows.items():
+        if row.downtime_ms:
+            times = max(figure.samples for figure in row.downtime_ms.values()) if name == NO_FAULT else row.times
+            cells = (Cell(str(row.downtime_ms.get(kind, "")), _disconnections(row, kind)) for kind in PROBED)
+            lines[name] = (Cell(str(times)), *cells)
+    return Table(f"Downtime {_UNIT}", ("times", *(NAMES[kind] for kind in PROBED)), lines)
+
+
+def longest_waits(rows: Rows, kinds: Sequence[Client] = tuple(NAMES)) -> Table:
+    def cell(row: Row, kind: Client) -> Cell:
+        return Cell(str(row.longest_wait_ms.get(kind, "")), (*_recovery(row, kind), *_disconnections(row, kind)))
+
+    measured = {name: row for name, row in rows.items() if row.longest_wait_ms}
+    lines = {name: (Cell(str(row.times)), *(cell(row, kind) for kind in kinds)) for name, row in measured.items()}
+    return Table(f"Longest wait {_UNIT}", ("times", *(NAMES[kind] for kind in kinds)), lines)
+
+
+def crowd_waits(rows: Rows, size: int) -> Table:
+    lines = {
+        name: [Cell(str(value)) for value in (row.crowd_ms["last"].samples, *row.crowd_ms.values())]
+        for name, row in rows.items()
+        if row.crowd_ms
+    }
+    return Table(
+        f"Longest wait of a crowd of {size:,} clients {_UNIT}", ("times", "median client", "last client"), lines
+    )
+
+
+def _recovery(row: Row, kind: Client) -> tuple[str, ...]:
+    counts: Mapping[Outcome, int] = row.recovery.get(kind, {})
+    return tuple(outcome if count == row.times else f"{count} x {outcome}" for outcome, count in counts.items())
+
+
+def _disconnections(row: Row, kind: Client) -> tuple[str, ...]:
+    return (f"{row.disconnections} x disconnected",) if row.disconnections and kind is Client.COURSE else ()
