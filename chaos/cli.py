@@ -99,7 +99,8 @@ def cli() -> None:
     "budgets",
     multiple=True,
     metavar="KIND=MS",
-    help="End the run if a client has no success for over MS during this kind of fault. Repeatable.",
+    help="Limit the longest gap between two successes of one Python client, from a fault of this kind until the cluster"
+    " is healthy. This gap is not the report's downtime. A gap over MS ends the run. Repeatable.",
 )
 @click.option(
     "--recover-seconds",

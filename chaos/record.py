@@ -36,7 +36,7 @@ class FaultRecord:
     before: ProcessIdentity = field(default_factory=ProcessIdentity)
     after: ProcessIdentity = field(default_factory=ProcessIdentity)
     problem: str = ""  # why it was not injected, did not end, or harmed more than its target
-    healed_ns: int = 0  # when it was undone; 0: nothing to undo
+    healed_ns: int = 0  # when the undoing had finished; 0: nothing to undo
     evidence: str = ""  # output of the host that proves the fault
     waited_for: str = ""  # what recovered last
     others: str = ""  # other hosts with the same fault, separated by blanks
@@ -45,6 +45,7 @@ class FaultRecord:
     signal_ns: int = 0  # when the host began the fault; 0: not recorded
     sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
     clock_error_ns: int = 0  # the most by which these two are wrong
+    undo_ns: int = 0  # when the runner began to undo a lasting fault; 0: not recorded
 
     @property
     def at_ns(self) -> int:
