@@ -55,8 +55,12 @@ class Baseline:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for helper in (self._client, *self._servers):
+        for helper in self.helpers:
             helper.kill()
+
+    @property
+    def helpers(self) -> tuple[Helper[object], ...]:
+        return (self._client, *self._servers)
 
     def begin(self) -> None:
         """Connect the client, and start its calls. Raises CannotRun if a process has ended."""

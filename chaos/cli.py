@@ -3,8 +3,10 @@
 import contextlib
 import dataclasses
 import random
+import shlex
 import sys
 import traceback
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
@@ -16,7 +18,7 @@ from chaos.cannot_run import CannotRun
 from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
 from chaos.cluster_lock import ClusterLock, stop
-from chaos.command import COULD_NOT_RUN, ReportConsole, inventory_option, local_option, output_option, run_cli
+from chaos.command import ReportConsole, inventory_option, local_option, output_option, run_cli
 from chaos.faults import FAULTS
 from chaos.inventory import read_inventory
 from chaos.local_inventory import read_playground
@@ -31,9 +33,11 @@ from chaos.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
+from chaos.trouble import CannotWrite, Trouble, cannot_write
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
+_REPORTS = ("report.json", "junit.xml", "report.html")
 
 _ask_pass_option = click.option("-k", "--ask-pass", is_flag=True, help="Ask for the SSH password.")
 _ask_become_pass_option = click.option("-K", "--ask-become-pass", is_flag=True, help="Ask for the sudo password.")
@@ -244,16 +248,21 @@ def _fit_to_machine(console: Console, given: Load) -> Load:
 
 
 def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> int:
-    """Run the plan, and return the exit status. If the run fails, still report what was recorded."""
+    """Run the plan, and return the exit status. If the run fails, report what was recorded, and raise CannotRun."""
     problem = ""
     try:
         with ClusterLock(remotes):
             run(remotes, options, folder, console.out)
+    except CannotWrite as e:
+        remedy = _report_later(folder) if read_record(folder).began_ns else "then start the run again"
+        raise CannotRun(f"the runner failed: {e}, {remedy}") from e
+    except Trouble as e:
+        problem = f"the runner failed: {e}"
     except CannotRun as e:
         problem = str(e)
     except KeyboardInterrupt:
         problem = "the run was interrupted"
-    except Exception as e:  # a bug or a full disk; the histories are still worth a report
+    except Exception as e:  # a bug; the histories are still worth a report
         problem = f"unexpected error, please report it with {folder}/crash.txt: {e!r}"
         with contextlib.suppress(OSError):
             (folder / "crash.txt").write_text(traceback.format_exc())
@@ -261,17 +270,46 @@ def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> 
         with contextlib.suppress(OSError):
             folder.rmdir()  # only if it is empty
         raise CannotRun(problem)
-    status = _report(console, folder)
+    try:
+        status = _report(console, folder)
+    except CannotRun as e:
+        raise CannotRun(f"{problem}; {e}" if problem else str(e)) from e
     if problem:
-        print(f"sns-chaos: {problem}", file=sys.stderr)
-    return COULD_NOT_RUN if problem else status
+        raise CannotRun(problem)
+    return status
 
 
 def _report(console: Console, folder: Path) -> int:
-    found = build(folder)
-    publish(folder)
+    try:
+        with _whole_reports(folder):
+            found = build(folder)
+        publish(folder)
+    except OSError as e:
+        trouble = cannot_write(f"the report in {folder}", e)
+        raise CannotWrite(f"{trouble}, {_report_later(folder)}") from e
     show(console, found)
     return EXIT[found.verdict.word]
+
+
+def _report_later(folder: Path) -> str:
+    return f"then run `sns-chaos report {shlex.quote(str(folder))}`"
+
+
+@contextlib.contextmanager
+def _whole_reports(folder: Path) -> Iterator[None]:
+    """If the block fails, remove the reports that it has begun, and put the earlier ones back."""
+    paths = [folder / name for name in _REPORTS]
+    earlier = {path: path.replace(folder / f".{path.name}.earlier") for path in paths if path.is_file()}
+    try:
+        yield
+    except BaseException:  # also Ctrl-C
+        for path in paths:
+            path.unlink(missing_ok=True)
+        for path, kept in earlier.items():
+            kept.replace(path)
+        raise
+    for kept in earlier.values():
+        kept.unlink()
 
 
 def _show_plan(console: Console, plan: Plan) -> None:

@@ -1,5 +1,6 @@
 """What the command lines of this package share: the option for the inventory, output, and errors without tracebacks."""
 
+import contextlib
 import signal
 import sys
 from collections.abc import Callable
@@ -11,6 +12,7 @@ from rich.console import Console
 
 from chaos.cannot_run import CannotRun
 from chaos.remotes import RemoteError
+from chaos.trouble import cannot_write
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
 from tinysns.runtime.errors import CannotStart
@@ -37,10 +39,16 @@ def output_option(default: str, help: str, **checks: Any) -> Callable[[Callable[
 
 
 class ReportConsole(Console):
-    """A console that ignores a closed pipe, so that a run still writes its report."""
+    """A console that ignores a closed pipe, so that a run still writes its report. Raises CannotWrite."""
 
     def __init__(self) -> None:
         super().__init__(highlight=False)
+
+    def print(self, *objects: Any, **options: Any) -> None:
+        try:
+            super().print(*objects, **options)
+        except OSError as e:
+            raise cannot_write("the standard output", e) from e
 
     def on_broken_pipe(self) -> None:
         self.quiet = True
@@ -77,5 +85,10 @@ def run_cli(name: str, command: click.Command) -> None:
         problem = f"system error: {e}"
     except Exception as e:
         problem = f"unexpected error, please report it: {e!r}"
-    print(f"{name}: {problem}", file=sys.stderr)
+    for stream, text in ((sys.stdout, ""), (sys.stderr, f"{name}: {problem}\n")):
+        try:
+            print(text, end="", file=stream, flush=True)
+        except OSError:
+            with contextlib.suppress(OSError):
+                stream.close()  # or Python tries again at its exit, and changes the exit status
     sys.exit(COULD_NOT_RUN)

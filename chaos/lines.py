@@ -4,6 +4,7 @@ Times are CLOCK_MONOTONIC in ns, which all processes of a machine share. Each li
 at most the last one. An incomplete last line is ignored.
 """
 
+import contextlib
 import json
 import time
 from collections import Counter
@@ -13,6 +14,8 @@ from pathlib import Path
 from typing import TypeAlias, TypeVar
 
 import msgspec
+
+from chaos.trouble import cannot_write
 
 Field: TypeAlias = str | int | float | bool | None
 _Decoded = TypeVar("_Decoded")
@@ -41,16 +44,28 @@ class HistoryLine(msgspec.Struct):
 
 
 class Recorder:
-    """Appends events to one file."""
+    """Appends events to one file. Raises CannotWrite."""
 
     def __init__(self, path: Path) -> None:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        self._file = path.open("a", buffering=1, encoding="utf-8")
+        self._path = path
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            self._file = path.open("ab", buffering=0)
+        except OSError as e:
+            raise cannot_write(path, e) from e
 
     def write(self, event: str, **fields: Field) -> None:
-        """Write an event with the current time."""
+        """Write an event with the current time. A failure leaves no part of it, which would damage the next line."""
         line = {"t": time.monotonic_ns(), "e": event, **fields}
-        self._file.write(json.dumps(line, separators=(",", ":")) + "\n")
+        data = json.dumps(line, separators=(",", ":")).encode() + b"\n"
+        written = 0
+        try:
+            while written < len(data):
+                written += self._file.write(data[written:])
+        except OSError as e:
+            with contextlib.suppress(OSError):
+                self._file.truncate(self._path.stat().st_size - written)
+            raise cannot_write(self._path, e) from e
 
     def close(self) -> None:
         self._file.close()

@@ -8,7 +8,7 @@ import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -19,6 +19,7 @@ from chaos.cannot_run import CannotRun
 from chaos.capacity import IdleMeter
 from chaos.cluster import digests, look, routing_policy
 from chaos.early_stop import EarlyStop
+from chaos.helpers import Watch
 from chaos.inventory import Inventory
 from chaos.journal import fetch_journals, read_cursors
 from chaos.plan import Plan
@@ -27,6 +28,7 @@ from chaos.record import RunRecorder
 from chaos.remotes import Remotes
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import Suspension
+from chaos.trouble import Trouble, cannot_write, is_disk_full
 from chaos.waiting import NotYet, complete, retry
 from chaos.window import HEALTHY_SECONDS, FaultWindow
 from tinysns.operators.status import Digest
@@ -51,25 +53,24 @@ def new_folder(parent: Path) -> Path:
     try:
         folder.mkdir(parents=True)
     except OSError as e:
-        raise CannotRun(f"cannot make the run directory {folder}: {e.strerror}") from e
+        raise CannotRun(f"cannot make the run directory {folder}: {e.strerror}; choose another --output") from e
     return folder
 
 
 def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgress) -> None:
     """Run a plan, and write all records to `folder`. Hold the lock of a cluster that others can use.
 
-    An interrupt ends the run in order. Raises CannotRun.
+    An interrupt ends the run in order. Trouble ends it as soon as its fault is undone. Raises CannotRun.
     """
     plan, inventory = options.plan, remotes.inventory
     with contextlib.ExitStack() as stack:
         check_healthy(inventory, HEALTHY_SECONDS)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
+        recorder = stack.enter_context(_recording(folder))
         bare = stack.enter_context(Baseline())
         load = replace(options.load, probe=True)
         traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
-        recorder = RunRecorder(folder)
-        stack.callback(recorder.close)
         _write_start(recorder, inventory, name)
         for sentence in options.left_out:
             recorder.write("left out", sentence=sentence)
@@ -85,7 +86,8 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         bare.begin()
         shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
         steps = enumerate(plan.steps, 1)
-        windows = (FaultWindow(n, step, *shared, traffic, on_progress) for n, step in steps)
+        watch = Watch(lambda: (*traffic.clients.values(), *bare.helpers))
+        windows = (FaultWindow(n, step, *shared, traffic, on_progress, watch) for n, step in steps)
         routers = inventory.router_addresses if options.load.stopped_follower else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
@@ -98,15 +100,33 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
             on_progress(problem)
 
 
-def _run_windows(windows: Iterable[FaultWindow], watch: EarlyStop, suspension: Suspension) -> str:
-    """Run the windows. Return "", or why the run ended early."""
+@contextlib.contextmanager
+def _recording(folder: Path) -> Iterator[RunRecorder]:
+    """Yield the recorder of a run. If the block ends in trouble, record that, if the disk still has room."""
+    with contextlib.closing(RunRecorder(folder)) as recorder:
+        try:
+            yield recorder
+        except Trouble as e:
+            with contextlib.suppress(Trouble):
+                recorder.write("problem", sentence=f"the runner failed: {e}")
+            raise
+        except OSError as e:
+            if is_disk_full(e):
+                raise cannot_write(e.filename or folder, e) from e
+            raise
+
+
+def _run_windows(windows: Iterable[FaultWindow], early_stop: EarlyStop, suspension: Suspension) -> str:
+    """Run the windows. Return "", or why the run ended early. Raises Trouble."""
     try:
         for window in windows:
             suspension.before_window(window.seconds_left)
-            if why := watch.why_stop(window.run()):
+            if why := early_stop.why_stop(window.run()):
                 return why
     except NotYet as e:
         return f"the cluster was still unhealthy {e}"
+    except Trouble:
+        raise
     except CannotRun as e:
         return str(e)
     except KeyboardInterrupt:

@@ -2,12 +2,14 @@
 
 From before the sham until a second after the fault, the runner asks no process for its status. That would take CPU time
 from the clients that it measures.
+
+Every wait also watches the processes of the runner (trouble.py). An injection and an undoing always run to their end.
 """
 
 import contextlib
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from chaos.activity import Activity
 from chaos.bare import KILL_SECONDS, Baseline
@@ -15,6 +17,7 @@ from chaos.cluster import ClusterView, look
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.faults.base import WRITE_SECONDS
 from chaos.faults.signals import sham
+from chaos.helpers import Watch
 from chaos.host_clock import HostClock, read_clock
 from chaos.plan import Plan, Step, kind_name
 from chaos.record import FaultRecord, RunRecorder
@@ -46,6 +49,7 @@ class FaultWindow:
     activity: Activity
     traffic: Traffic
     on_progress: Callable[[str], None]
+    watch: Watch = field(default_factory=Watch)
 
     @property
     def seconds_left(self) -> float:
@@ -53,7 +57,7 @@ class FaultWindow:
         return (len(self.plan.steps) - self.number + 1) * self.plan.window_seconds
 
     def run(self) -> FaultRecord:
-        """Run the window, and return its fault. Raises NotYet if the cluster is not healthy at the beginning."""
+        """Run the window, and return its fault. Raises Trouble, or NotYet if the cluster is unhealthy at first."""
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
         recorded_ns = time.monotonic_ns()
@@ -69,6 +73,7 @@ class FaultWindow:
             bare_ms=self.bare.longest_wait_ms(fault.asked_ns or begin_ns, fault.recovered_ns or now_ns),
             pace=self.bare.pace(begin_ns, now_ns),
         )
+        self.watch.check()  # without its clients, a cluster can look as if it had failed
         self.recorder.fault(fault)
         self.on_progress(self._line(fault))
         if self.bare.kills < _BASELINE_KILLS and (
@@ -76,7 +81,7 @@ class FaultWindow:
         ):
             killed = self.bare.kill()
             self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
-        _pause_until(begin + seconds)
+        self.watch.sleep(begin + seconds - time.monotonic())
         if not fault.problem:
             self._wait_for_activity(recorded_ns)
         self.recorder.write("window over", number=self.number)
@@ -84,6 +89,7 @@ class FaultWindow:
 
     def _wait_for_activity(self, since_ns: int) -> None:
         def attempt() -> None:
+            self.watch.check()
             if missing := self.activity.missing(since_ns, self.number == len(self.plan.steps)):
                 raise NotYet(missing)
 
@@ -92,7 +98,7 @@ class FaultWindow:
 
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]
-        _pause_until(at - _LEAD_SECONDS)
+        self.watch.sleep(at - _LEAD_SECONDS - time.monotonic())
         # On a busy machine, a healthy master may answer too late.
         victim = retry(
             lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
@@ -100,12 +106,13 @@ class FaultWindow:
         clock = read_clock(self.remotes[victim.host])
         self.traffic.set_probe_quick(True)
         try:
-            time.sleep(_SETTLE_SECONDS)
+            self.watch.sleep(_SETTLE_SECONDS)
             control = sham(self.remotes, fault.target, victim)
+            self.watch.check()
             asked_ns = time.monotonic_ns()
             record = self._inject_and_undo(fault, victim, clock, control)
             self.traffic.set_probe_quick(not record.is_instant)
-            time.sleep(_QUIET_SECONDS)
+            self.watch.sleep(_QUIET_SECONDS)
         except Unfinished as e:
             done_ns = time.monotonic_ns()
             try:
@@ -155,7 +162,7 @@ class FaultWindow:
             record = replace(record, signal_ns=signal_ns, sham_ns=sham_ns, clock_error_ns=max(error_ns, sham_error_ns))
             self.recorder.fault(record)
             self.traffic.post_to_crowd()
-            time.sleep(seconds)
+            self.watch.sleep(seconds)
             if fault.checks_writes:
                 record = replace(record, problem=self._no_writes())
         finally:
@@ -203,10 +210,14 @@ class FaultWindow:
             return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
         except NotYet as e:
             sentence = f"window {self.number}: the runner could not undo the fault {kind_name(fault.kind)} {e}"
-            self.recorder.write("problem", sentence=sentence)
+            try:
+                self.recorder.write("problem", sentence=sentence)
+            finally:
+                self.on_progress(sentence)
             return ""
 
     def _look(self) -> ClusterView:
+        self.watch.check()
         cluster = look(self.remotes.inventory)
         self.recorder.leaders(cluster)
         return cluster
@@ -226,11 +237,6 @@ class FaultWindow:
 
 def _instant(clock: HostClock, injection: Injection) -> tuple[int, int]:
     return clock.instant(injection.host_clock, injection.asked_ns, injection.done_ns)
-
-
-def _pause_until(at: float) -> None:
-    """Sleep until a planned time."""
-    time.sleep(max(0.0, at - time.monotonic()))
 
 
 def _not_caught_up(cluster: ClusterView, goal: int) -> str:

@@ -4,11 +4,14 @@ import asyncio
 import contextlib
 import gc
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
-from chaos.lines import Recorder
+from chaos.helpers import give_up
+from chaos.lines import Field, Recorder
+from chaos.trouble import Trouble, cannot_write, is_disk_full
 from tinysns.client import SnsError
 from tinysns.runtime import tasks
 
@@ -23,7 +26,7 @@ class RecordedClient(ABC):
     user: str
 
     def __post_init__(self) -> None:
-        self.record = Recorder(self.history).write
+        self._recorder = Recorder(self.history)
         self.connections = contextlib.AsyncExitStack()
         self.stopped = asyncio.get_running_loop().create_future()  # its result: the time of `stop`
 
@@ -35,9 +38,23 @@ class RecordedClient(ABC):
     async def work(self) -> None:
         """Use the service until `stopped` is done, then wait for the last answers."""
 
+    def record(self, event: str, **fields: Field) -> None:
+        """Write an event, or end the process: a gap in the history would look like a failure of the service."""
+        try:
+            self._recorder.write(event, **fields)
+        except Trouble as e:
+            give_up(e)
+            raise
+
+    def start_task(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Start a task whose failure ends the process. An SnsError stays in the task, because it is a result."""
+        task = asyncio.create_task(work)
+        task.add_done_callback(self._on_task_done)
+        return task
+
     async def start(self) -> None:
         gc.freeze()  # a full garbage collection of all imported modules would look like a pause of the service
-        self.working = asyncio.create_task(self._work_and_record_end())
+        self.working = self.start_task(self._work_and_record_end())
 
     async def stop(self) -> None:
         """Begin no more calls."""
@@ -52,6 +69,15 @@ class RecordedClient(ABC):
     async def pause(self, seconds: float) -> None:
         """Keep the pace, but return at `stop`."""
         await asyncio.wait((self.stopped,), timeout=seconds)
+
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        if task.cancelled() or (error := task.exception()) is None or isinstance(error, SnsError):
+            return
+        trouble = Trouble(
+            f"failed unexpectedly, please report it with {self.history.with_suffix('.stderr')}: {error!r}"
+        )
+        trouble.__cause__ = error
+        give_up(cannot_write(self.history.parent, error) if is_disk_full(error) else trouble)
 
     async def _work_and_record_end(self) -> None:
         try:
