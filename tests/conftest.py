@@ -10,7 +10,7 @@ from collections.abc import Generator
 import hypothesis
 import pytest
 
-pytest_plugins = ("tests.progress", "tests.tiers")
+pytest_plugins = ("tests.grpc_shutdown", "tests.progress", "tests.tiers")
 
 
 # Tests run in the environment of a user's program. Our commands silence gRPC when they are imported, and tests import
