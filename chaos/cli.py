@@ -33,7 +33,7 @@ from chaos.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.trouble import CannotWrite, Trouble, cannot_write
+from chaos.trouble import RUNNER_FAILED, CannotWrite, Trouble, cannot_write
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
@@ -255,9 +255,9 @@ def _run(console: Console, remotes: Remotes, options: Options, folder: Path) -> 
             run(remotes, options, folder, console.out)
     except CannotWrite as e:
         remedy = _report_later(folder) if read_record(folder).began_ns else "then start the run again"
-        raise CannotRun(f"the runner failed: {e}, {remedy}") from e
-    except Trouble as e:
-        problem = f"the runner failed: {e}"
+        raise CannotRun(f"{RUNNER_FAILED}: {e}, {remedy}") from e
+    except Trouble as e:  # the report names it, and its verdict is the exit status
+        problem = "" if read_record(folder).began_ns else f"{RUNNER_FAILED}: {e}"
     except CannotRun as e:
         problem = str(e)
     except KeyboardInterrupt:

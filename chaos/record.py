@@ -45,7 +45,6 @@ class FaultRecord:
     signal_ns: int = 0  # when the host began the fault; 0: not recorded
     sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
     clock_error_ns: int = 0  # the most by which these two are wrong
-    undo_ns: int = 0  # when the runner began to undo a lasting fault; 0: not recorded
 
     @property
     def at_ns(self) -> int:

@@ -28,7 +28,7 @@ from chaos.record import RunRecorder
 from chaos.remotes import Remotes
 from chaos.traffic.processes import Load, Traffic
 from chaos.traffic.suspension import Suspension
-from chaos.trouble import Trouble, cannot_write, is_disk_full
+from chaos.trouble import RUNNER_FAILED, Trouble, cannot_write, is_disk_full
 from chaos.waiting import NotYet, complete, retry
 from chaos.window import HEALTHY_SECONDS, FaultWindow
 from tinysns.operators.status import Digest
@@ -108,7 +108,7 @@ def _recording(folder: Path) -> Iterator[RunRecorder]:
             yield recorder
         except Trouble as e:
             with contextlib.suppress(Trouble):
-                recorder.write("problem", sentence=f"the runner failed: {e}")
+                recorder.write("problem", sentence=f"{RUNNER_FAILED}: {e}")
             raise
         except OSError as e:
             if is_disk_full(e):

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from chaos.cannot_run import CannotRun
 
+RUNNER_FAILED = "the runner failed"  # begins each message and record of a trouble
 _DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 
 

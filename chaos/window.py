@@ -166,11 +166,10 @@ class FaultWindow:
             if fault.checks_writes:
                 record = replace(record, problem=self._no_writes())
         finally:
-            undo_ns = time.monotonic_ns()
             evidence = self._revert(fault, victim) if fault.lasts else ""
         if not fault.lasts:
             return record
-        return replace(record, undo_ns=undo_ns, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
+        return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
 
     def _no_writes(self) -> str:
         """Wait until a leader commits a new entry. Return "", or that none has."""

@@ -9,6 +9,7 @@ from chaos.checks.waits import Client
 from chaos.report.contents import Run, duration
 from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
 from chaos.report.tables import NAMES, PROBED, faults_of
+from chaos.trouble import RUNNER_FAILED
 
 _LOCAL = "The hosts were processes on one machine: Ansible and SSH were not used."
 # A wait stands out if a person notices it, and the first tables let the reader expect much less.
@@ -39,6 +40,8 @@ def _result(run: Run) -> str:
             return "Failed: the service broke a guarantee."
         case Word.TOO_SLOW:
             return "Too slow: no acknowledged post was lost, but clients waited longer than the budget allows."
+        case Word.NO_VERDICT if any(problem.startswith(RUNNER_FAILED) for problem in run.record.problems):
+            return f"No verdict: {RUNNER_FAILED}."
         case Word.NO_VERDICT:
             return "No verdict: this run collected too little data."
 

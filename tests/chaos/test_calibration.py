@@ -93,7 +93,8 @@ def test_a_fault_whose_end_the_runner_did_not_record_says_nothing_about_the_serv
     simulate(tmp_path, kind="partition")
     record = tmp_path / "run.jsonl"
     record.write_text(re.sub(r'"recovered_ns": \d+', '"recovered_ns": 0', record.read_text()))
-    assert summary(build(tmp_path))[1] == "No fault was measured."
+    append(record, [{"t": 9, "e": "problem", "sentence": "the runner failed: writer 1 ended early"}])
+    assert summary(build(tmp_path))[:2] == ["No verdict: the runner failed.", "No fault was measured."]
     assert not re.search("writers waited|no election|never healthy", (tmp_path / "report.html").read_text())
 
 
