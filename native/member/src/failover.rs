@@ -208,6 +208,18 @@ impl Member {
         }
     }
 
+    /// Call this for a new link. If it completes a quorum, the last voter of the succession starts its timeout again.
+    /// Members start at different times, so any timeout could otherwise be the next to end.
+    pub(crate) fn let_others_campaign_first(&mut self, peer: NodeId) {
+        let voters = &self.memberships.latest().voters;
+        let linked = voters.iter().filter(|voter| self.links.contains_key(voter)).count();
+        let completes_quorum = voters.contains(&peer) && linked == voters.len() / 2;
+        let is_last = self.failover.rank(self.me) + 1 == voters.len();
+        if completes_quorum && is_last && self.raft.raft.leader_id == 0 {
+            self.raft.raft.election_elapsed = 0;
+        }
+    }
+
     fn campaign(&mut self, pre_vote: PreVote) {
         if !self.may_campaign() || self.raft.raft.state == StateRole::Leader {
             return;

@@ -103,7 +103,10 @@ impl Member {
         }
     }
 
-    /// Makes an offer to the linked voter with the longest log that has had none. A voter with a bad disk ignores it.
+    /// Makes an offer to a linked voter that has had none. A voter with a bad disk ignores it.
+    ///
+    /// It chooses the voter with the most committed entries, and among equals the first in the succession. Later
+    /// entries do not count: they are on their way to all voters, and chance decides which one acknowledges first.
     ///
     /// Returns whether it made an offer. If all voters have had one, it makes none, and the next call begins again.
     pub(crate) fn offer_leadership(&mut self) -> bool {
@@ -116,8 +119,9 @@ impl Member {
             let is_other_voter = **peer != self.me && members.conf().voters().contains(**peer);
             is_other_voter && self.links.contains_key(peer) && !self.handover.offered_to.contains(peer)
         });
-        // the least id among equals, so that the simulator can repeat a run
-        let best = others.max_by_key(|(peer, progress)| (progress.matched, std::cmp::Reverse(**peer)));
+        let committed = self.raft.raft.raft_log.committed;
+        let best = others
+            .min_by_key(|(peer, progress)| (committed.saturating_sub(progress.matched), self.failover.rank(**peer)));
         let Some(peer) = best.map(|(peer, _)| *peer) else {
             self.handover.clear_offers();
             return false;

@@ -317,6 +317,7 @@ impl Member {
         self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
         self.probe_again(peer);
         self.request_vote_again(peer);
+        self.let_others_campaign_first(peer);
         if self.view.leads() {
             self.raft.ping(); // so that the peer knows its leader at once
         } else if peer == self.view.leader {

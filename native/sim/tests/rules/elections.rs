@@ -145,6 +145,75 @@ fn without_a_quorum_no_member_leads_and_terms_stay() {
     group.settle();
 }
 
+// -- the order of succession -----------------------------------------------------------------------------------------
+
+/// Moves member 1 to the end of the list. Only these members restart, and read the new list.
+fn put_1_last(group: &mut World, restarted: &[NodeId]) {
+    group.order.rotate_left(1);
+    for node in restarted {
+        group.kill(*node, Some(ms(100)));
+        group.pass(ms(1500));
+    }
+}
+
+#[test]
+fn the_last_of_the_list_does_not_win_by_starting_first() {
+    for members in 3..=5 {
+        for head_start in (0..1000).step_by(50) {
+            let mut group = World::idle(members);
+            let last = members as NodeId;
+            (1..last).for_each(|node| group.kill(node, Some(ms(100 + head_start))));
+            group.kill(last, Some(ms(100)));
+            group.until(ms(2000), |group| group.leader().is_some());
+            assert_ne!(group.led_by(), last, "{head_start} ms before the others");
+        }
+    }
+}
+
+#[test]
+fn the_last_of_the_list_leads_if_only_its_log_is_complete() {
+    let mut group = World::idle(3);
+    group.kill(2, Some(ms(2000)));
+    group.write(1, 1);
+    group.pass(ms(10));
+    group.kill(1, None);
+    group.pass(ms(3000));
+    assert_eq!(group.leader(), Some(3));
+}
+
+#[test]
+fn a_busy_leader_does_not_hand_over_to_the_last_of_the_list() {
+    let mut group = World::serving(4, 1);
+    put_1_last(&mut group, &[1, 2, 3, 4]);
+    for _ in 0..100 {
+        let old = group.led_by();
+        group.inject(Fault::Transfer, old);
+        group.until_another_leads(old, ms(20));
+        assert_ne!(group.led_by(), 1);
+        group.pass(ms(50));
+    }
+}
+
+/// As during a deploy that changes the list. Two survivors can split their votes, and then need raft's timeout.
+#[test]
+fn members_with_different_lists_replace_a_killed_leader() {
+    for (members, bound) in [(3, ms(1200)), (4, ms(150))] {
+        for subset in 1..(1 << members) - 1 {
+            let restarted: Vec<NodeId> = (1..=members).filter(|node| (subset >> (node - 1)) & 1 == 1).collect();
+            for killed in 1..=members {
+                let mut group = World::idle(members as usize);
+                put_1_last(&mut group, &restarted);
+                let (leader, term) = (group.led_by(), group.term());
+                group.step(killed, vec![received(MessageType::MsgTimeoutNow, leader, killed, term)]);
+                group.pass(ms(100));
+                assert_eq!(group.led_by(), killed);
+                group.kill(killed, None);
+                group.until_another_leads(killed, bound);
+            }
+        }
+    }
+}
+
 // -- votes -----------------------------------------------------------------------------------------------------------
 
 #[test]
