@@ -47,9 +47,9 @@ def _read(folder: Path) -> Inventory:
 
 
 def _hosts(settings: dict[str, Any]) -> Iterator[InventoryHost]:
-    """Yield the hosts in the settings of a master. The first one has the router, and other voters a backup router."""
+    """Yield the hosts in the settings of a master. Node 1 has the router, and other voters a backup router."""
     routers = iter(settings["routers"])
-    for rank, member in enumerate(settings["members"], 1):
+    for rank, member in enumerate(sorted(settings["members"], key=lambda member: member["node"]), 1):
         votes = member.get("votes", True)
         groups = {"masters" if votes else "readers"} | ({"router"} if rank == 1 else set())
         ports = _port(member["address"]), _port(member["slave"]), _port(next(routers)) if votes else 0

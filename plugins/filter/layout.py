@@ -20,7 +20,7 @@ options:
 RETURN = """
 _value:
   description:
-    - C(members) has a TOML table for each member.
+    - C(members) has a TOML table for each member, in the order of succession. The router's host is last.
     - C(routers) has the IP addresses of the router and of the backup routers, which run beside the other voters.
     - C(public_routers) has the same addresses for clients outside a NAT.
 """
@@ -35,7 +35,8 @@ def layout(members: Mapping[str, Any], hostvars: Any, router: str, ports: Mappin
             variables = hostvars[name]
             ips[name], public[name] = variables["service_ip"], variables.get("service_public_ip")
     tables = []
-    for name, member in members.items():
+    for name in sorted(members, key=lambda name: name == router):
+        member = members[name]
         table = {"name": name, "node": int(member["node"])} | {key: f"{ips[name]}:{ports[key]}" for key in ports}
         table |= ({} if member["votes"] else {"votes": False}) | ({"public": public[name]} if public[name] else {})
         tables.append(", ".join(f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in table.items()))

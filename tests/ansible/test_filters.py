@@ -54,10 +54,19 @@ def test_only_voters_have_backup_routers_and_defaults_are_not_written() -> None:
     assert found["public_routers"] == ["203.0.113.2", "10.0.0.1", "10.0.0.9"]
     assert tomllib.loads(f"members = [{', '.join(found['members'])}]")["members"] == [
         {"name": "a", "node": 1, "address": "10.0.0.1:3011"},
-        {"name": "b", "node": 2, "address": "10.0.0.2:3011", "public": "203.0.113.2"},
         {"name": "r", "node": 3, "address": "10.0.0.3:3011", "votes": False},
         {"name": "gone", "node": 4, "address": "10.0.0.9:3011"},
+        {"name": "b", "node": 2, "address": "10.0.0.2:3011", "public": "203.0.113.2"},
     ]
+
+
+@pytest.mark.parametrize(("router", "order"), [("a", "cba"), ("c", "abc"), ("b", "acb"), ("x", "acb")])
+def test_the_host_of_the_router_is_last_in_the_succession_and_keeps_its_node_id(router: str, order: str) -> None:
+    hosts = {name: {"service_ip": f"10.0.0.{n}"} for n, name in enumerate("abcx", 1)}
+    nodes = {"a": 1, "c": 7, "b": 3}
+    found = layout({name: {"node": node, "votes": True} for name, node in nodes.items()}, hosts, router, {})
+    members = tomllib.loads(f"members = [{', '.join(found['members'])}]")["members"]
+    assert members == [{"name": name, "node": nodes[name]} for name in order]
 
 
 OLD, INVITED, NEW = ("founded", "old", 50), ("invited", "new", 0), ("founded", "new", 100)

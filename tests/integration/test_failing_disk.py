@@ -20,16 +20,16 @@ async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(
     tmp_path: Path, make_service: Callable[..., LocalCluster]
 ) -> None:
     service = make_service(3, run_slave=FORGIVING)  # until the disk is healed it is started again and again
-    with failing_disk(tmp_path, tmp_path / "h1/data") as disk:
+    with failing_disk(tmp_path, tmp_path / "h2/data") as disk:
         try:
             service.start()
             await service.ready()
-            await lead(service, "h1")
+            await lead(service, "h2")
             async with Traffic(service) as traffic:
                 await traffic.goes_on()
-                before = await service.master_status("h1")
+                before = await service.master_status("h2")
                 disk.fail()
-                await until(lambda: ended(service, "h1", before.pid), "the master ends by itself")
+                await until(lambda: ended(service, "h2", before.pid), "the master ends by itself")
                 await traffic.goes_on()
                 disk.repair()
                 await traffic.goes_on()
@@ -38,7 +38,7 @@ async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(
 
 
 async def lead(service: LocalCluster, name: str) -> None:
-    """Moves leadership there."""
+    """Move leadership to this host, which must be first in the succession."""
 
     async def leads() -> bool:
         leader = await service.leader()

@@ -32,6 +32,13 @@ async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalClus
             assert leading.term > before.term
 
 
+async def test_the_host_of_the_router_is_last_in_the_succession(service: LocalCluster) -> None:
+    """On a busy machine any voter can win, so native/sim/tests/rules/elections.rs tests the elections."""
+    for name in service.names:
+        listed = (await service.master_status(name, 60)).listed
+        assert [(member.name, member.node) for member in listed] == [("h2", 2), ("h3", 3), ("h4", 4), ("h1", 1)]
+
+
 def test_each_process_has_its_name_and_a_master_has_no_child(service: LocalCluster) -> None:
     master = service.master_pid("h1")
     for role, pid in {"master": master, "slave": service.pid("h1"), "router": service.pid("router")}.items():

@@ -180,3 +180,16 @@ def test_a_locked_state_does_not_count_as_damaged(tmp_path: Path, monkeypatch: p
 def test_a_new_member_leaves_no_database_open(tmp_path: Path) -> None:
     founding.join(settings(tmp_path), "c1")
     assert [path.name for path in tmp_path.rglob("sns.db*")] == ["sns.db"]
+
+
+def test_an_interrupted_confirmation_goes_on_with_another_order_of_succession(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = settings(tmp_path)
+    founding.invite(host, "c1")
+    with monkeypatch.context() as patch:
+        patch.setattr(StateMachine, "create", interrupt)
+        with pytest.raises(Interrupted):
+            founding.confirm(host)
+    founding.confirm(replace(host, members=host.members[::-1]))
+    assert founding.membership(host) == founding.Membership("c1", 1)

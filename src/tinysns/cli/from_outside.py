@@ -19,7 +19,7 @@ _STEP = "check `sudo nft list ruleset` on both sides, and your provider's firewa
 async def check(settings: SlaveSettings | RouterSettings) -> list[Cause]:
     """Return a cause if a port is open only from this host, or if no other host answers."""
     ip = settings.listen.rpartition(":")[0]
-    others = {member.name: member.slave for member in settings.members if member.name != settings.name}
+    others = dict(sorted((member.name, member.slave) for member in settings.members if member.name != settings.name))
     if not others:
         return []
     own = {address for address in addresses_in(settings) if address.startswith(f"{ip}:")}

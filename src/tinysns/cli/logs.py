@@ -46,7 +46,7 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
     Raise click.ClickException if the folder `config` does not have the settings of a host.
     """
     here = host_settings(config / "slave.toml", SlaveSettings, "playbooks/collect_logs.yml where you deploy")
-    slaves = {member.name: member.slave for member in here.members}
+    slaves = dict(sorted((member.name, member.slave) for member in here.members))
     if unknown := set(hosts) - slaves.keys():
         raise click.UsageError(f"there is no host {', '.join(sorted(unknown))}; the hosts are {', '.join(slaves)}")
     since, missing = time.time() - ago_seconds, []

@@ -20,7 +20,7 @@ from tinysns.wire.v1.master_pb2 import MasterStatus
 T = TypeVar("T")
 
 ANN, BOB = "ann", "bob"
-LEADER, STANDBYS = "h1", ("h2", "h3")  # before the fault
+LEADER, STANDBYS = "h2", ("h1", "h3")  # before the fault; h2 is first in the succession, so handovers reach it
 # These clients leave a master only when its connection ends. Otherwise, a delay would decide where a call goes.
 _LIMITS = Limits(deadline_seconds=120.0, try_seconds=120.0, connect_seconds=120.0)
 _ANSWER_SECONDS = 1.0  # for a master that has a call, and needs no other host for it

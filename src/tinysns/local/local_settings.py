@@ -72,7 +72,7 @@ def settings_files(
             "tls": one.tls_master,
         }
         | ({} if one.votes else {"votes": False})
-        for one in hosts
+        for one in (*hosts[1:], hosts[0])  # the router's host is last in the succession
     ]
     voters = [one for one in hosts if one.votes]
     tls_routers = [voter.tls_router for voter in voters]

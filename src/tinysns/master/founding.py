@@ -81,7 +81,9 @@ def join(settings: MasterSettings, cluster_id: str) -> None:
 
 def _make(settings: MasterSettings, cluster_id: str, founders: Sequence[Member]) -> None:
     """Create the log, the state, and then cluster.json, which marks both as complete. Raise CannotStart."""
-    voters, readers = [m.node for m in founders if m.votes], [m.node for m in founders if not m.votes]
+    # Sorted, so that the log does not depend on the order of succession.
+    voters = sorted(m.node for m in founders if m.votes)
+    readers = sorted(m.node for m in founders if not m.votes)
     try:
         restored = _restored_index(settings.data, cluster_id)
         raftnode.found(str(settings.data / "log"), voters, max(1, restored), readers)

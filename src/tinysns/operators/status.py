@@ -65,7 +65,7 @@ class ClusterStatus:
     @property
     def unreported(self) -> tuple[str, ...]:
         """The names of masters in the settings that no router knows."""
-        return tuple(name for name in self.listed if name not in {m.name for m in self.masters})
+        return tuple(name for name in sorted(self.listed) if name not in {m.name for m in self.masters})
 
     @property
     def removed(self) -> tuple[MasterState, ...]:

@@ -106,6 +106,7 @@ class MasterSettings(ServingSettings, frozen=True):
     listen: str
     data: Path  # the folder of the log and the state; best on a disk of its own
     runtime: Path  # the folder of the lock, the slave's socket and the recent log; lost when the host restarts
+    # In the order of succession. The router's host is last, so that course clients outlast the leader's host.
     members: tuple[Member, ...]
     routers: tuple[str, ...]
     tls_routers: tuple[str, ...] = ()  # the same routers in the same order, for clients over TLS; empty: none
