@@ -22,10 +22,7 @@ from chaos.traffic.processes import Load
 PAGE, PICTURE, MEASURES = "evaluation.md", "evaluation-timeline.svg", "evaluation.json"
 RECORDS = Path("build/evaluation")  # `latest` there is the chaos run, with its report
 TARGETS = (Target.AVAILABLE, Target.SLAVE, Target.ROUTER)
-# Like a real course client, these know one router.
-LOAD = Load(
-    writers=1, followers=1, pace=Pace(every_ms=50), course_families=("csce438", "hw2"), course_changes_router=False
-)
+LOAD = Load(writers=1, followers=1, pace=Pace(every_ms=50), course_families=("csce438", "hw2"))
 
 
 def write_page(folder: Path, measures: Sequence[Measure], kills: Run, command: str) -> Path:

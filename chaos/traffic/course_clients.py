@@ -6,7 +6,6 @@
 import asyncio
 import contextlib
 import itertools
-from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeAlias
@@ -100,19 +99,18 @@ class CourseUser:
 class CourseClient(RecordedClient):
     """Posts until `stop`. When its timeline ends, it opens another one, as if a person had restarted it.
 
+    Like a real course client, it knows only one address: the first of `routers`.
     The timeline stays open until `finish`, because closing it could discard posts in flight.
     """
 
     family: str  # the interface, as in FAMILIES
     every_ms: float = EVERY_MS
-    changes_router: bool = True  # False: it waits until the first router is back
     _followed: str = ""
     _newest: int = 0  # the number of the followed author's newest post that it has received
 
     async def prepare(self) -> None:
         self.record("course", run=self.run, author=self.user, family=self.family)
         self._numbers, self._leaving = itertools.count(1), asyncio.Event()
-        self._in_turn = deque(self.routers if self.changes_router else self.routers[:1])
         await self._until_answered(CourseUser.log_in)
 
     async def follow(self, author: str) -> None:
@@ -132,26 +130,22 @@ class CourseClient(RecordedClient):
 
     @contextlib.asynccontextmanager
     async def _connection(self) -> AsyncIterator[CourseUser]:
-        """Connect to a router. If a call fails, end the block."""
-        async with grpc.aio.insecure_channel(self._in_turn[0], _OWN_CONNECTION) as channel:
+        """Connect to the router. If a call fails, end the block."""
+        async with grpc.aio.insecure_channel(self.routers[0], _OWN_CONNECTION) as channel:
             with contextlib.suppress(grpc.aio.AioRpcError):
                 yield CourseUser(channel, self.user, self.family)
-
-    async def _change_router(self) -> None:
-        await asyncio.sleep(_AGAIN_SECONDS)
-        self._in_turn.rotate(-1)
 
     async def _until_answered(self, call: Callable[[CourseUser], Awaitable[object]]) -> None:
         while True:
             async with self._connection() as user:
                 await call(user)
                 return
-            await self._change_router()
+            await asyncio.sleep(_AGAIN_SECONDS)
 
     async def _keep_timeline(self) -> None:
         while not self.stopped.done():
             async with self._connection() as user:
-                self.record("enter", door=self._in_turn[0])
+                self.record("enter", door=self.routers[0])
                 stream = user.timeline()
                 typing = asyncio.create_task(self._type(user, stream))
                 try:
@@ -161,7 +155,7 @@ class CourseClient(RecordedClient):
                     typing.cancel()
                     await asyncio.gather(typing, return_exceptions=True)  # a write to the ended stream fails
             self.record("thrown out")
-            await self._change_router()
+            await asyncio.sleep(_AGAIN_SECONDS)
 
     def _receive(self, message: Message) -> None:
         """Record a post, unless it is older than one before: a new timeline repeats the newest posts."""

@@ -33,7 +33,6 @@ class Load:
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
     course_families: tuple[str, ...] = ()  # a course client for each; the first follows the probe, the second the first
-    course_changes_router: bool = True  # False: course clients know only the first router
     stopped_follower: bool = False  # see suspension.py
     crowd: int = 0  # clients that follow one slow author, see crowd.py
     probe: bool = False  # see probe.py
@@ -75,7 +74,7 @@ class Traffic:
         self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
         intervals_ms = itertools.chain((load.course_every_ms,), itertools.repeat(EVERY_MS))
         self._course = [
-            self._add("course", CourseClient, family, every_ms, load.course_changes_router)
+            self._add("course", CourseClient, family, every_ms)
             for family, every_ms in zip(load.course_families, intervals_ms, strict=False)
         ]
         self._probes = [self._add("probe", Probe)] if load.probe else []

@@ -1,4 +1,4 @@
-"""A course client records its posts and its router, and reconnects to the next router."""
+"""A course client records its posts and its router, and returns to that router."""
 
 import asyncio
 import gc
@@ -18,11 +18,11 @@ Context = grpc.aio.ServicerContext
 class Router(sns_pb2_grpc.SNSServiceServicer):
     """Keeps what is typed."""
 
-    def __init__(self) -> None:
+    def __init__(self, address: str = "127.0.0.1:0") -> None:
         self.typed: asyncio.Queue[str] = asyncio.Queue()
         self.server = grpc.aio.server()
         sns_pb2_grpc.add_SNSServiceServicer_to_server(self, self.server)
-        self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+        self.address = f"127.0.0.1:{self.server.add_insecure_port(address)}"
 
     async def Login(self, request: sns_pb2.Request, context: Context) -> sns_pb2.Reply:
         return sns_pb2.Reply(msg="whatever")
@@ -34,26 +34,29 @@ class Router(sns_pb2_grpc.SNSServiceServicer):
             yield nothing
 
 
-async def test_a_disconnected_client_continues_at_the_next_router(tmp_path: Path) -> None:
-    first, second = Router(), Router()
+async def test_a_disconnected_client_returns_to_its_router(tmp_path: Path) -> None:
+    first, backup = Router(), Router()
     await first.server.start()
-    await second.server.start()
-    client = CourseClient(tmp_path / "course-1.jsonl", [first.address, second.address], "r", "c", "csce438")
+    await backup.server.start()
+    client = CourseClient(tmp_path / "course-1.jsonl", [first.address, backup.address], "r", "c", "csce438")
     await client.prepare()
     await client.start()
     gc.unfreeze()  # a client expects a process of its own
     assert [await first.typed.get() for _ in range(3)] == ["Set Stream", "r/c/1", "r/c/2"]
     await first.server.stop(None)
+    second = Router(first.address)
+    await second.server.start()
     assert await second.typed.get() == "Set Stream"
     goes_on = await second.typed.get()
     await client.finish()
     await second.server.stop(None)
+    await backup.server.stop(None)
     history = read_course(tmp_path / "course-1.jsonl")
     assert history.ended
-    assert [stay.router for stay in history.timelines] == [first.address, second.address]
+    assert {stay.router for stay in history.timelines} == {first.address}
     assert list(history.timelines[0].typed)[:2] == ["r/c/1", "r/c/2"]
     assert history.timelines[0].ended_ns
-    assert next(iter(history.timelines[1].typed)) == goes_on
-    assert not history.timelines[1].ended_ns
+    assert next(iter(history.timelines[-1].typed)) == goes_on
+    assert not history.timelines[-1].ended_ns
     events = [json.loads(line)["e"] for line in (tmp_path / "course-1.jsonl").read_text().splitlines()]
     assert events[events.index("thrown out") + 1] == "enter", "it types nothing into a timeline that has ended"
