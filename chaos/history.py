@@ -18,7 +18,7 @@ from itertools import zip_longest
 from pathlib import Path
 
 from chaos.lines import EventFile, HistoryLine
-from chaos.streams import Stream
+from chaos.streams import Numbers, Stream
 
 READ_PAUSE_NS = 50_000_000  # of a visitor, between an answer and its next read
 _TIMER_NS = 1_000_000  # the normal delay of an event loop's timers on an idle machine
@@ -87,6 +87,8 @@ class ReceiverHistory:
     ended: bool
     live: bool = True  # a follower; False: a new client that read everything after the traffic
     problem: str = ""
+    follows: frozenset[str] = frozenset()  # empty: all authors but that of the crowd
+    kept_from: int = 0  # a retention limit may have deleted the posts before this position
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +143,8 @@ class CourseTimeline:
     router: str  # the router that it used, "address:port"
     typed: Collection[str]
     ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
+    opened_ns: int = 0
+    received: Collection[int] = ()  # the number of each post, in order of arrival; 0: a wrong text or author
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,8 +156,10 @@ class CourseHistory:
     timelines: tuple[CourseTimeline, ...]
     ended: bool
     typed_ns: Collection[tuple[int, int]] = ()  # (number of the post, time)
-    follows: str = ""  # the author whose posts it records; empty: none
-    received_ns: Collection[tuple[int, int]] = ()  # (number of that author's post, time)
+    follows: str = ""  # the author whose posts measure its waits; empty: none
+    received_ns: Collection[tuple[int, int]] = ()  # (number, time) of each post of `follows` that was the newest yet
+    reads: str = ""  # the author of the posts in its timelines; empty: they are not recorded in full
+    last: int = 0  # the number of the post that it had to reach
 
     @property
     def typed(self) -> int:
@@ -217,6 +223,10 @@ class Histories:
         return Stream(lambda: (write for writer in self.writers for write in writer.acknowledged))
 
     @property
+    def has_full_read(self) -> bool:
+        return any(receiver.ended and not receiver.live for receiver in self.receivers)
+
+    @property
     def followers(self) -> list[ReceiverHistory]:
         return [receiver for receiver in self.receivers if receiver.live]
 
@@ -272,8 +282,15 @@ def read_writer(path: Path) -> WriterHistory:
 def read_receiver(path: Path) -> ReceiverHistory:
     """Read the history of a follower, or of a client that read everything after the traffic."""
     file = EventFile(path)
+    deliveries, limit = _deliveries(file), file.last("retention").number
     return ReceiverHistory(
-        path.stem, _deliveries(file), _ended(file), not file.counts["reread"], file.last("end").problem
+        name=path.stem,
+        deliveries=deliveries,
+        ended=_ended(file),
+        live=not file.counts["reread"],
+        problem=file.last("end").problem,
+        follows=frozenset(file.last("follow").follows.split()),
+        kept_from=next(iter(deliveries)).position if 0 < limit <= len(deliveries) else 0,
     )
 
 
@@ -311,31 +328,54 @@ def read_visitor(path: Path) -> VisitorHistory:
 
 def read_course(path: Path) -> CourseHistory:
     file = EventFile(path)
-    client = file.last("course")
+    client, follows = file.last("course"), file.last("follow").author
     end_of_line = "\n" if client.family in ("hw2", "hw4") else ""  # the server adds it
 
     def texts(first: int, last: int) -> Iterator[str]:
         return (text_of(client.run, client.author, number) + end_of_line for number in range(first, last + 1))
 
-    def numbered_ns(event: str) -> Iterator[tuple[int, int]]:
-        return ((line.number, line.at_ns) for line in file.read(event))
+    def typed_ns() -> Iterator[tuple[int, int]]:
+        return ((line.number, line.at_ns) for line in file.read("typed"))
 
-    entered, ends_ns, typed = list[tuple[str, int]](), dict[int, int](), 0  # entered: (router, posts before)
-    for line in file.read("enter", "typed", "thrown out"):
+    def received_ns() -> Iterator[tuple[int, int]]:
+        newest = 0
+        for line in file.read("got") if follows else ():
+            if line.number > newest:
+                newest = line.number
+                yield newest, line.at_ns
+
+    entered, ends_ns, typed = list[tuple[HistoryLine, int, Numbers]](), dict[int, int](), 0  # with the posts before
+    for line in file.read("enter", "typed", "got", "thrown out"):
         if line.event == "enter":
-            entered.append((line.router, typed))
+            entered.append((line, typed, Numbers()))
         elif line.event == "typed":
             typed = line.number
-        else:
+        elif line.event == "thrown out":
             ends_ns[len(entered) - 1] = line.at_ns
-    lasts = [*(before for _, before in entered[1:]), typed]
+        elif entered:
+            entered[-1][2].append(line.number)
+    lasts = [*(before for _, before, _ in entered[1:]), typed]
     timelines = tuple(
-        CourseTimeline(router, Stream(partial(texts, before + 1, lasts[n]), lasts[n] - before), ends_ns.get(n, 0))
-        for n, (router, before) in enumerate(entered)
+        CourseTimeline(
+            router=enter.router,
+            typed=Stream(partial(texts, before + 1, lasts[n]), lasts[n] - before),
+            ended_ns=ends_ns.get(n, 0),
+            opened_ns=enter.at_ns,
+            received=Stream(received.read),
+        )
+        for n, (enter, before, received) in enumerate(entered)
     )
-    typed_ns, received_ns = (Stream(partial(numbered_ns, event), file.counts[event]) for event in ("typed", "got"))
-    follows = file.last("follow").author
-    return CourseHistory(path.stem, client.author, timelines, _ended(file), typed_ns, follows, received_ns)
+    return CourseHistory(
+        name=path.stem,
+        author=client.author,
+        timelines=timelines,
+        ended=_ended(file),
+        typed_ns=Stream(typed_ns, file.counts["typed"]),
+        follows=follows,
+        received_ns=Stream(received_ns),
+        reads=file.last("reads").author,
+        last=file.last("until").number,
+    )
 
 
 def read_stopped_follower(path: Path) -> StoppedFollowerHistory:

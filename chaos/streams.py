@@ -28,6 +28,21 @@ class Stream(Collection[_Item]):
         return any(item == wanted for item in self)
 
 
+class Numbers:
+    """A list of numbers in which consecutive ones take no memory."""
+
+    def __init__(self) -> None:
+        self._ranges: list[range] = []
+
+    def append(self, number: int) -> None:
+        is_next = bool(self._ranges) and self._ranges[-1].stop == number
+        first = self._ranges.pop().start if is_next else number
+        self._ranges.append(range(first, number + 1))
+
+    def read(self) -> Iterator[int]:
+        return (number for numbers in self._ranges for number in numbers)
+
+
 class Slices(Generic[_Item]):
     """Cuts items, which are in order of time, into slices. `span` returns when an item began and when it ended."""
 

@@ -91,6 +91,8 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     for course in seen.courses:
         if not course.typed:
             yield f"{course.name} typed nothing"
+        if course.reads and not any(timeline.received for timeline in course.timelines):
+            yield f"{course.name} received nothing"
     for mixer in seen.mixers:
         changes = sum(change.changed for change in mixer.changes)
         if changes < MIN_CHANGES:
@@ -105,6 +107,8 @@ def _masters(record: RunRecord, seen: Histories) -> Iterator[str]:
     unread = [host for host in record.masters if host not in record.reread]
     if unread or not record.masters:
         yield f"the timeline was not read again on {', '.join(unread) or 'any master'}"
+    if any(receiver.kept_from for receiver in seen.receivers):
+        yield "the retention limit may have deleted posts before their check; set master_retention_posts: 0"
     if not compared(record.digests, record.masters):
         yield "the states of the masters were not compared at the same log index"
     if not record.finished:

@@ -1,7 +1,7 @@
-"""Checks what every client of the crowd received, and computes how long the crowd waited.
+"""Reads what every client of the crowd received, and computes how long the crowd waited.
 
-The rules are those of delivery.py. Clients that received the same posts in the same order are checked together, so a
-correct crowd costs as much as one client for each process.
+Clients that received the same posts in the same order are checked together, so a correct crowd costs as much as one
+client for each process.
 
 A client waits for a post from its author's first attempt until the client has that post, or a later one.
 """
@@ -10,26 +10,15 @@ import hashlib
 from array import array
 from collections import deque
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 
 import numpy
 from numpy.typing import NDArray
 
-from chaos.checks.delivery import Delivered, check_delivery
 from chaos.checks.percentiles import summarise
-from chaos.history import (
-    RECEIPT,
-    CrowdHistory,
-    Delivery,
-    Histories,
-    ReceiverHistory,
-    Result,
-    Write,
-    WriterHistory,
-    number_of,
-)
+from chaos.history import RECEIPT, CrowdHistory, Delivery, Histories, ReceiverHistory, number_of
 from chaos.streams import Slices, Stream
 
 _RECEIPT = numpy.dtype([("client", "<u2"), ("post", "<u4"), ("at_ms", "<u4")])  # as history.RECEIPT
@@ -44,33 +33,7 @@ class CrowdWait:
     last: float
 
 
-def check_crowd(seen: Histories) -> Delivered:
-    """Compare the answers that the crowd's author received with the posts that each client received."""
-    authors = [_confirmed_by_clients(author, seen.crowd) for author in seen.crowd_authors]
-    found = check_delivery(authors, [client for part in seen.crowd for client in _different_clients(part)])
-    return replace(found, acknowledged=sum(len(author.acknowledged) for author in seen.crowd_authors))
-
-
-def _confirmed_by_clients(author: WriterHistory, crowd: Sequence[CrowdHistory]) -> WriterHistory:
-    """Count a post without an answer as acknowledged if any client received it, so that no other may skip it.
-
-    Clients stop at the last acknowledged post, so later ones stay unknown.
-    """
-    last = max((write.position for write in author.acknowledged), default=0)
-    unknown = {write.text for write in author.writes if write.result is Result.UNKNOWN}
-    received = {
-        post.text: post for part in crowd for post in part.posts if post.text in unknown and post.position < last
-    }
-
-    def confirmed(write: Write) -> Write:
-        if not (post := received.get(write.text)):
-            return write
-        return replace(write, result=Result.OK, position=post.position, answered_ns=max(post.at_ns, write.answered_ns))
-
-    return replace(author, writes=Stream(lambda: map(confirmed, author.writes)))
-
-
-def _different_clients(part: CrowdHistory) -> Iterator[ReceiverHistory]:
+def different_clients(part: CrowdHistory) -> Iterator[ReceiverHistory]:
     """Yield one history for each sequence of posts that any client received."""
     digests = [hashlib.sha256() for _ in range(part.clients)]
     for some in part.receipts:

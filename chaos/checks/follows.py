@@ -1,4 +1,4 @@
-"""Checks that follows are linearizable, and that timelines contain exactly the posts that the follows allow.
+"""Checks that follows are linearizable, and states which posts they allow in a timeline.
 
 A timeline must contain a post if the last change of the follow before its position was a follow. The clients know all
 these positions from acknowledgements, so the check is exact. It ends at the first change with an unknown result.
@@ -7,22 +7,14 @@ these positions from acknowledgements, so the check is exact. It ends at the fir
 import heapq
 from collections.abc import Iterator, Sequence
 
-from chaos.checks.delivery import Finding
 from chaos.checks.linearizable import Call, wrong_answer
-from chaos.history import Change, MixerHistory, Result, Write, WriterHistory, number_of
+from chaos.checks.timelines import Finding, Findings, StoredPost, Timeline
+from chaos.history import Change, MixerHistory, Result
 
-_NEVER_NS = 1 << 62
 
-
-def check_follows(mixers: Sequence[MixerHistory], writers: Sequence[WriterHistory]) -> tuple[Finding, ...]:
-    """Return everything that is wrong with the follows of these users."""
-    found: list[Finding] = []
-    for mixer in mixers:
-        found += _answers(mixer)
-        found += _disordered(mixer)
-        for writer in writers if mixer.timeline.ended else ():  # the verdict reports an incomplete timeline
-            found += _wrong_timeline_posts(mixer, writer)
-    return tuple(found)
+def check_follows(mixers: Sequence[MixerHistory]) -> tuple[Finding, ...]:
+    """Return the wrong answers that these users received."""
+    return tuple(finding for mixer in mixers for finding in _answers(mixer))
 
 
 def _answers(mixer: MixerHistory) -> Iterator[Finding]:
@@ -55,33 +47,48 @@ def _lists(mixer: MixerHistory, author: str) -> Iterator[Call]:
         yield Call(name, listing.invoked_ns, listing.answered_ns, follows, None)
 
 
-def _disordered(mixer: MixerHistory) -> Iterator[Finding]:
-    """Find posts that are repeated or late in the timeline. `_wrong_timeline_posts` would skip them."""
-    newest: dict[str, int] = {}  # by author
-    for delivery in mixer.timeline.deliveries:
-        if (number := number_of(delivery.text)) > (before := newest.get(delivery.author, 0)):
-            newest[delivery.author] = number
-        else:
-            yield Finding(delivery.text, f"{mixer.user} received it after post {before} of {delivery.author}")
+class _Follow:
+    """Whether a mixer follows one author, along the log. `last`: the last change before the newest post."""
+
+    def __init__(self, mixer: MixerHistory, author: str) -> None:
+        self.last: Change | None = None
+        self._changes = _by_position(mixer, author)
+        self._next = next(self._changes, None)
+        unknown_ns = [one.invoked_ns for one in mixer.changes if one.author == author and one.result is Result.UNKNOWN]
+        if not mixer.ended:
+            unknown_ns.append(max((change.invoked_ns for change in mixer.changes), default=0))
+        self._certain_until_ns = min(unknown_ns, default=None)
+
+    def allows(self, post: StoredPost) -> bool | None:
+        """Return None if that is unknown."""
+        while self._next and self._next.position < post.position:
+            self.last, self._next = self._next, next(self._changes, None)
+        if self.last and self.last.position > post.position:
+            return None  # a post that every timeline lacks is checked last
+        until_ns = self._certain_until_ns
+        if until_ns is not None and not (post.write.result is Result.OK and post.write.answered_ns < until_ns):
+            return None
+        return self.last is not None and self.last.follows
 
 
-def _wrong_timeline_posts(mixer: MixerHistory, writer: WriterHistory) -> Iterator[Finding]:
-    """Walk through the posts of one author, the changes of its follow, and the timeline, all in order."""
-    changes = _by_position(mixer, writer.author)
-    timeline = (delivery for delivery in mixer.timeline.deliveries if delivery.author == writer.author)
-    last, change, delivery = None, next(changes, None), next(timeline, None)
-    for write in _certain(mixer, writer):
-        while change and change.position < write.position:
-            last, change = change, next(changes, None)
-        while delivery and number_of(delivery.text) < write.number:
-            delivery = next(timeline, None)
-        entitled = last is not None and last.follows
-        if entitled != (delivery is not None and delivery.text == write.text):
-            so, did = ("follows", "did not receive") if entitled else ("does not follow", "received")
-            since = f" since position {last.position}" if last else ""
-            yield Finding(
-                write.text, f"{mixer.user} {so} {writer.author}{since}, and {did} the post at {write.position}"
-            )
+class MixerTimeline(Timeline):
+    """The timeline that was read for a mixer after the traffic."""
+
+    def __init__(self, mixer: MixerHistory, findings: Findings) -> None:
+        self._mixer = mixer
+        self._follows = {author: _Follow(mixer, author) for author in {change.author for change in mixer.changes}}
+        super().__init__(mixer.timeline, self._follows, findings)
+
+    def is_due(self, post: StoredPost) -> bool | None:
+        if follow := self._follows.get(post.author):
+            return follow.allows(post)
+        return False if self._mixer.ended else None
+
+    def describe(self, post: StoredPost, is_received: bool) -> str:
+        so, did = ("does not follow", "received") if is_received else ("follows", "did not receive")
+        follow = self._follows.get(post.author)
+        since = f" since position {follow.last.position}" if follow and follow.last else ""
+        return f"{self._mixer.user} {so} {post.author}{since}, and {did} the post at {post.position}"
 
 
 def _by_position(mixer: MixerHistory, author: str) -> Iterator[Change]:
@@ -92,14 +99,3 @@ def _by_position(mixer: MixerHistory, author: str) -> Iterator[Change]:
             yield heapq.heappop(overlapping)[2]
         heapq.heappush(overlapping, (change.position, n, change))
     yield from (change for *_, change in sorted(overlapping))
-
-
-def _certain(mixer: MixerHistory, writer: WriterHistory) -> Iterator[Write]:
-    """Yield the posts that were acknowledged before the first change with an unknown result."""
-    unknown = (
-        change.invoked_ns
-        for change in mixer.changes
-        if change.author == writer.author and change.result is Result.UNKNOWN
-    )
-    end_ns = min(unknown, default=_NEVER_NS)
-    return (write for write in writer.acknowledged if write.answered_ns < end_ns)

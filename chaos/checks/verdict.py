@@ -16,12 +16,13 @@ from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
 from chaos.checks.costs import CheckedFault, Waits, measure
-from chaos.checks.course_posts import CoursePosts, as_writer, check_course, check_stopped_followers
+from chaos.checks.course_posts import CoursePosts, check_course
 from chaos.checks.coverage import by_window, coverage_gaps
-from chaos.checks.crowd import check_crowd
-from chaos.checks.delivery import Delivered, Finding, check_delivery
+from chaos.checks.delivery import Delivered
 from chaos.checks.follows import check_follows
 from chaos.checks.old_measures import old_measures, over_budget
+from chaos.checks.posts import check_posts
+from chaos.checks.timelines import Finding
 from chaos.checks.waits import Client
 from chaos.history import Histories
 from chaos.plan import Plan
@@ -48,19 +49,19 @@ class Verdict:
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[CheckedFault, ...]
     between_faults: tuple[Waits, ...]
-    stopped_followers: tuple[str, ...]  # a sentence for each one that missed posts
+    stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
 
 
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     """Check the records of a run, and return the verdict."""
-    authors = (*seen.writers, *seen.probes, *map(as_writer, seen.courses))
-    delivered = check_delivery(authors, seen.receivers) + check_crowd(seen)
+    timelines = check_posts(record, seen)
+    delivered = timelines.delivered
     course = check_course(record, seen, delivered.unstored)
-    follows = check_follows(seen.mixers, seen.writers)
+    follows = check_follows(seen.mixers) + timelines.of_mixers
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
-    stopped = tuple(check_stopped_followers(record, seen))
+    stopped = tuple(f"{finding.text}: {finding.sentence}" for finding in timelines.of_stopped_followers[:3])
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),

@@ -26,7 +26,7 @@ def checks(run: Run) -> list[Check]:
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
-    receivers = len(seen.receivers) + seen.crowd_size
+    receivers = len(seen.receivers) + seen.crowd_size + sum(bool(client.reads) for client in seen.courses)
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
     met = f"; posts were in flight at {in_flight} of {len(verdict.faults)} faults" if seen.probes else ""
     return [
@@ -40,7 +40,7 @@ def checks(run: Run) -> list[Check]:
         Check(
             "what clients of the course type is stored, though they look at no result",
             "every post of a course client is stored, unless its router fails",
-            _count(course.typed, "post") + with_router if any(r.ended and not r.live for r in seen.receivers) else "",
+            _count(course.typed, "post") + with_router if seen.has_full_read else "",
             f"{len(course.lost)} lost" if course.lost else "",
             "posts of course clients, and a full read of a master at the end",
         ),

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from dataclasses import asdict
 
 from chaos.checks import old_measures as old
-from chaos.checks.delivery import Finding
 from chaos.checks.downtime import NS_PER_MS
+from chaos.checks.timelines import Finding
 from chaos.checks.waits import ByClient, Client
 from chaos.report.contents import Run
 from chaos.report.guarantees import checks

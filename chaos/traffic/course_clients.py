@@ -6,6 +6,7 @@
 import asyncio
 import contextlib
 import itertools
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeAlias
@@ -13,6 +14,7 @@ from typing import Any, NamedTuple, TypeAlias
 import grpc
 
 from chaos.history import number_of, text_of
+from chaos.traffic.library_clients import SILENT_SECONDS
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages
 
@@ -38,6 +40,7 @@ EVERY_MS = 200.0  # faster than people type
 _PROBE_SECONDS = 3.0
 _CALL_SECONDS = 30.0
 _AGAIN_SECONDS = 0.2
+_POLL_SECONDS = 0.02
 _SMALL_BUFFER = (("grpc.tcp_receive_buffer_size", 8192),)  # full within seconds; the default can take minutes
 _OWN_CONNECTION = (("grpc.use_local_subchannel_pool", 1),)
 
@@ -95,6 +98,16 @@ class CourseUser:
         return await call(request, timeout=_CALL_SECONDS, wait_for_ready=wait_for_ready)
 
 
+def _record_post(client: RecordedClient, author: str, message: Message) -> int:
+    """Record a delivery, and return the number of its post; 0 if `author` cannot have written it."""
+    number = number_of(message.msg)
+    if message.username == author and message.msg.removesuffix("\n") == text_of(client.run, author, number):
+        client.record("got", n=number)
+        return number
+    client.record("got", n=0, a=message.username, x=message.msg)
+    return 0
+
+
 @dataclass
 class CourseClient(RecordedClient):
     """Posts until `stop`. When its timeline ends, it opens another one, as if a person had restarted it.
@@ -106,23 +119,39 @@ class CourseClient(RecordedClient):
     family: str  # the interface, as in FAMILIES
     every_ms: float = EVERY_MS
     _followed: str = ""
-    _newest: int = 0  # the number of the followed author's newest post that it has received
+    _newest: int = 0  # the number of the followed author's newest post in the current timeline
 
     async def prepare(self) -> None:
         self.record("course", run=self.run, author=self.user, family=self.family)
         self._numbers, self._leaving = itertools.count(1), asyncio.Event()
         await self._until_answered(CourseUser.log_in)
 
-    async def follow(self, author: str) -> None:
-        """Follow an author, and record each new post of it. Call this before `start`."""
+    async def follow(self, author: str, is_measured: bool) -> None:
+        """Follow an author. `is_measured`: the report shows the waits for its posts. Call this before `start`."""
         await self._until_answered(lambda user: user.follow(author))
         self._followed = author
-        self.record("follow", author=author)
+        self.record("reads", author=author)
+        if is_measured:
+            self.record("follow", author=author)
+
+    async def start(self) -> None:
+        self._staying = asyncio.create_task(self._keep_timeline())
+        await super().start()
 
     async def work(self) -> None:
-        staying = asyncio.create_task(self._keep_timeline())
-        await self._leaving.wait()
-        await cancel(staying)
+        try:
+            await self._leaving.wait()
+        finally:
+            await cancel(self._staying)
+
+    async def catch_up(self, last_number: int) -> None:
+        """Wait until this post has arrived, or the timeline has ended or stays silent. Call this after `stop`."""
+        self.record("until", n=last_number)
+        newest, since = self._newest, time.monotonic()
+        while newest < last_number and not self._staying.done() and time.monotonic() < since + SILENT_SECONDS:
+            await asyncio.wait((self._staying,), timeout=_POLL_SECONDS)
+            if self._newest != newest:
+                newest, since = self._newest, time.monotonic()
 
     async def finish(self) -> None:
         self._leaving.set()
@@ -146,22 +175,17 @@ class CourseClient(RecordedClient):
         while not self.stopped.done():
             async with self._connection() as user:
                 self.record("enter", door=self.routers[0])
+                self._newest = 0
                 stream = user.timeline()
                 typing = asyncio.create_task(self._type(user, stream))
                 try:
                     async for message in stream:
-                        self._receive(message)
+                        self._newest = max(self._newest, _record_post(self, self._followed, message))
                 finally:
                     typing.cancel()
                     await asyncio.gather(typing, return_exceptions=True)  # a write to the ended stream fails
             self.record("thrown out")
             await asyncio.sleep(_AGAIN_SECONDS)
-
-    def _receive(self, message: Message) -> None:
-        """Record a post, unless it is older than one before: a new timeline repeats the newest posts."""
-        if message.username == self._followed and (number := number_of(message.msg)) > self._newest:
-            self._newest = number
-            self.record("got", n=number)
 
     async def _type(self, user: CourseUser, stream: Stream) -> None:
         await user.greet(stream)
@@ -206,7 +230,6 @@ class StoppedFollower(RecordedClient):
             async with asyncio.timeout(_CALL_SECONDS) as silence:
                 async for message in self._stream:
                     silence.reschedule(asyncio.get_running_loop().time() + _CALL_SECONDS)
-                    self.record("got", n=(number := number_of(message.msg)))
-                    if number >= self._last_number:
+                    if _record_post(self, self.author, message) >= self._last_number:
                         return
         self.record("thrown out")

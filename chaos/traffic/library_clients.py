@@ -18,7 +18,7 @@ from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreacha
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
-from tinysns.wire.v1 import sns_pb2
+from tinysns.wire.v1 import master_pb2, sns_pb2
 
 _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
@@ -26,6 +26,7 @@ _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must
 SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 _MIXER_SESSIONS = 2
 _LIST_SECONDS = 2.0
+_STATUS_SECONDS = 10.0
 _LOGIN_EVERY_SECONDS = 1.0
 
 
@@ -107,6 +108,7 @@ class LiveFollower(LibraryUser):
         await super().prepare()
         for author in self.authors:
             await self.session.follow(self.user, author)
+        self.record("follow", follows=" ".join(self.authors))
         self._reading = asyncio.create_task(self._read())
 
     async def finish(self, last_position: int = 0) -> None:
@@ -204,11 +206,23 @@ class Visitor(LibraryUser):
             await self.pause(_LOGIN_EVERY_SECONDS)
 
 
-async def reread(history: Path, routers: Sequence[str], user: str, master: str) -> str:
+async def _retention_posts(master: str) -> int:
+    """Return the retention limit of a master; 0 if it has none, or does not report it."""
+    async with open_channel(master) as channel:
+        try:
+            status = await calls.master_status(channel)(master_pb2.StatusRequest(), timeout=_STATUS_SECONDS)
+        except grpc.aio.AioRpcError:
+            return 0
+    return status.retention_posts
+
+
+async def reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> str:
     """Record all posts that `master` shows to a new client of `user`. Return "", or why they could not be read."""
     problem = ""
     with contextlib.closing(Recorder(history)) as recorder:
         recorder.write("reread", user=user, master=master)
+        recorder.write("follow", follows=" ".join(authors))
+        recorder.write("retention", n=await _retention_posts(master))
         try:
             async with Client(routers, limits=_REREAD_LIMITS) as client:
                 async for batch in client.history_batches(user, only=(master,)):

@@ -3,7 +3,7 @@
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -11,7 +11,7 @@ from typing import Self, TypeVar
 
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
-from chaos.history import history_files, read_writer
+from chaos.history import history_files, read_course, read_writer
 from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
 from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
@@ -21,6 +21,7 @@ from chaos.waiting import complete
 
 _Client = TypeVar("_Client", bound=RecordedClient)
 _MIN_COURSE_EVERY_MS = 20.0
+_MEASURED_COURSE_CLIENTS = 2  # the others receive too few posts for a measure
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +33,7 @@ class Load:
     pace: Pace = field(default_factory=Pace)
     mixers: int = 0  # follow and unfollow the writers all the time
     visitors: int = 0  # read all the time, and log in again and again as new clients
-    course_families: tuple[str, ...] = ()  # a course client for each; the first follows the probe, the second the first
+    course_families: tuple[str, ...] = ()  # a course client for each; each follows the one before it, or the probe
     stopped_follower: bool = False  # see suspension.py
     crowd: int = 0  # clients that follow one slow author, see crowd.py
     probe: bool = False  # see probe.py
@@ -78,22 +79,21 @@ class Traffic:
             for family, every_ms in zip(load.course_families, intervals_ms, strict=False)
         ]
         self._probes = [self._add("probe", Probe)] if load.probe else []
-        _call_all((*self._writers, *self._course, *self._probes), RecordedClient.prepare)
-        for follower, probe in zip(self._course, self._users["probe"], strict=False):
-            follower.call(CourseClient.follow, probe)
-        for follower in self._course[1:2]:
-            follower.call(CourseClient.follow, self._users["course"][0])
+        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.crowd else []
+        _call_all((*self._writers, *self._course, *self._probes, *self._crowd_authors), RecordedClient.prepare)
+        followed = (next(iter(self._users["probe"]), ""), *self._users["course"])
+        for n, (follower, author) in enumerate(zip(self._course, followed, strict=False)):
+            if author:
+                follower.call(CourseClient.follow, author, n < _MEASURED_COURSE_CLIENTS)
         mixers = [self._add("mixer", Mixer, self._users["writer"], self.masters) for _ in range(load.mixers)]
         visitors = [self._add("visitor", Visitor) for _ in range(load.visitors)]
         self._others: list[Helper[RecordedClient]] = [*mixers, *visitors, *self._probes]
-        authors = [user for kind in ("writer", "course", "probe") for user in self._users[kind]]
+        self._authors = [user for kind in ("writer", "course", "probe", "author") for user in self._users[kind]]
         masters = itertools.cycle(self.followed_on)
         self._followers = [
-            self._add("follower", LiveFollower, authors, next(masters, "")) for _ in range(load.followers)
+            self._add("follower", LiveFollower, self._authors, next(masters, "")) for _ in range(load.followers)
         ]
         _call_all((*mixers, *visitors, *self._followers), RecordedClient.prepare)
-        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.crowd else []
-        _call_all(self._crowd_authors, RecordedClient.prepare)
         processes = math.ceil(load.crowd / CLIENTS_PER_PROCESS)
         counts = (len(range(n, load.crowd, processes)) for n in range(processes))
         self._crowd = [self._add("crowd", CrowdClients, self._users["author"][0], count) for count in counts]
@@ -131,17 +131,19 @@ class Traffic:
         """
         problems = _problems([client.submit(RecordedClient.stop) for client in self._course])
         problems += _problems([client.submit(RecordedClient.finish) for client in self._others])
+        lasts = zip(self._course, self._last_numbers(), strict=False)
+        problems += _problems([client.submit(CourseClient.catch_up, last) for client, last in lasts])
         problems += _problems(
             [client.submit(RecordedClient.finish) for client in (*self._writers, *self._crowd_authors)]
         )
-        last, last_of_crowd = self._last_position("writer"), self._last_position("author")
+        last, last_of_crowd = self._last_position("writer", "author"), self._last_position("author")
         reading = [client.submit(LiveFollower.finish, last) for client in self._followers]
         problems += _problems(reading + [client.submit(CrowdClients.finish, last_of_crowd) for client in self._crowd])
         return problems + _problems([client.submit(RecordedClient.finish) for client in self._course])
 
     def reread(self, host: str, master: str) -> str:
         """Read the whole timeline of the first follower from the master of a host. Return "", or why that failed."""
-        return self._reread(f"reread-{host}", self._users["follower"][0], master)
+        return self._reread(f"reread-{host}", self._users["follower"][0], master, self._authors)
 
     def reread_mixers(self, master: str) -> list[str]:
         """Read the whole timeline of each mixer from this master. Return what went wrong."""
@@ -151,13 +153,19 @@ class Traffic:
     def history(self, name: str) -> Path:
         return self.folder / "history" / f"{name}.jsonl"
 
-    def _last_position(self, kind: str) -> int:
+    def _last_numbers(self) -> Iterator[int]:
+        """Yield for each course client the number of the last post of the author that it follows."""
+        yield max((write.number for write in read_writer(self.history("probe-1")).acknowledged), default=0)
+        for n in range(1, len(self._course)):
+            yield read_course(self.history(f"course-{n}")).typed
+
+    def _last_position(self, *kinds: str) -> int:
         """Return the position of the last acknowledged post of these writers."""
-        writers = map(read_writer, history_files(self.folder, kind))
+        writers = map(read_writer, history_files(self.folder, *kinds))
         return max((write.position for writer in writers for write in writer.acknowledged), default=0)
 
-    def _reread(self, name: str, user: str, master: str) -> str:
-        problem = complete(reread(self.history(name), self.routers, user, master))
+    def _reread(self, name: str, user: str, master: str, authors: Sequence[str] = ()) -> str:
+        problem = complete(reread(self.history(name), self.routers, user, master, authors))
         return f"{name} could not read the master {master}: {problem}" if problem else ""
 
     def _add(self, kind: str, client: Callable[..., _Client], *fields: object) -> Helper[_Client]:

@@ -40,9 +40,11 @@ def simulate(
             write(name, 1, "writer", run=RUN, author=name)
         for name, followed in (("course-1", "probe-1"), ("course-2", "course-1")):
             write(name, 1, "course", run=RUN, author=name, family="csce438")
+            write(name, 1, "reads", author=followed)
             write(name, 1, "follow", author=followed)
             write(name, 1, "enter", door="h1:3010")
         write("reread-h1", 1, "reread")
+        lasts = {}
         authors = (_posts(name, end_ns, stalls) for name in _FILES[:4])
         for position, (done_ns, sent_ns, author, n) in enumerate(heapq.merge(*authors), 1):
             if author.startswith("course"):
@@ -54,6 +56,9 @@ def simulate(
                 write(receiver, done_ns + MS, "got", p=position << 16, a=author, x=text_of(RUN, author, n))
             if follower := {"probe-1": "course-1", "course-1": "course-2"}.get(author):
                 write(follower, done_ns + MS, "got", n=n)
+                lasts[follower] = n
+        for name, n in lasts.items():
+            write(name, end_ns + S, "until", n=n)
         for name in _FILES:
             write(name, end_ns + S, "end", problem="")
 

@@ -16,10 +16,11 @@ Context = grpc.aio.ServicerContext
 
 
 class Router(sns_pb2_grpc.SNSServiceServicer):
-    """Keeps what is typed."""
+    """Sends `posts`, and keeps what is typed."""
 
     def __init__(self, address: str = "127.0.0.1:0") -> None:
         self.typed: asyncio.Queue[str] = asyncio.Queue()
+        self.posts: list[sns_pb2.Message] = []
         self.server = grpc.aio.server()
         sns_pb2_grpc.add_SNSServiceServicer_to_server(self, self.server)
         self.address = f"127.0.0.1:{self.server.add_insecure_port(address)}"
@@ -27,11 +28,34 @@ class Router(sns_pb2_grpc.SNSServiceServicer):
     async def Login(self, request: sns_pb2.Request, context: Context) -> sns_pb2.Reply:
         return sns_pb2.Reply(msg="whatever")
 
-    async def Timeline(self, messages: AsyncIterator[sns_pb2.Message], context: Context) -> AsyncIterator[None]:
+    async def Follow(self, request: sns_pb2.Request, context: Context) -> sns_pb2.Reply:
+        return sns_pb2.Reply(msg="whatever")
+
+    async def Timeline(
+        self, messages: AsyncIterator[sns_pb2.Message], context: Context
+    ) -> AsyncIterator[sns_pb2.Message]:
+        for post in self.posts:
+            yield post
         async for message in messages:
             self.typed.put_nowait(message.msg)
-        for nothing in ():  # to show
-            yield nothing
+
+
+async def test_a_client_records_every_delivery_but_measures_only_new_posts(tmp_path: Path) -> None:
+    router = Router()
+    posts = [("a", "r/a/2"), ("a", "r/a/1\n"), ("a", "r/a/2"), ("b", "r/a/3"), ("a", "r/b/3"), ("a", "r/a/3")]
+    router.posts = [sns_pb2.Message(username=author, msg=text) for author, text in posts]
+    await router.server.start()
+    client = CourseClient(tmp_path / "course-1.jsonl", [router.address], "r", "c", "csce438")
+    await client.prepare()
+    await client.follow("a", is_measured=True)
+    await client.start()
+    gc.unfreeze()  # a client expects a process of its own
+    await client.catch_up(3)
+    await client.finish()
+    await router.server.stop(None)
+    history = read_course(tmp_path / "course-1.jsonl")
+    assert (history.reads, history.last, list(history.timelines[0].received)) == ("a", 3, [2, 1, 2, 0, 0, 3])
+    assert [number for number, _ in history.received_ns] == [2, 3]
 
 
 async def test_a_disconnected_client_returns_to_its_router(tmp_path: Path) -> None:

@@ -14,12 +14,13 @@ from chaos.cli import cli, run_command
 from chaos.history import RECEIPT, read_histories
 from chaos.plan import Plan
 from chaos.report import build
-from tests.chaos.factories import MS, PLAN, RECORD, S, append, write_run
+from tests.chaos.factories import MS, PLAN, RECORD, S, append, position, write_run
 
 pytestmark = pytest.mark.seconds
 
 CLIENTS = 5  # in each of two processes
 SENT_MS = {1: 100, 2: 310, 3: 1100, 4: 1310}  # by the number of the post; the faults are at 300 and 1300 ms
+POSITIONS = {n: position(1, at_ms // 5) + 1 for n, at_ms in (SENT_MS | {5: 1400}).items()}
 
 Received = list[tuple[int, int]]  # (number of the post, ms)
 ALL: Received = [(number, at_ms + 4) for number, at_ms in SENT_MS.items()]
@@ -30,10 +31,13 @@ def write_crowd(folder: Path, odd: Callable[[int], Received | None] = lambda _: 
     write_run(folder)
     events = [{"t": 1, "e": "writer", "run": "r", "author": "a"}]
     for n, at_ms in SENT_MS.items():
-        events += [{"t": at_ms * MS, "e": "invoke", "n": n}, {"t": (at_ms + 1) * MS, "e": "ok", "n": n, "p": n}]
+        events += [
+            {"t": at_ms * MS, "e": "invoke", "n": n},
+            {"t": (at_ms + 1) * MS, "e": "ok", "n": n, "p": POSITIONS[n]},
+        ]
     end = {"t": 3 * S, "e": "end", "problem": ""}
     append(folder / "history/author-1.jsonl", [*events, end])
-    got = [{"t": 1, "e": "got", "p": n, "a": "a", "x": f"r/a/{n}"} for n in (*SENT_MS, 5)]
+    got = [{"t": 1, "e": "got", "p": POSITIONS[n], "a": "a", "x": f"r/a/{n}"} for n in (*SENT_MS, 5)]
     for part in (1, 2):
         path = folder / f"history/crowd-{part}.jsonl"
         append(path, [{"t": 1, "e": "crowd", "n": CLIENTS, "due": 0}, *got, *[end] * ended])
@@ -74,7 +78,7 @@ def test_no_client_may_skip_an_unanswered_post_that_others_received(
 ) -> None:
     write_crowd(tmp_path, {0: received}.get)
     author = tmp_path / "history/author-1.jsonl"
-    author.write_text(author.read_text().replace('"e": "ok", "n": 2, "p": 2', '"e": "unknown", "n": 2'))
+    author.write_text(author.read_text().replace(f'"e": "ok", "n": 2, "p": {POSITIONS[2]}', '"e": "unknown", "n": 2'))
     assert len(read_histories(tmp_path).crowd_authors[0].acknowledged) == 3
     assert check(tmp_path).word is word
 

@@ -9,10 +9,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaos.checks import linearizable
-from chaos.checks.follows import check_follows
 from chaos.checks.linearizable import Call
+from chaos.checks.timelines import Finding
+from chaos.checks.verdict import check_run
 from chaos.history import Change, Delivery, FollowList, MixerHistory, ReceiverHistory, Result
-from tests.chaos.factories import EVERY_NS, POSTS, WRITERS, position
+from tests.chaos.factories import EVERY_NS, PLAN, POSTS, RECORD, SEEN, WRITERS, position
 
 AUTHOR = WRITERS[0].author
 
@@ -126,8 +127,12 @@ def mixer(first: int, last: int, changes: Sequence[Change] = CHANGES) -> MixerHi
     return MixerHistory("mixer-1", "m", tuple(changes), (), True, ReceiverHistory("mixed-1", got, True, live=False))
 
 
+def wrong_follows(one: MixerHistory) -> tuple[Finding, ...]:
+    return check_run(PLAN, RECORD, dataclasses.replace(SEEN, mixers=(one,))).follows
+
+
 def test_a_timeline_holds_the_posts_between_follow_and_unfollow() -> None:
-    assert check_follows([mixer(100, 299)], WRITERS) == ()
+    assert wrong_follows(mixer(100, 299)) == ()
 
 
 @pytest.mark.parametrize(
@@ -139,7 +144,7 @@ def test_a_timeline_holds_the_posts_between_follow_and_unfollow() -> None:
     ],
 )
 def test_a_post_too_few_or_too_many_is_found(first: int, last: int, post: int, sentence: str) -> None:
-    assert [(f.text, f.sentence) for f in check_follows([mixer(first, last)], WRITERS)] == [(f"r/w0/{post}", sentence)]
+    assert [(f.text, f.sentence) for f in wrong_follows(mixer(first, last))] == [(f"r/w0/{post}", sentence)]
 
 
 @pytest.mark.parametrize("post", [50, 350])
@@ -147,19 +152,19 @@ def test_a_post_too_many_is_found_at_a_wrong_place_in_the_timeline(post: int) ->
     right = mixer(100, 299)
     extra = Delivery(1, position(0, 299) + 1, AUTHOR, f"r/w0/{post}")
     timeline = dataclasses.replace(right.timeline, deliveries=(*right.timeline.deliveries, extra))
-    found = check_follows([dataclasses.replace(right, timeline=timeline)], WRITERS)
+    found = wrong_follows(dataclasses.replace(right, timeline=timeline))
     assert [finding.text for finding in found] == [extra.text]
 
 
 def test_posts_after_a_follow_with_an_unknown_outcome_are_not_checked() -> None:
     lost = Change(AUTHOR, False, 200 * EVERY_NS, 0)
-    assert check_follows([mixer(100, 250, (*CHANGES, lost))], WRITERS) == ()
-    assert len(check_follows([mixer(100, 150, (*CHANGES, lost))], WRITERS)) == 49  # posts 151 to 199
+    assert wrong_follows(mixer(100, 250, (*CHANGES, lost))) == ()
+    assert len(wrong_follows(mixer(100, 150, (*CHANGES, lost)))) == 49  # posts 151 to 199
 
 
 def test_a_follow_with_an_unknown_outcome_excuses_no_post_of_another_author() -> None:
     lost = Change(WRITERS[1].author, True, 200 * EVERY_NS, 0)
-    found = check_follows([mixer(100, 298, (*CHANGES, lost))], WRITERS)
+    found = wrong_follows(mixer(100, 298, (*CHANGES, lost)))
     assert [finding.text for finding in found] == ["r/w0/299"]
 
 
@@ -168,7 +173,7 @@ def test_a_master_that_lists_an_ended_follow_is_named() -> None:
     late = dataclasses.replace(stale, invoked_ns=POSTS * EVERY_NS, answered_ns=POSTS * EVERY_NS + 1)
     wrong = dataclasses.replace(late, follows=frozenset({AUTHOR}))
     well = dataclasses.replace(mixer(100, 299), listings=(stale, late))
-    assert check_follows([well], WRITERS) == ()
-    found = check_follows([dataclasses.replace(well, listings=(stale, wrong))], WRITERS)
+    assert wrong_follows(well) == ()
+    found = wrong_follows(dataclasses.replace(well, listings=(stale, wrong)))
     assert [finding.text for finding in found] == ["m and w0"]
     assert found[0].sentence == "h3:3011 listed w0 as followed, which contradicts every order of the earlier calls"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.checks.course_posts import check_stopped_followers
+from chaos.checks.posts import check_posts
 from chaos.checks.verdict import Word, check_run
 from chaos.history import StoppedFollowerHistory, read_histories
 from chaos.record import RunRecord
@@ -29,6 +29,7 @@ pytestmark = pytest.mark.seconds
         pytest.param((1, 2, 4), "h1", 0, Word.FAIL, id="without the last post"),
         pytest.param((1, 2, 2, 3), "h1", 0, Word.FAIL, id="a duplicate"),
         pytest.param((2, 1, 3), "h1", 0, Word.FAIL, id="out of order"),
+        pytest.param((), "h1", 0, Word.FAIL, id="no post"),
         pytest.param((1,), "h2", 2 * S, Word.FAIL, id="cut off without a fault"),
         pytest.param((1,), "h1", S, Word.FAIL, id="cut off after the kill of a master"),
         pytest.param((1,), "h1", 2 * S, Word.PASS, id="cut off after the kill of its backup router"),
@@ -39,7 +40,9 @@ def test_the_verdict_depends_on_what_the_stopped_follower_received(
 ) -> None:
     follower = StoppedFollowerHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
     record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
-    assert check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,))).word is word
+    verdict = check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,)))
+    assert verdict.word is word
+    assert not any(checked.course_disconnected for checked in verdict.faults)
 
 
 @pytest.mark.cluster
@@ -51,20 +54,22 @@ def test_a_real_follower_is_stopped_and_catches_up(tmp_path_factory: pytest.Temp
         service.start()
         asyncio.run(service.ready())
         assert [family for family in FAMILIES if not is_served(family, service.routers[0])] == []
-        with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=0)) as traffic:
+        with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=1)) as traffic:
             traffic.prepare()
             suspension = Suspension(traffic, service.routers, print)
             suspension.before_window(STOPPED_SECONDS - 1)
-            assert list(traffic.clients) == ["writer-1"], "a short run has no stopped follower"
+            assert list(traffic.clients) == ["writer-1", "follower-1"], "a short run has no stopped follower"
             suspension.before_window(STOPPED_SECONDS)
             status = Path(f"/proc/{traffic.pids()['stopped 1']}/status")
             traffic.start()
             asyncio.run(until(lambda: posts() >= 50 and "(stopped)" in status.read_text()))
             suspension.finish()
+            assert traffic.finish() == []
+            assert traffic.reread("h1", service.masters["h1"]) == ""
     seen = read_histories(tmp_path)
     assert seen.stopped_followers[0].caught_up
     assert len(seen.stopped_followers[0].received) >= 50
-    assert list(check_stopped_followers(RunRecord(), seen)) == []
+    assert check_posts(RunRecord(finished=True), seen).of_stopped_followers == ()
 
 
 @pytest.mark.cluster

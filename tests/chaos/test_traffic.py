@@ -9,14 +9,16 @@ import pytest
 
 from chaos import history
 from chaos.cannot_run import CannotRun
-from chaos.checks.crowd import check_crowd
 from chaos.checks.delivery import check_delivery
 from chaos.checks.follows import check_follows
+from chaos.checks.posts import check_posts
+from chaos.record import RunRecord
 from chaos.traffic.library_clients import Pace, PacedWriter
 from chaos.traffic.processes import Load, Traffic
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Limits
+from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 
 pytestmark = pytest.mark.seconds
@@ -46,7 +48,7 @@ async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> Non
     assert mixer.ended
     assert mixer.listings
     assert sum(change.changed for change in mixer.changes) > 1
-    assert check_follows([mixer], writers) == ()
+    assert check_follows([mixer]) == check_posts(RunRecord(), seen).of_mixers == ()
     (visitor,) = seen.visitors
     assert visitor.ended
     assert visitor.reads_ns
@@ -83,7 +85,23 @@ async def test_a_crowd_in_several_processes_records_each_delivery(
             assert await asyncio.to_thread(traffic.finish) == []
     seen, posts = history.read_histories(tmp_path), _posts_by(cluster, "r-a1")
     assert [(part.clients, part.received, part.ended) for part in seen.crowd] == [(n, n * posts, True) for n in (3, 2)]
-    assert not check_crowd(seen).wrong
+    assert not check_posts(RunRecord(), seen).delivered.wrong
+
+
+@pytest.mark.cluster
+def test_posts_beyond_a_retention_limit_are_not_lost(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+    with LocalCluster(tmp_path_factory.mktemp("service"), 1, settings={"master": {"retention_posts": 50}}) as service:
+        service.start()
+        asyncio.run(service.ready())
+        with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=1)) as traffic:
+            traffic.prepare()
+            traffic.start()
+            asyncio.run(until(lambda: len(history.read_writer(traffic.history("writer-1")).acknowledged) >= 300))
+            assert traffic.finish() == []
+            assert traffic.reread("h1", service.masters["h1"]) == ""
+    seen = history.read_histories(tmp_path)
+    assert len(seen.receivers[-1].deliveries) < 300
+    assert not check_posts(RunRecord(), seen).delivered.wrong
 
 
 def test_a_post_that_its_writer_could_not_send_in_time_waits_from_when_it_was_due() -> None:

@@ -1,0 +1,41 @@
+"""Runs the one check of delivery.py for all authors and all timelines of a run."""
+
+from dataclasses import dataclass
+
+from chaos.checks.course_posts import as_writer
+from chaos.checks.course_timelines import CourseTimelines
+from chaos.checks.crowd import different_clients
+from chaos.checks.delivery import Delivered, Merge
+from chaos.checks.follows import MixerTimeline
+from chaos.checks.timelines import Finding, Findings, Timeline, Wrong
+from chaos.history import Histories
+from chaos.record import RunRecord
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedPosts:
+    """The findings, grouped as the report shows them."""
+
+    delivered: Delivered
+    of_mixers: tuple[Finding, ...]
+    of_stopped_followers: tuple[Finding, ...]
+
+
+def check_posts(record: RunRecord, seen: Histories) -> CheckedPosts:
+    found, of_mixers, of_stopped = Findings(), Findings(), Findings()
+    writers = (*seen.writers, *seen.probes, *map(as_writer, seen.courses))
+    authors = {writer.author for writer in writers}
+    crowd_authors = {writer.author for writer in seen.crowd_authors}
+    timelines = [
+        *(Timeline(receiver, receiver.follows or authors, found) for receiver in seen.receivers),
+        *(Timeline(client, crowd_authors, found) for part in seen.crowd for client in different_clients(part)),
+        *(MixerTimeline(mixer, of_mixers) for mixer in seen.mixers),
+    ]
+    merge = Merge((*writers, *seen.crowd_authors), timelines, found)
+    course = CourseTimelines(record, seen, found, of_stopped)
+    whole = timelines[: len(seen.receivers)]
+    for post in merge.posts():
+        if any(one.head or one.reached >= post.position for one in whole):  # after their ends, the merge has gaps
+            course.expect(post)
+    course.finish(seen.has_full_read)
+    return CheckedPosts(merge.finish(seen.has_full_read), of_mixers.of(*Wrong), of_stopped.of(*Wrong))
