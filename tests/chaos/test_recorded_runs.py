@@ -5,6 +5,7 @@ import random
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TypeVar
+from unittest.mock import patch
 
 import pytest
 from click.testing import CliRunner
@@ -24,7 +25,9 @@ _Item = TypeVar("_Item")
 
 
 def check(folder: Path) -> Verdict:
-    return check_run(read_plan(folder / "plan.json"), read_record(folder), read_histories(folder))
+    """Return the verdict without the measures, which take most of the time."""
+    with patch.multiple("chaos.checks.verdict", measure=lambda *_: ((), ()), old_measures=lambda *_: ()):
+        return check_run(read_plan(folder / "plan.json"), read_record(folder), read_histories(folder))
 
 
 def damaged(
@@ -86,11 +89,7 @@ def test_the_undamaged_run_passes_and_has_every_kind_of_timeline(tmp_path: Path)
 )
 @pytest.mark.parametrize("damage", DAMAGES)
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_run_with_one_damage_fails(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str, damage: str, seeds: range
-) -> None:
-    monkeypatch.setattr("chaos.checks.verdict.measure", lambda *_: ((), ()))  # measures take time, and fail no run
-    monkeypatch.setattr("chaos.checks.verdict.old_measures", lambda *_: ())
+def test_a_run_with_one_damage_fails(tmp_path: Path, kind: str, damage: str, seeds: range) -> None:
     for seed in seeds:
         folder, chance = unpack("current", tmp_path), random.Random(f"{kind} {damage} {seed}")
         path = chance.choice(sorted(folder.glob(f"history/{kind}-*.jsonl")))
