@@ -224,7 +224,8 @@ class Histories:
 
     @property
     def has_full_read(self) -> bool:
-        return any(receiver.ended and not receiver.live for receiver in self.receivers)
+        """Whether a master has returned all posts of the run."""
+        return any(one.ended and not one.live and not one.kept_from for one in self.receivers)
 
     @property
     def followers(self) -> list[ReceiverHistory]:

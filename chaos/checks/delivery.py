@@ -130,7 +130,7 @@ class Merge:
                     post = StoredPost(write.position, name, write, is_expired=write.position < self._kept_from)
                     for timeline in self._timelines:
                         timeline.expect(post, is_received=False)
-                elif write.result is Result.UNKNOWN and has_full_read and not self._kept_from:
+                elif write.result is Result.UNKNOWN and has_full_read:
                     unstored.add(write.text)
         for timeline in self._timelines:
             timeline.finish()
@@ -152,7 +152,7 @@ class Merge:
         elif write.result is Result.FAIL:
             timeline.reject(Wrong.INVENTED, text, "although the service had refused it")
         elif write.result is Result.OK and write.position != position:  # the write took effect twice
-            timeline.reject(Wrong.DUPLICATED, text, f"at position {position}, but its writer at {write.position}")
+            timeline.reject(Wrong.DUPLICATED, text, f"at position {position}, not at the acknowledged {write.position}")
         elif position <= passed:
             timeline.reject(Wrong.DISORDERED, text, f"at position {position}, after another post at {passed}")
         else:

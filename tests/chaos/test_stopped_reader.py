@@ -42,7 +42,7 @@ def test_the_verdict_depends_on_what_the_stopped_follower_received(
     record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
     verdict = check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,)))
     assert verdict.word is word
-    assert not any(checked.course_disconnected for checked in verdict.faults)
+    assert not any(checked.waits.disconnected for checked in verdict.faults)
 
 
 @pytest.mark.cluster

@@ -101,6 +101,7 @@ def test_posts_beyond_a_retention_limit_are_not_lost(tmp_path_factory: pytest.Te
             assert traffic.reread("h1", service.masters["h1"]) == ""
     seen = history.read_histories(tmp_path)
     assert len(seen.receivers[-1].deliveries) < 300
+    assert not seen.has_full_read
     assert not check_posts(RunRecord(), seen).delivered.wrong
 
 
