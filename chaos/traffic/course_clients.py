@@ -135,7 +135,7 @@ class CourseClient(RecordedClient):
             self.record("follow", author=author)
 
     async def start(self) -> None:
-        self._staying = asyncio.create_task(self._keep_timeline())
+        self._staying = self.start_task(self._keep_timeline())
         await super().start()
 
     async def work(self) -> None:

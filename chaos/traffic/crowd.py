@@ -58,7 +58,7 @@ class CrowdClients(LibraryUser):
             user = f"{self.user}-{index + 1}"
             await self.session.login(user)
             await self.session.follow(user, self.author)
-            self._reading.append(asyncio.create_task(self._read(index, await self._connect(), user), name=user))
+            self._reading.append(self.start_task(self._read(index, await self._connect(), user)))
 
     async def start(self) -> None:
         """Return once all clients have a post, so that the first fault finds their timelines open."""

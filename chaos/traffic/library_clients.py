@@ -109,7 +109,7 @@ class LiveFollower(LibraryUser):
         for author in self.authors:
             await self.session.follow(self.user, author)
         self.record("follow", follows=" ".join(self.authors))
-        self._reading = asyncio.create_task(self._read())
+        self._reading = self.start_task(self._read())
 
     async def finish(self, last_position: int = 0) -> None:
         self._last_position = last_position
