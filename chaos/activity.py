@@ -15,11 +15,20 @@ _NEEDED = {"writer": ("post",), "visitor": ("read", "login"), "mixer": ("change"
 
 
 class Activity:
-    """Watches the writers, visitors and mixers of a run directory. `masters`: how many a mixer asks for lists."""
+    """Watches the clients of a run directory. `masters`: how many a mixer asks for lists."""
 
     def __init__(self, folder: Path, masters: int) -> None:
         self._masters = masters
         self._clients = [_Client(kind, path) for kind in _NEEDED for path in history_files(folder, kind)]
+        self._courses = [_Client("course", path) for path in history_files(folder, "course")]
+
+    def silent(self, since_ns: int) -> str:
+        """Return "", or which course client has received nothing since this time."""
+        for client in self._courses:
+            client.read()
+            if client.answered_ns["delivery"] < since_ns:
+                return f"{client.name} has received no post"
+        return ""
 
     def missing(self, since_ns: int, is_last_window: bool) -> str:
         """Return "", or what a client has not done since this time. The last window also needs the run's totals."""
@@ -55,5 +64,7 @@ class _Client:
             elif line.event == Result.OK:
                 self.answered_ns["change" if self.kind == "mixer" else "post"] = line.at_ns
                 self.changes += line.changed
+            elif line.event == "got":
+                self.answered_ns["delivery"] = line.at_ns
             elif line.event in ("read", "came"):
                 self.answered_ns["read" if line.event == "read" else "login"] = line.at_ns

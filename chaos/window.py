@@ -83,18 +83,23 @@ class FaultWindow:
             self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
         self.watch.sleep(begin + seconds - time.monotonic())
         if not fault.problem:
-            self._wait_for_activity(recorded_ns)
+            self._wait_for_activity(recorded_ns, fault)
         self.recorder.write("window over", number=self.number)
         return fault
 
-    def _wait_for_activity(self, since_ns: int) -> None:
+    def _wait_for_activity(self, since_ns: int, fault: FaultRecord) -> None:
+        """Wait for the clients, so that the next fault inherits no wait and no broken connection from this one."""
+        is_last = self.number == len(self.plan.steps)
+        # After a cut, course clients wait for TCP, whose back-off has grown with the length of the cut.
+        back_off_seconds = 2 * max(0, fault.healed_ns - fault.asked_ns) / 1e9
+
         def attempt() -> None:
             self.watch.check()
-            if missing := self.activity.missing(since_ns, self.number == len(self.plan.steps)):
+            if missing := self.activity.missing(since_ns, is_last) or self.activity.silent(fault.recovered_ns):
                 raise NotYet(missing)
 
         with contextlib.suppress(NotYet):  # the verdict reports it
-            retry(attempt, _ACTIVITY_SECONDS, clock=self.bare.clock)
+            retry(attempt, _ACTIVITY_SECONDS + back_off_seconds, clock=self.bare.clock)
 
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]

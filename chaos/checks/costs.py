@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from chaos.checks.crowd import CrowdWait, CrowdWaits
-from chaos.checks.downtime import NEVER, downtime_ms, longest_between_ms, longest_ms, settled_ns
+from chaos.checks.downtime import NEVER, downtime_ms, longest_between_ms, longest_ms
 from chaos.checks.phases import Election, Steps, elections, steps
 from chaos.checks.recovery import Recovery, recoveries
 from chaos.checks.waits import ByClient, Client, Excerpt, Excerpts
@@ -34,6 +34,7 @@ class CheckedFault:
     downtime_ms: ByClient = field(default_factory=dict)  # only of a kill, in a run with a probe
     sham_ms: ByClient = field(default_factory=dict)  # the downtime after signal 0
     recovery: Mapping[Client, Recovery] = field(default_factory=dict)  # only of a fault that lasts until it is undone
+    is_on_router_host: bool = False
     in_flight: int = 0  # posts at the instant of the signal
     posts_per_second: float = 0.0
     elections: Sequence[Election] = ()
@@ -63,7 +64,7 @@ def measure(
 
     def measure_until(at_ns: int) -> None:
         if healthy_ns < (end_ns := min(at_ns, complete_ns)):
-            between.append(meter.between(healthy_ns, end_ns))
+            between.append(meter.between(healthy_ns, faults[-1].window.end_ns if faults else healthy_ns, end_ns))
 
     for fault in record.faults:
         window = windows.get(fault.window) or _unfinished_window(fault, seen)
@@ -84,14 +85,16 @@ class _Meter:
     def __init__(self, plan: Plan, record: RunRecord, seen: Histories) -> None:
         self._plan, self._elections = plan, elections(record.journal)
         self._excerpts, self._crowd = Excerpts(seen), CrowdWaits(seen)
-        self._course_ends_ns = _course_ends_ns(seen)
+        self._course_ends_ns = sorted(one.ended_ns for client in seen.courses for one in client.timelines)
+        self._router_host = next(iter(record.doors.values()), "")
 
-    def between(self, begin_ns: int, end_ns: int) -> Waits:
+    def between(self, begin_ns: int, window_ns: int, end_ns: int) -> Waits:
+        """Measure a time without faults. Until `window_ns`, course clients may still notice the last fault."""
         excerpt = self._excerpts.between(begin_ns, end_ns)
         return Waits(
             excerpt.slowest(lambda waits: longest_between_ms(waits, begin_ns, end_ns)),
             self._crowd.around(begin_ns, end_ns, end_ns)[0],
-            self._is_disconnected(_course_settled_ns(excerpt, begin_ns), end_ns),
+            self._is_disconnected(window_ns, end_ns),
         )
 
     def fault(self, fault: FaultRecord, window: WindowRecord, healthy_ns: int, posts: int) -> CheckedFault:
@@ -109,11 +112,12 @@ class _Meter:
             waits=Waits(
                 excerpt.slowest(lambda waits: longest_ms(waits, asked_ns, end_ns)),
                 self._crowd.around(healthy_ns, asked_ns, end_ns)[1],
-                self._is_disconnected(asked_ns, _course_settled_ns(excerpt, end_ns)),
+                self._is_disconnected(asked_ns, max(end_ns, window.end_ns)),
             ),
             downtime_ms=downtimes_ms(fault.at_ns) if fault.is_instant else {},
             sham_ms=downtimes_ms(fault.sham_ns) if fault.sham_ns else {},
             recovery=self._recoveries(fault, excerpt, healthy_ns) if fault.healed_ns else {},
+            is_on_router_host=self._router_host in (fault.host, *fault.others.split()),
             in_flight=excerpt.in_flight(fault.at_ns),
             posts_per_second=posts / max(window.seconds, 1e-9),
             elections=elected,
@@ -126,11 +130,6 @@ class _Meter:
 
     def _is_disconnected(self, begin_ns: int, end_ns: int) -> bool:
         return bisect_right(self._course_ends_ns, begin_ns) < bisect_right(self._course_ends_ns, end_ns)
-
-
-def _course_settled_ns(excerpt: Excerpt, healthy_ns: int) -> int:
-    """Return when course clients received posts again. They can notice a lost router only after it is back."""
-    return settled_ns((wait for waits in excerpt.of(Client.COURSE) for wait in waits), healthy_ns)
 
 
 def _early_ends_ns(seen: Histories) -> Iterator[int]:
@@ -160,10 +159,3 @@ def _steps(fault: FaultRecord, election: Election, excerpt: Excerpt) -> Steps:
     is_exact = fault.is_instant and fault.signal_ns  # other faults take effect some time after their command
     since_ns = fault.at_ns + fault.clock_error_ns if is_exact else max(fault.at_ns, election.noticed_ns)
     return steps(election, waits, fault.at_ns, since_ns)
-
-
-def _course_ends_ns(seen: Histories) -> list[int]:
-    """Return when timelines of the measured course clients ended, sorted."""
-    followed = {client.follows for client in seen.courses}
-    measured = (client for client in seen.courses if client.follows or client.author in followed)
-    return sorted(timeline.ended_ns for client in measured for timeline in client.timelines if timeline.ended_ns)

@@ -30,7 +30,8 @@ class Recovery:
         if self.fault_seconds < MIN_SECONDS or self.before_ms is None or self.last_third_ms is None:
             return Outcome.TOO_SHORT
         is_usual = self.last_third_ms <= FACTOR * self.before_ms + MARGIN_MS
-        return Outcome.RECOVERED if is_usual else Outcome.NOT_RECOVERED
+        is_answered = self.last_third_ms < 1000 * self.fault_seconds / 3  # an outage can begin before the fault
+        return Outcome.RECOVERED if is_usual and is_answered else Outcome.NOT_RECOVERED
 
 
 def recoveries(excerpt: Excerpt, before_ns: tuple[int, int], since_ns: int, seconds: float) -> dict[Client, Recovery]:

@@ -67,10 +67,10 @@ def _figures(report: Report) -> dict[str, list[float]]:
 
 def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
     """Print the table, and a warning if the speed of the machine differs between the runs."""
-    table = Table(box=None)
-    table.add_column("p50 of", no_wrap=True)
+    table = Table(box=None, padding=(0, 1, 0, 0))
+    table.add_column("p50 of")
     for heading in ("before", "after", "ratio", "99 % between"):
-        table.add_column(heading, justify="right")
+        table.add_column(heading, justify="right", no_wrap=True)
     table.add_column("", no_wrap=True)
     for name, found in rows.items():
         figures = (f"{found.before:,.1f}", f"{found.after:,.1f}", f"{found.after / found.before:.2f}")

@@ -28,7 +28,7 @@ def checks(run: Run) -> list[Check]:
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
     receivers = len(seen.receivers) + seen.crowd_size + sum(bool(client.reads) for client in seen.courses)
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
-    met = f"; posts were in flight at {in_flight} of {len(verdict.faults)} faults" if seen.probes else ""
+    met = f"; posts were in flight at {in_flight} of {len(run.measured)} faults" if seen.probes and run.measured else ""
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",

@@ -33,6 +33,7 @@ class Row:
 
     times: int
     disconnections: int = 0  # of course clients
+    on_router_host: int = 0  # how many of the faults hit that host, which course clients cannot leave
     downtime_ms: Mapping[Client, Figure] = field(default_factory=dict)
     longest_wait_ms: Mapping[Client, Figure] = field(default_factory=dict)
     recovery: Mapping[Client, Mapping[Outcome, int]] = field(default_factory=dict)
@@ -56,6 +57,7 @@ def _of_faults(faults: Sequence[CheckedFault]) -> Row:
     outcomes = {kind: [one.recovery[kind].outcome for one in faults if kind in one.recovery] for kind in Client}
     return replace(
         _of_waits([one.waits for one in faults]),
+        on_router_host=sum(one.is_on_router_host for one in faults),
         downtime_ms=_by_client(one.downtime_ms for one in faults),
         recovery={kind: dict(Counter(sorted(found))) for kind, found in outcomes.items() if found},
     )

@@ -7,7 +7,7 @@ from chaos.checks.recovery import Outcome
 from chaos.checks.verdict import Word
 from chaos.checks.waits import Client
 from chaos.report.contents import Run, duration
-from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
+from chaos.report.rows import LEADER_KILLS, NO_FAULT
 from chaos.report.tables import NAMES, PROBED, faults_of
 from chaos.trouble import RUNNER_FAILED
 
@@ -63,8 +63,7 @@ def _remarks(run: Run) -> Iterator[str]:
     if not run.measured:
         return
     yield from _never_continued(run)
-    if lasting := [name for name, row in run.rows.items() if _has(row, Outcome.NOT_RECOVERED)]:
-        yield f"Some clients did not recover during {', '.join(lasting)}."
+    yield from _not_recovered(run)
     if (longest := _standing_out(run, faults_of(run.rows))) and str(longest) not in _headline(run):
         yield f"After {longest.row}, {longest}."
     if longest := _standing_out(run, [NO_FAULT]):
@@ -82,8 +81,13 @@ def _never_continued(run: Run) -> Iterator[str]:
             return
 
 
-def _has(row: Row, outcome: Outcome) -> bool:
-    return any(outcome in counts for counts in row.recovery.values())
+def _not_recovered(run: Run) -> Iterator[str]:
+    rows = run.rows.items()
+    found = [(name, kind) for name, row in rows for kind in row.recovery if Outcome.NOT_RECOVERED in row.recovery[kind]]
+    if found:
+        kinds = {NAMES[kind] for _, kind in found}
+        clients = kinds.pop() if len(kinds) == 1 else "some clients"
+        yield f"{clients.capitalize()} did not recover while these faults lasted: {', '.join(dict(found))}."
 
 
 def _standing_out(run: Run, names: Iterable[str]) -> _Longest | None:

@@ -92,7 +92,10 @@ def crowd_waits(rows: Rows, size: int) -> Table:
 
 def _recovery(row: Row, kind: Client) -> tuple[str, ...]:
     counts: Mapping[Outcome, int] = row.recovery.get(kind, {})
-    return tuple(outcome if count == row.times else f"{count} x {outcome}" for outcome, count in counts.items())
+    notes = tuple(outcome if count == row.times else f"{count} x {outcome}" for outcome, count in counts.items())
+    if kind is Client.COURSE and Outcome.NOT_RECOVERED in counts and row.on_router_host:
+        return (*notes, f"{row.on_router_host} x router's host")
+    return notes
 
 
 def _disconnections(row: Row, kind: Client) -> tuple[str, ...]:

@@ -47,3 +47,13 @@ def test_the_last_window_needs_enough_changes_and_a_list_from_every_master(histo
     assert "every master" in activity.missing(5, is_last_window=True)
     ask(3, "h2", "ok")
     assert activity.missing(5, is_last_window=True) == ""
+
+
+def test_a_window_waits_for_each_course_client_to_receive_a_post(tmp_path: Path) -> None:
+    (tmp_path / "history").mkdir()
+    for n, at_ns in ((1, 20), (2, 5)):
+        append(tmp_path / f"history/course-{n}.jsonl", [{"t": at_ns, "e": "got", "n": 1}])
+    activity = Activity(tmp_path, 1)
+    assert "course-2" in activity.silent(10)
+    append(tmp_path / "history/course-2.jsonl", [{"t": 30, "e": "got", "n": 2}])
+    assert not activity.silent(10)

@@ -147,7 +147,9 @@ def test_reads_and_new_clients_are_down_until_they_get_an_answer() -> None:
     assert gaps_ms(300, 1050, visitors=(visitor,))[Client.ARRIVALS] == pytest.approx(100)
 
 
-@pytest.mark.parametrize(("ended_ms", "disconnected"), [(0, False), (100, False), (310, True), (1500, False)])
+@pytest.mark.parametrize(
+    ("ended_ms", "disconnected"), [(0, False), (100, False), (310, True), (950, True), (1500, False)]
+)
 def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
     ended_ms: int, disconnected: bool
 ) -> None:
@@ -155,13 +157,13 @@ def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
     author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), ended_ms * MS),), True, typed_ns)
     received_ns = [(n, n * 20 * MS) for n in range(100) if not 15 < n < 25]
     follower = CourseHistory("course-2", "b", (), ended=True, follows="a", received_ns=received_ns)
-    other = CourseHistory("course-3", "c", (CourseTimeline("h2:3010", (), 310 * MS),), ended=True)
+    other = CourseHistory("course-3", "c", (CourseTimeline("h1:3010", (), ended_ms * MS),), ended=True)
     old = measured(RECORD, Histories(courses=(author, follower, other)))[0]
     assert (old.gaps_ms[Client.COURSE], old.checked.waits.disconnected) == (200, disconnected)
     assert (Client.COURSE in old.longest_ms) != disconnected
     assert old.checked.waits.longest_ms[Client.COURSE] == 180, "the page has the time beside the disconnection"
-    old = measured(RECORD, Histories(courses=(author, other)))[0]
-    assert (old.gaps_ms, old.checked.waits.disconnected) == ({}, False)
+    old = measured(RECORD, Histories(courses=(other,)))[0]
+    assert (old.gaps_ms, old.checked.waits.disconnected) == ({}, disconnected), "every course client counts"
 
 
 def test_the_longest_wait_leaves_out_the_pauses_of_a_client() -> None:

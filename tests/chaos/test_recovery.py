@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from chaos.checks.recovery import Outcome, Recovery
 from chaos.checks.waits import Client
 from chaos.history import Histories, Result, Write, WriterHistory
 from chaos.plan import Plan, Step
@@ -52,3 +53,7 @@ def test_a_lasting_fault_has_its_longest_wait_and_its_recovery(wait_ms: Callable
 @pytest.mark.parametrize("wait_ms", [3, 1000])
 def test_a_fault_of_one_second_is_too_short_to_tell(wait_ms: int) -> None:
     assert run_with(lambda at: wait_ms, 1).rows["loss of leader"].recovery == {Client.WRITES: {"too short to tell": 1}}
+
+
+def test_an_outage_that_began_before_the_fault_is_no_recovery() -> None:
+    assert Recovery(29_600, 29_600, fault_seconds=8).outcome is Outcome.NOT_RECOVERED
