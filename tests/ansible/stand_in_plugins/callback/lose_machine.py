@@ -42,6 +42,7 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_stats(self, stats: Any) -> None:
         if "STAND_IN_LOST" in os.environ:
             sys.stdout.flush()
+            multiprocessing.util._run_finalizers()  # or the thread of the queue can end with a lock of the parent
             os._exit(bool(stats.failures or stats.dark))  # the parent still needs Ansible's temporary files
 
     def _fork(self, folder: Path) -> None:
