@@ -116,7 +116,7 @@ class _Meter:
             ),
             downtime_ms=downtimes_ms(fault.at_ns) if fault.is_instant else {},
             sham_ms=downtimes_ms(fault.sham_ns) if fault.sham_ns else {},
-            recovery=self._recoveries(fault, excerpt, healthy_ns) if fault.healed_ns else {},
+            recovery=self._recoveries(fault, excerpt, window) if fault.healed_ns else {},
             is_on_router_host=self._router_host in (fault.host, *fault.others.split()),
             in_flight=excerpt.in_flight(fault.at_ns),
             posts_per_second=posts / max(window.seconds, 1e-9),
@@ -124,9 +124,9 @@ class _Meter:
             steps=_steps(fault, elected[0], excerpt) if elected else None,
         )
 
-    def _recoveries(self, fault: FaultRecord, excerpt: Excerpt, healthy_ns: int) -> dict[Client, Recovery]:
+    def _recoveries(self, fault: FaultRecord, excerpt: Excerpt, window: WindowRecord) -> dict[Client, Recovery]:
         seconds = self._plan.window_seconds * self._plan.steps[fault.window - 1].lasts  # `healed_ns` is much later
-        return recoveries(excerpt, (healthy_ns, fault.asked_ns), fault.done_ns, seconds)
+        return recoveries(excerpt, (window.begin_ns, fault.asked_ns), fault.done_ns, seconds)
 
     def _is_disconnected(self, begin_ns: int, end_ns: int) -> bool:
         return bisect_right(self._course_ends_ns, begin_ns) < bisect_right(self._course_ends_ns, end_ns)

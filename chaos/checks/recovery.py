@@ -7,8 +7,8 @@ from chaos.checks.downtime import usual_ms
 from chaos.checks.waits import Client, Excerpt
 
 MIN_SECONDS = 6.0  # the last third then begins after 4 s; a client can need 3 s to leave a silent master
-FACTOR = 2.0  # of the usual wait before the fault
-MARGIN_MS = 5.0  # is added, because a load or another leader easily doubles a wait of 1 ms
+FACTOR = 3.0  # of the usual wait before the fault; the quick probe can double it on a small machine
+MARGIN_MS = 3.0  # is added, because another leader easily triples a wait of 1 ms
 
 
 class Outcome(StrEnum):
