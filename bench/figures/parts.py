@@ -82,7 +82,7 @@ PARTS = {
     ),
     "example": Part(
         target=_CHAOS,
-        options="--faults kill:leader,pause:leader,kill:standby,kill:router --windows 6 --window-seconds 8 --seed 3",
+        options="--windows 12 --window-seconds 8",
         result=_RUN / "report.json",
         more_files=(_RUN,),
         blocks=runs.example,

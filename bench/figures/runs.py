@@ -26,7 +26,7 @@ from chaos.report.tables import PROBED, downtimes, faults_of, longest_waits
 _Report: TypeAlias = Mapping[str, Any]
 
 _EXAMPLE = Path("docs/chaos-report.html")
-_PICTURE_PIXELS = "1120,860"
+_PICTURE_PIXELS = "1120,830"
 _PICTURE_SECONDS = 120.0
 MIN_FAULT_SECONDS = 15.0
 
@@ -114,7 +114,7 @@ def example(result: Result) -> Iterator[Block]:
     page = result.file.with_name("report.html")
     _take_picture(page, _EXAMPLE.with_suffix(".png"))
     shutil.copyfile(page, _EXAMPLE)
-    picture = "![A report: the verdict, tables of waits, and a time line](chaos-report.png)"
+    picture = "![A report: the verdict, a table of downtimes, and a time line](chaos-report.png)"
     yield Block(CHAOS, "example", paragraphs(picture, f"`{result.stamp.command}` made this report."))
 
 
