@@ -117,7 +117,7 @@ class _Meter:
             downtime_ms=downtimes_ms(fault.at_ns) if fault.is_instant else {},
             sham_ms=downtimes_ms(fault.sham_ns) if fault.sham_ns else {},
             recovery=self._recoveries(fault, excerpt, window) if fault.healed_ns else {},
-            is_on_router_host=self._router_host in (fault.host, *fault.others.split()),
+            is_on_router_host=fault.host == self._router_host and not fault.others,
             in_flight=excerpt.in_flight(fault.at_ns),
             posts_per_second=posts / max(window.seconds, 1e-9),
             elections=elected,

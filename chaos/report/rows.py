@@ -33,7 +33,7 @@ class Row:
 
     times: int
     disconnections: int = 0  # of course clients
-    on_router_host: int = 0  # how many of the faults hit that host, which course clients cannot leave
+    on_router_host: int = 0  # how many of the faults hit only that host, which course clients cannot leave
     downtime_ms: Mapping[Client, Figure] = field(default_factory=dict)
     longest_wait_ms: Mapping[Client, Figure] = field(default_factory=dict)
     recovery: Mapping[Client, Mapping[Outcome, int]] = field(default_factory=dict)
