@@ -90,6 +90,12 @@ class Health:
     stalled_seconds: float
     """How long a write had taken when the disk was found to stall, even if that is over. 0.0: it did not stall."""
 
+class Aside:
+    """The members that stay behind the quorum have changed. If this one is among them, refuse clients."""
+
+    members: dict[int, Literal["LINE", "LOG", "STATE"]]
+    """Where the entries of each one wait: for its network or processor, for its log, or for its state."""
+
 class Contact:
     """A link to a peer is up, is silent, or has ended."""
 
@@ -138,7 +144,7 @@ class Note:
     text: str
     warning: bool
 
-Event = View | Reads | StateWanted | Decided | Health | Contact | RolledBack | Elected | FirstCommit | Note
+Event = View | Reads | StateWanted | Decided | Health | Aside | Contact | RolledBack | Elected | FirstCommit | Note
 
 class Status:
     """The progress of this member, for people. Counters begin at the start of the process."""
@@ -175,7 +181,7 @@ class Node:
     - `peers`: the same for all members, itself included, in the order of succession.
     - `applied`: the index that the state has applied.
     - `installed`: the index at which the state was copied from another member, or 0.
-    - `stuck_seconds`: a leader hands over if Python does not poll for this long after it was woken.
+    - `stuck_seconds`: a Python that computes, but applies nothing for this long, counts as lagging.
     - `durations_ms`: names and rules are in native/member/src/timing.rs. Raises ValueError if they are broken.
     - `tls`: PEM files of the trusted CAs, of this member's certificate and of its key, and the name in the certificate
       of each member. None: links are not encrypted.
@@ -210,6 +216,8 @@ class Node:
 
         If more are left, `fileno` is readable again. You can leave them here until the state is ready: beyond a limit,
         the node keeps only their indexes, and reads them from the log."""
+    def applied(self, index: int) -> None:
+        """The state has applied the entries up to this index. A member whose state stands still steps aside."""
     def propose(self, commands: Sequence[bytes]) -> None:
         """Proposes these commands, in this order and after all earlier ones of this node. Without a leader they wait.
 

@@ -74,6 +74,7 @@ class Member:
                     self.reads |= dict.fromkeys(event.tickets, event.index)
         while (committed := self.node.committed(4 << 20)) is not None:
             self.batches.append(committed)
+            self.node.applied(committed.index)
             for index, data in committed.entries:
                 assert self.applied < index <= committed.index
                 self.applied = index

@@ -1,5 +1,6 @@
 //! The interface of a member: it receives `Event`s and returns `Action`s.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -58,6 +59,42 @@ pub enum Frame {
     },
     /// The sender has lost its leader, and its log ends here (succession.rs).
     LogEnd(LogEnd),
+    /// The leader asks for the lag of the receiver (probes.rs).
+    Probe(Probe),
+    /// The answer to the probe with this `sent_at`.
+    Lag {
+        sent_at: Duration,
+        lag: Lag,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// On the leader's monotonic clock.
+    pub sent_at: Duration,
+    pub commit: u64,
+    pub aside: Aside,
+}
+
+/// The members that have stepped aside (lag.rs), and where their entries waited.
+pub type Aside = BTreeMap<NodeId, Stage>;
+
+/// How long committed entries wait on their way into the state of a member, and where.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Lag {
+    pub time: Duration,
+    pub stage: Stage,
+}
+
+/// A part of that way. It only explains a lag to people. The numbers are those of tinysns.v1.LinkStage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// The network, or a process that does not run.
+    Line = 0,
+    /// The write to the member's log.
+    Log = 1,
+    /// The state machine.
+    State = 2,
 }
 
 /// A lost leader and its term, and the last entry in the log of a survivor.
@@ -76,8 +113,6 @@ pub enum Disk {
     Good,
     /// Nearly full. The member follows, but must not lead.
     Scarce,
-    /// A log write has been in its system call for too long (`Timing::disk_stall`), as recorded by the log thread.
-    Stalled,
 }
 
 /// A change of membership. Members change one at a time (ARCHITECTURE.md, rule 15).
@@ -126,6 +161,8 @@ pub enum Event {
     Transfer,
     /// The health of the disk has changed.
     Disk(Disk),
+    /// The state machine has left entries waiting for so long, without working. It holds until the next such event.
+    StateLag(Duration),
     /// Propose this change of membership, if this member leads and it is safe. `Action::Decided` follows.
     Change(Change),
 }
@@ -237,8 +274,8 @@ pub enum Action {
     Diverged { leader: NodeId, index: u64 },
     /// This peer sent a message that must not be accepted. Close the link.
     DropLink { peer: NodeId, why: &'static str },
-    /// True: close all links and accept none, so that this member looks dead to the others. False: accept links again.
-    Isolate(bool),
+    /// These members are aside from here on. If this one is among them, refuse clients.
+    Aside(Aside),
     /// For people and tests.
     Note(Elected),
 }

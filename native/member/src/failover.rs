@@ -124,7 +124,7 @@ impl Member {
         if peer != self.view.leader || self.view.leads() || failover.succession.has_lost(peer, term) {
             return;
         }
-        if self.fetching.is_some() || self.handover.is_isolated() {
+        if self.fetching.is_some() {
             return;
         }
         let now = self.now.monotonic;

@@ -8,7 +8,8 @@
 //!       v
 //!   member.rs                                 takes events in
 //!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
-//!     handover.rs                             a leader that hands over, and bad disks
+//!     handover.rs                             a leader that hands over
+//!     lag.rs, probes.rs                       members that stay behind the quorum
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     backlog.rs                              followers that are behind
 //!     snapshots.rs, copies.rs                 compaction, snapshots
@@ -25,7 +26,7 @@
 //! `Member::step`. The *state* is the database to which Python applies committed entries.
 //!
 //! The consensus algorithm is TiKV's raft-rs. This crate decides which member campaigns, and when. It also repeats lost
-//! proposals and reads, and reacts to bad disks.
+//! proposals and reads, and sets slow members aside.
 //!
 //! # Why raft-rs
 //!
@@ -43,10 +44,12 @@ mod event;
 mod failover;
 mod handover;
 mod history;
+mod lag;
 mod limits;
 mod log_writes;
 mod member;
 mod memberships;
+mod probes;
 mod proposals;
 mod readers;
 mod reads;
@@ -59,8 +62,8 @@ mod turn;
 
 pub use changes::Objection;
 pub use event::{
-    Action, Change, Committed, Compaction, Disk, Event, Frame, Item, LogEnd, NodeId, Now, Role, Status, Ticket, View,
-    Write,
+    Action, Aside, Change, Committed, Compaction, Disk, Event, Frame, Item, Lag, LogEnd, NodeId, Now, Probe, Role,
+    Stage, Status, Ticket, View, Write,
 };
 pub use history::LACKS_AN_APPLIED_ENTRY;
 pub use limits::Limits;

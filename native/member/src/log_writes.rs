@@ -11,6 +11,8 @@ use crate::event::Write;
 
 /// Far more than a group has members.
 const MAX_EARLY_VOTES: usize = 64;
+/// With so many tasks, the disk hangs. The member drops raft's messages until a write returns: each would add a task.
+const MAX_TASKS: usize = 50_000;
 
 /// A task that waits until a write is durable.
 pub(crate) enum OnceDurable {
@@ -65,6 +67,10 @@ impl LogWrites {
 
     pub fn all_durable(&self) -> bool {
         self.durable == self.handed_out
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.queue.len() >= MAX_TASKS
     }
 
     pub fn is_term_durable(&self, term: u64) -> bool {

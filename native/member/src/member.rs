@@ -8,12 +8,13 @@ use raft::{Config, Error, RawNode, StateRole};
 
 use crate::changes::RecentCommit;
 use crate::copies::Copies;
-use crate::event::{Action, Disk, Event, Frame, Item, NodeId, Now, Role, Status, View};
+use crate::event::{Action, Event, Frame, Item, NodeId, Now, Role, Status, View};
 use crate::failover::Failover;
 use crate::handover::Handover;
 use crate::limits::Limits;
 use crate::log_writes::LogWrites;
 use crate::memberships::Memberships;
+use crate::probes::Probes;
 use crate::proposals::{Pending, Queue};
 use crate::readers::Feeds;
 use crate::reads::Reads;
@@ -62,6 +63,8 @@ pub(crate) struct Link {
     pub announced: u64,
     /// When its last raft message arrived.
     pub received_at: Option<Duration>,
+    /// The shortest recent time from a probe to its answer (probes.rs).
+    pub round_trip: Option<Duration>,
     /// As reader: the last index that its clients wait for, and when it got its last heartbeat (readers.rs).
     pub awaited: u64,
     pub heartbeat_at: Duration,
@@ -107,6 +110,7 @@ pub struct Member {
     pub(crate) reads: Reads,
     pub(crate) failover: Failover,
     pub(crate) handover: Handover,
+    pub(crate) probes: Probes,
     /// The last entry that raft has handed out. After a start it begins at the compaction point, whose membership is
     /// known, and finds later changes of membership again in entries that the state has applied.
     pub(crate) raft_applied: u64,
@@ -155,6 +159,7 @@ impl Member {
             me,
             failover: Failover::new(me),
             handover: Handover::new(),
+            probes: Probes::default(),
             reads: Reads::new(me, incarnation),
             timing,
             limits,
@@ -192,7 +197,7 @@ impl Member {
             local: 0,
             forwarded: 0,
         };
-        member.membership_changed();
+        member.order_voters();
         Ok(member)
     }
 
@@ -209,6 +214,7 @@ impl Member {
         let ticks = now.monotonic >= self.next_tick;
         self.pass_time();
         self.turn();
+        self.note_progress();
         self.remember_proofs(ticks);
         std::mem::take(&mut self.out)
     }
@@ -227,7 +233,7 @@ impl Member {
     }
 
     fn deadline_with_tick_at(&self, tick_at: Duration) -> Duration {
-        let mut deadlines = vec![self.handover.isolate_at()];
+        let mut deadlines = Vec::new();
         if !self.clock_stopped() {
             deadlines.push(self.failover.campaign_at());
             deadlines.push(self.feed_at());
@@ -301,6 +307,7 @@ impl Member {
                 }
             }
             Event::Disk(disk) => self.on_disk_changed(disk),
+            Event::StateLag(lag) => self.probes.state_lag = lag,
             Event::Change(change) => self.change(change),
         }
     }
@@ -338,13 +345,14 @@ impl Member {
     }
 
     fn receive(&mut self, from: NodeId, frame: Frame) {
-        if !self.links.contains_key(&from) || self.handover.is_isolated() {
+        if !self.links.contains_key(&from) {
             return;
         }
         if self.fetching.is_some() {
             return self.receive_while_fetching(from, &frame);
         }
         match frame {
+            Frame::Raft(_) if self.log_writes.is_full() => {}
             Frame::Raft(message) => {
                 if let Err(why) = self.receive_message(from, message) {
                     self.out.push(Action::DropLink { peer: from, why });
@@ -360,6 +368,8 @@ impl Member {
                 }
             }
             Frame::LogEnd(end) => self.on_log_end(from, &end),
+            Frame::Probe(probe) => self.on_probe(from, probe),
+            Frame::Lag { sent_at, lag } => self.on_lag(from, sent_at, lag),
         }
     }
 
@@ -420,7 +430,6 @@ impl Member {
 
     fn pass_time(&mut self) {
         self.hand_over_if_due();
-        self.isolate_if_due();
         if self.clock_stopped() {
             self.next_tick = self.now.monotonic + self.timing.tick;
             return;
@@ -439,6 +448,7 @@ impl Member {
         let timeout = election_ticks(self.failover.rank(self.me).min(MAX_RANK), &self.timing);
         self.raft.raft.set_randomized_election_timeout(timeout);
         self.raft.tick();
+        self.probe();
         self.drop_silent_leader();
         self.track_copies();
         self.recent_commit.tick(self.raft.raft.raft_log.committed, self.now.monotonic, self.timing.election);
@@ -446,7 +456,7 @@ impl Member {
 
     /// Raft's clock stops while this member cannot take part in an election.
     fn clock_stopped(&self) -> bool {
-        self.handover.disk() == Disk::Stalled
+        self.log_writes.is_full() && !self.view.leads()
             || self.fetching.is_some()
             || self.restoring > 0
             || self.would_lead_too_early()
@@ -462,11 +472,11 @@ impl Member {
         }
     }
 
-    /// Voters succeed a leader in the order of the configuration.
-    pub(crate) fn membership_changed(&mut self) {
+    /// Voters succeed a leader in the order of the configuration. Those that are aside come last.
+    pub(crate) fn order_voters(&mut self) {
         let mut voters = self.memberships.latest().voters.clone();
         let place = |member: &NodeId| self.order.iter().position(|other| other == member).unwrap_or(self.order.len());
-        voters.sort_by_key(|member| (place(member), *member));
+        voters.sort_by_key(|member| (self.probes.aside.contains_key(member), place(member), *member));
         self.failover.set_voters(voters);
     }
 }

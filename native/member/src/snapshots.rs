@@ -63,7 +63,7 @@ impl Member {
         self.raft_applied = start.index;
         self.compacted = start.index;
         self.restoring += 1;
-        self.membership_changed();
+        self.order_voters();
     }
 
     /// Ignores all frames, except a request for a pre-vote. The rejection reports that the snapshot's position is

@@ -7,6 +7,7 @@
 //!   survivors send each other the ends of their logs, and only the one with the longest log campaigns, at once.
 //! - Among equal logs the first member of the configuration campaigns. All have the same list, except while a deploy
 //!   changes it. Two members or none may campaign in that time, and the delays below decide.
+//! - Members that are aside (lag.rs) go to the end of that list. One with the longest log wins, and hands over.
 //!
 //! failover.rs defines the terms. A survivor leaves out the pre-vote only if a quorum, itself included, has lost the
 //! same leader of the same term. A pre-vote would only confirm that. Any other survivor requests pre-votes first.

@@ -49,11 +49,9 @@ pub struct Timing {
     pub gather_most: Duration,
     /// The least time between two appends to a reader, for each reader that the group has (readers.rs).
     pub feed_per_reader: Duration,
-    /// A disk is stalled when a log write has been in its system calls for so long.
+    /// A member steps aside after so long behind the quorum (`lag_limit`). A log write that takes so long is reported.
     pub disk_stall: Duration,
-    /// On a stalled disk: between the message that hands over leadership and the end of all links.
-    pub isolate: Duration,
-    /// A leader with a bad disk that no other member replaces offers leadership again after this.
+    /// An unfit leader that no other member replaces offers leadership again after this.
     pub transfer_again: Duration,
 }
 
@@ -79,7 +77,6 @@ impl Default for Timing {
             gather_most: ms(20),
             feed_per_reader: ms(3),
             disk_stall: ms(1000),
-            isolate: ms(10),
             transfer_again: ms(60_000),
         }
     }
@@ -134,7 +131,7 @@ impl Timing {
         }
         named!(tick heartbeat election election_per_rank suspect pulse silence redial connect handshake succession
                succession_per_rank quick_fsync ask_again ask_again_most gather gather_most feed_per_reader disk_stall
-               isolate transfer_again)
+               transfer_again)
     }
 
     /// Err: a sentence that names two durations that do not fit.
@@ -153,7 +150,6 @@ impl Timing {
             (self.quick_fsync, "quick_fsync", self.succession, "succession"),
             (self.succession, "succession", self.election, "election"),
             (self.ask_again, "ask_again", self.ask_again_most, "ask_again_most"),
-            (self.isolate, "isolate", self.disk_stall, "disk_stall"),
             (self.disk_stall, "disk_stall", self.transfer_again, "transfer_again"),
         ];
         if self.tick.is_zero() || self.suspect.is_zero() {
@@ -171,6 +167,21 @@ impl Timing {
     /// posts queue for the processor and not for the disk, and fewer and larger rounds are faster.
     pub(crate) fn gather_when_late(&self, owner_late: Duration) -> Duration {
         (owner_late * 20).min(self.gather_most) // measured by `make bench-loopback BENCH="--only busy_posts"`
+    }
+
+    /// How long a member may be late before it steps aside (lag.rs). It outlasts each pause that the settings allow.
+    pub fn lag_limit(&self) -> Duration {
+        self.disk_stall.max(self.suspect).max(self.heartbeat * 2)
+    }
+
+    /// A lag below this is never late.
+    pub fn lag_margin(&self) -> Duration {
+        (self.lag_limit() / 10).max(ms(100))
+    }
+
+    /// A member that is aside returns after so long without lag.
+    pub fn lag_rest(&self) -> Duration {
+        self.election.max(ms(5000))
     }
 
     /// A duration in ticks, at least one.

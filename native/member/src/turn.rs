@@ -342,7 +342,7 @@ impl Member {
             self.raft_applied = entry.index;
             if entry.get_entry_type() != EntryType::EntryNormal {
                 self.memberships.apply(&mut self.raft, &entry);
-                self.membership_changed();
+                self.order_voters();
                 self.send_held(self.view.leader); // commits may wait for this member from here on
                 let (index, term) = (entry.index, entry.term);
                 let mut changed = SnapshotMetadata { index, term, ..SnapshotMetadata::default() };

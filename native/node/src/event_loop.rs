@@ -29,8 +29,9 @@ use crate::inbox::Inbox;
 use crate::link::links::Links;
 use crate::outbox::{Loss, Made, Outbox, Output};
 use crate::published::Published;
+use crate::state_lag::{python_is_busy, StateLag};
 use crate::turn::Turn;
-use crate::wake::{WakePolicy, Watchdog};
+use crate::wake::WakePolicy;
 
 pub const WAKER: Token = Token(usize::MAX);
 pub const LISTENER: Token = Token(usize::MAX - 1);
@@ -48,7 +49,7 @@ pub struct EventLoop {
     pub inbox: Arc<Inbox>,
     pub outbox: Arc<Outbox>,
     pub published: Arc<Published>,
-    pub watchdog: Watchdog,
+    pub state_lag: StateLag,
 }
 
 /// The event loop between two turns.
@@ -57,8 +58,6 @@ struct Running {
     turn: Turn,
     awake: AwakeTime,
     wake: WakePolicy,
-    /// Python was woken and has not polled since.
-    woken: bool,
     /// The term in which this member was elected and has committed nothing yet, or 0.
     elected_in: u64,
 }
@@ -69,7 +68,7 @@ impl EventLoop {
         let now = clock::monotonic();
         let turn = Turn::starting(now);
         let (awake, wake) = (AwakeTime::starting(now), WakePolicy::default());
-        let mut running = Running { this: self, turn, awake, wake, woken: false, elected_in: 0 };
+        let mut running = Running { this: self, turn, awake, wake, elected_in: 0 };
         running.this.links.admit(running.this.member.members());
         running.this.links.spare(running.this.member.spared_peers());
         running.this.links.knock(&mut running.turn);
@@ -117,9 +116,8 @@ impl Running {
 
     /// When the next turn begins at the latest, on the monotonic clock.
     fn deadline(&self) -> Duration {
-        let EventLoop { member, links, disk, watchdog, .. } = &self.this;
-        let awake = [links.deadline(self.turn.awake), disk.deadline(), watchdog.deadline()];
-        let awake = awake.into_iter().flatten().map(|deadline| self.awake.on_the_clock(deadline));
+        let EventLoop { member, links, .. } = &self.this;
+        let awake = links.deadline(self.turn.awake).into_iter().map(|deadline| self.awake.on_the_clock(deadline));
         awake.chain(self.wake.deadline()).fold(member.idle_deadline(), Duration::min)
     }
 
@@ -142,7 +140,6 @@ impl Running {
     fn take_inbox(&mut self) -> bool {
         let Some(mail) = self.this.inbox.take() else { return false };
         if let Some((order, took)) = mail.written {
-            self.this.disk.returned(order, self.turn.awake);
             self.turn.events.push(Event::Written { order, took });
         }
         self.turn.events.extend(mail.events);
@@ -154,18 +151,15 @@ impl Running {
     }
 
     fn timers(&mut self) {
-        let Turn { now, awake, .. } = self.turn;
+        let awake = self.turn.awake;
         self.this.links.clock(&mut self.turn);
-        let EventLoop { disk, watchdog, outbox, .. } = &mut self.this;
-        if let Some(health) = disk.look(now, awake) {
-            self.turn.events.push(Event::Disk(health.disk.for_member()));
+        let EventLoop { member, disk, state_lag, outbox, .. } = &mut self.this;
+        if let Some(health) = disk.look(awake) {
+            self.turn.events.extend(health.disk.for_member().map(Event::Disk));
             self.turn.made.push(Made::Output(Output::Health(health)));
         }
-        if let Some(waited) = watchdog.look(self.woken, outbox.polls(), awake) {
-            self.turn.events.push(Event::Transfer);
-            let seconds = waited.as_secs_f64();
-            self.turn.journal.warn(format!("Python has not read events for {seconds:.1} s: this master must not lead"));
-        }
+        let lag = state_lag.look(outbox.applied(), member.status().handed_out, awake, python_is_busy);
+        self.turn.events.extend(lag.map(Event::StateLag));
     }
 
     // -- actions -----------------------------------------------------------------------------------------------------
@@ -190,7 +184,7 @@ impl Running {
             Action::Remember { proofs, write_follows } => return self.remember(proofs, write_follows),
             Action::Diverged { leader, index } => self.diverged(leader, index),
             Action::DropLink { peer, why } => return self.this.links.drop_link(peer, why, &mut self.turn),
-            Action::Isolate(isolated) => return self.this.links.isolate(isolated, &mut self.turn),
+            Action::Aside(aside) => Made::Output(Output::Aside(aside)),
             Action::Note(elected) => {
                 self.elected_in = if elected.view.leads() { elected.view.term } else { 0 };
                 let loss = elected.loss.map(|loss| Loss {
@@ -210,7 +204,6 @@ impl Running {
         if write.restore.is_some() {
             self.this.outbox.discard_committed(); // before the write, because Python may read them from the log
         }
-        self.this.disk.handed_over(write.order, self.turn.awake);
         self.job(Job::Write(Box::new(write)));
     }
 
@@ -246,8 +239,8 @@ impl Running {
         let mut made = std::mem::take(&mut self.turn.made);
         made.extend(self.turn.journal.take());
         let wake = self.wake.decide(&made, self.turn.now);
-        if wake || !made.is_empty() || self.woken {
-            self.woken = outbox.publish(made, wake);
+        if wake || !made.is_empty() {
+            outbox.publish(made, wake);
         }
     }
 }

@@ -36,6 +36,7 @@ mod node;
 mod outbox;
 mod published;
 mod settings;
+mod state_lag;
 mod threads;
 mod turn;
 mod wake;
@@ -47,7 +48,7 @@ pub use link::tls::Credentials;
 pub use node::{found, Counters, Node};
 pub use outbox::{Batch, Contact, DiskState, Health, Loss, Output};
 pub use settings::{Settings, StartError};
-pub use tinysns_member::{Change, Limits, NodeId, Objection, Role, Status, Ticket, Timing, View};
+pub use tinysns_member::{Change, Limits, NodeId, Objection, Role, Stage, Status, Ticket, Timing, View};
 
 #[cfg(test)]
 mod tests;

@@ -30,8 +30,8 @@ use crate::link::tls::Tls;
 use crate::outbox::{Batch, Outbox, Output};
 use crate::published::Published;
 use crate::settings::{Settings, StartError};
+use crate::state_lag::StateLag;
 use crate::threads::{self, Signals};
-use crate::wake::Watchdog;
 
 /// Creates the log of a member of a new group. It is durable when this returns. `index`: the log index of the state
 /// with which all members begin; 1 for an empty one.
@@ -85,6 +85,7 @@ impl Node {
         let waker = Waker::new(poll.registry(), WAKER).map_err(no_descriptor)?;
         let inbox = Arc::new(Inbox::new(waker, settings.first_ticket(), member.room()));
         let outbox = Arc::new(Outbox::new(log.clone()).map_err(no_descriptor)?);
+        outbox.set_applied(settings.applied);
         let published = Arc::new(Published::new(&member));
         let (jobs, queue) = mpsc::channel();
         let event_loop = EventLoop {
@@ -104,7 +105,7 @@ impl Node {
             inbox: inbox.clone(),
             outbox: outbox.clone(),
             published: published.clone(),
-            watchdog: Watchdog::new(settings.stuck),
+            state_lag: StateLag::new(settings.stuck),
         };
         let log_thread = LogThread {
             log: log.clone(),
@@ -136,6 +137,11 @@ impl Node {
         self.outbox.committed(max_bytes)
     }
 
+    /// The state has applied the entries up to this index. A member whose state stands still steps aside.
+    pub fn applied(&self, index: u64) {
+        self.outbox.set_applied(index);
+    }
+
     /// Proposes all of these commands, in this order and after all earlier ones of this node, or none of them. Without
     /// a leader they wait. None may have more than `COMMAND_BYTES`.
     pub fn propose(&self, commands: Vec<Bytes>) -> Result<(), Overloaded> {
@@ -156,6 +162,7 @@ impl Node {
 
     /// The state that `Output::StateWanted` requested is durable, at this index.
     pub fn installed(&self, index: u64) {
+        self.applied(index);
         self.inbox.event(Event::Installed { index });
     }
 

@@ -30,7 +30,7 @@ pub struct Settings {
     pub installed: u64,
     /// With less free space, the member follows but does not lead.
     pub reserve_bytes: u64,
-    /// A leader hands over if Python does not poll for this long after it was woken.
+    /// A Python that computes, but applies nothing for this long, counts as lagging (state_lag.rs).
     pub stuck: Duration,
     pub timing: Timing,
     pub limits: Limits,

@@ -1,4 +1,4 @@
-//! Decides when to wake Python, and notices when it does not poll.
+//! Decides when to wake Python.
 
 use std::time::Duration;
 
@@ -45,43 +45,6 @@ fn is_urgent(made: &Made) -> bool {
         Made::Output(Output::Contact { state, .. }) => *state == Contact::Up,
         Made::Output(Output::View(view)) => view.leader != 0,
         Made::Output(output) => !output.is_news_for_people(),
-    }
-}
-
-/// Notices when Python does not poll after a wake-up. Times are those of `AwakeTime`: if the whole process was
-/// suspended, Python does not hang.
-pub struct Watchdog {
-    stuck: Duration,
-    /// How often Python had polled when it was woken, and when that was.
-    waiting: Option<(u64, Duration)>,
-}
-
-impl Watchdog {
-    pub fn new(stuck: Duration) -> Watchdog {
-        Watchdog { stuck, waiting: None }
-    }
-
-    /// Returns how long Python has not polled after a wake-up, once per `stuck`. `woken`: it was woken and has
-    /// not polled since.
-    pub fn look(&mut self, woken: bool, polls: u64, awake: Duration) -> Option<Duration> {
-        match self.waiting {
-            Some((then, since)) if woken && then == polls => {
-                let waited = awake.saturating_sub(since);
-                (waited >= self.stuck).then(|| {
-                    self.waiting = Some((polls, awake));
-                    waited
-                })
-            }
-            _ => {
-                self.waiting = woken.then_some((polls, awake));
-                None
-            }
-        }
-    }
-
-    /// When to call `look` again, in awake time.
-    pub fn deadline(&self) -> Option<Duration> {
-        self.waiting.map(|(_, since)| since + self.stuck)
     }
 }
 
@@ -146,18 +109,5 @@ mod tests {
         policy.decide(&[commit(&[])], ms(5));
         policy.set_lazy(ms(0), ms(6));
         assert!(policy.decide(&[], ms(6)));
-    }
-
-    #[test]
-    fn python_that_does_not_come_is_stuck() {
-        let mut watchdog = Watchdog::new(ms(100));
-        assert_eq!(watchdog.look(true, 3, ms(0)), None);
-        assert_eq!(watchdog.deadline(), Some(ms(100)));
-        assert_eq!(watchdog.look(true, 3, ms(99)), None);
-        assert_eq!(watchdog.look(true, 3, ms(105)), Some(ms(105)));
-        assert_eq!(watchdog.look(true, 3, ms(106)), None);
-        assert_eq!(watchdog.look(true, 4, ms(210)), None); // it polled, and was woken again
-        assert_eq!(watchdog.look(false, 5, ms(400)), None);
-        assert_eq!(watchdog.deadline(), None);
     }
 }

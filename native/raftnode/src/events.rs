@@ -1,10 +1,11 @@
 //! The Python classes of the values that `Node.poll` and `Node.committed` return.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList, PyType};
-use tinysns_node::{Batch, DiskState, Objection, Output};
+use tinysns_node::{Batch, DiskState, Objection, Output, Stage};
 
 #[pyclass(frozen, module = "raftnode")]
 pub struct Disk;
@@ -58,6 +59,11 @@ struct Health {
 }
 
 #[pyclass(frozen, get_all, module = "raftnode")]
+struct Aside {
+    members: BTreeMap<u64, &'static str>,
+}
+
+#[pyclass(frozen, get_all, module = "raftnode")]
 struct Contact {
     peer: u64,
     up: bool,
@@ -97,13 +103,14 @@ struct Note {
 }
 
 /// The classes of all events, in the order of raftnode.pyi.
-pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 10] {
+pub fn classes(py: Python<'_>) -> [Bound<'_, PyType>; 11] {
     [
         py.get_type::<View>(),
         py.get_type::<Reads>(),
         py.get_type::<StateWanted>(),
         py.get_type::<Decided>(),
         py.get_type::<Health>(),
+        py.get_type::<Aside>(),
         py.get_type::<Contact>(),
         py.get_type::<RolledBack>(),
         py.get_type::<Elected>(),
@@ -134,6 +141,10 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         Output::Health(tinysns_node::Health { disk, stalled }) => {
             Bound::new(py, Health { disk: disk as u8, stalled_seconds: stalled.as_secs_f64() })?.into_any()
         }
+        Output::Aside(aside) => {
+            let members = aside.into_iter().map(|(node, stage)| (node, stage_name(stage))).collect();
+            Bound::new(py, Aside { members })?.into_any()
+        }
         Output::Contact { peer, state, incarnation } => {
             let (up, silent) = (state == tinysns_node::Contact::Up, state == tinysns_node::Contact::Silent);
             Bound::new(py, Contact { peer, up, silent, incarnation })?.into_any()
@@ -157,6 +168,14 @@ pub fn to_python(py: Python<'_>, output: Output) -> PyResult<Bound<'_, PyAny>> {
         Output::FirstCommit { at, term } => Bound::new(py, FirstCommit { at: unix_seconds(at), term })?.into_any(),
         Output::Note { text, warning } => Bound::new(py, Note { text, warning })?.into_any(),
     })
+}
+
+fn stage_name(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Line => "LINE",
+        Stage::Log => "LOG",
+        Stage::State => "STATE",
+    }
 }
 
 fn kind(objection: &Objection) -> &'static str {

@@ -112,6 +112,10 @@ impl Node {
         py.detach(|| self.node.committed(max_bytes)).map(|batch| Committed::new(py, batch)).transpose()
     }
 
+    fn applied(&self, index: u64) {
+        self.node.applied(index);
+    }
+
     fn propose(&self, commands: Vec<PyBackedBytes>) -> PyResult<()> {
         if let Some(long) = commands.iter().find(|command| command.len() > COMMAND_BYTES) {
             let (long, most) = (long.len(), COMMAND_BYTES);

@@ -27,8 +27,6 @@ pub enum Happening {
     LinkWatch,
     /// The log thread has returned from its system calls.
     LogDone { node: NodeId, pid: Pid, batch: u64 },
-    /// The log thread has been in its system calls for `Timing::disk_stall`.
-    LogStalls { node: NodeId, pid: Pid, batch: u64 },
     /// The applier runs.
     Apply { node: NodeId, pid: Pid },
     /// The state machine requests a compaction.

@@ -22,6 +22,10 @@ impl World {
             let pid = process.pid;
             self.agenda.at(self.now + delay, Happening::Apply { node, pid });
         }
+        let lag = if process.applying && host.slow_apply.is_some() { delay } else { Duration::ZERO };
+        if std::mem::replace(&mut process.state_lag, lag) != lag {
+            self.notify(node, Event::StateLag(lag));
+        }
     }
 
     /// The applier takes all of its work, or sometimes a part of it.

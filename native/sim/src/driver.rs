@@ -135,11 +135,7 @@ impl World {
             Action::DropLink { peer, why } => {
                 panic!("A message of a correct member is never refused.\n  n{node} drops the link of n{peer}: {why}")
             }
-            Action::Isolate(isolated) => {
-                self.process(node).isolated = isolated;
-                let ends = if isolated { self.network.ends_of(node) } else { Vec::new() };
-                ends.into_iter().for_each(|(conn, end)| self.end_link(conn, end));
-            }
+            Action::Aside(aside) => self.process(node).aside = aside,
             _ => {} // for people, and to free disk space
         }
     }
@@ -197,7 +193,7 @@ impl World {
 
     /// The log thread takes all writes that wait, unless it is busy.
     fn begin_write(&mut self, node: NodeId) {
-        let (now, stall_after) = (self.now, self.plan.timing.disk_stall);
+        let now = self.now;
         let process = self.process(node);
         let (pid, log_thread) = (process.pid, &mut process.log_thread);
         if !log_thread.batch.is_empty() {
@@ -212,9 +208,6 @@ impl World {
         let (batch, order) = (log_thread.batches, log_thread.batch.last().expect("not empty").order);
         let takes = self.hosts.get_mut(&node).expect("the host exists").fsync(&self.plan);
         self.agenda.at(now + takes, Happening::LogDone { node, pid, batch });
-        if takes > stall_after {
-            self.agenda.at(now + stall_after, Happening::LogStalls { node, pid, batch });
-        }
         if self.bug == Some(Bug::AckBeforeFsync) {
             self.notify(node, Event::Written { order, took: Duration::from_micros(300) });
         }
@@ -226,30 +219,16 @@ impl World {
         if log_thread.batches != batch || log_thread.batch.is_empty() {
             return; // the end of all faults has completed this batch already
         }
-        let (took, stalled) = (now - log_thread.since, std::mem::take(&mut log_thread.stalled));
+        let took = now - log_thread.since;
         let writes = std::mem::take(&mut log_thread.batch);
         if let Some(proofs) = log_thread.cached_proofs.take() {
             self.hosts[&node].disk.log().proofs = proofs;
         }
         writes.iter().for_each(|write| self.make_durable(node, write));
-        let mut events = Vec::new();
         if self.bug != Some(Bug::AckBeforeFsync) {
-            events.push(Event::Written { order: writes.last().expect("not empty").order, took });
+            self.notify(node, Event::Written { order: writes.last().expect("not empty").order, took });
         }
-        if stalled {
-            let at = self.rng.below(events.len() as u64 + 1) as usize;
-            events.insert(at, Event::Disk(self.hosts[&node].disk_health()));
-        }
-        events.into_iter().for_each(|event| self.notify(node, event));
         self.begin_write(node);
-    }
-
-    pub(crate) fn log_stalls(&mut self, node: NodeId, pid: Pid, batch: u64) {
-        let Some(log_thread) = self.alive(node, pid).map(|process| &mut process.log_thread) else { return };
-        if log_thread.batches == batch && !log_thread.batch.is_empty() {
-            log_thread.stalled = true;
-            self.notify(node, Event::Disk(self.hosts[&node].disk_health()));
-        }
     }
 
     pub(crate) fn make_durable(&mut self, node: NodeId, write: &Write) {

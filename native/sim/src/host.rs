@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tinysns_member::{
-    Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Objection, Opening, Proofs, Ticket, Unusable, View,
-    Write,
+    Aside, Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Objection, Opening, Proofs, Ticket, Unusable,
+    View, Write,
 };
 
 use crate::agenda::Pid;
@@ -61,8 +61,6 @@ pub struct LogThread {
     pub since: Duration,
     /// Counts batches.
     pub batches: u64,
-    /// The batch has taken longer than `Timing::disk_stall`.
-    pub stalled: bool,
     /// Proofs that wait for the thread, and those that it has written without an fsync since.
     pub new_proofs: Option<Proofs>,
     pub cached_proofs: Option<Proofs>,
@@ -100,8 +98,9 @@ pub struct Process {
     pub paused: bool,
     /// It dies in its next turn, after this many actions.
     pub dies_after: Option<u64>,
-    /// It accepts no links (`Action::Isolate`).
-    pub isolated: bool,
+    /// The last `Action::Aside`, and the last `Event::StateLag`.
+    pub aside: Aside,
+    pub state_lag: Duration,
     pub log_thread: LogThread,
     /// The log once all writes that were handed out are durable, and the order of the last one.
     pub handed_out: Log,
@@ -181,7 +180,8 @@ impl Host {
             idle_turns: 0,
             paused: false,
             dies_after: None,
-            isolated: false,
+            aside: Aside::new(),
+            state_lag: Duration::ZERO,
             log_thread: LogThread::default(),
             handed_out: log,
             writes: 0,
@@ -223,10 +223,10 @@ impl Host {
     }
 
     pub fn disk_health(&self) -> DiskHealth {
-        match &self.process {
-            Some(process) if process.log_thread.stalled => DiskHealth::Stalled,
-            _ if self.scarce => DiskHealth::Scarce,
-            _ => DiskHealth::Good,
+        if self.scarce {
+            DiskHealth::Scarce
+        } else {
+            DiskHealth::Good
         }
     }
 

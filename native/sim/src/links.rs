@@ -24,7 +24,7 @@ impl World {
     pub(crate) fn established(&mut self, conn: ConnId, end: End) {
         let now = self.now;
         let process = self.network.process_at(conn, end).and_then(|(node, pid)| self.alive(node, pid));
-        let accepts = process.is_some_and(|process| !process.isolated);
+        let accepts = process.is_some();
         let up = if accepts { self.network.establish(conn, end, now) } else { None };
         let Some((here, older)) = up else {
             self.network.end(conn, end);
@@ -78,7 +78,7 @@ impl World {
                 self.end_link(conn, end);
             }
         }
-        let ready = self.processes().filter(|(_, process)| !process.isolated && !process.paused);
+        let ready = self.processes().filter(|(_, process)| !process.paused);
         let ready: Vec<(NodeId, Pid)> = ready.map(|(node, process)| (node, process.pid)).collect();
         for (place, dialled) in ready.iter().enumerate() {
             for dialler in &ready[place + 1..] {

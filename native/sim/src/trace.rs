@@ -72,6 +72,8 @@ fn frame(frame: &Frame) -> String {
             format!("Forward term {term} [{}]", tickets.join(" "))
         }
         Frame::LogEnd(end) => format!("{end:?}"),
+        Frame::Probe(probe) => format!("{probe:?}"),
+        Frame::Lag { lag, .. } => format!("{lag:?}"),
     }
 }
 

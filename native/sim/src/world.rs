@@ -113,7 +113,6 @@ impl World {
             Happening::Ended { conn, end } => self.end_link(conn, end),
             Happening::LinkWatch => self.watch_links(),
             Happening::LogDone { node, pid, batch } => self.log_done(node, pid, batch),
-            Happening::LogStalls { node, pid, batch } => self.log_stalls(node, pid, batch),
             Happening::Apply { node, pid } => self.apply(node, pid),
             Happening::Compact { node, pid } => self.compact(node, pid),
             Happening::Fetch { node, pid } => self.fetch(node, pid),

@@ -115,6 +115,64 @@ pub struct LinkLogEnd {
     #[prost(uint64, tag = "4")]
     pub last_index: u64,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LinkPulse {
+    #[prost(message, optional, tag = "10")]
+    pub probe: ::core::option::Option<LinkProbe>,
+    #[prost(message, optional, tag = "11")]
+    pub lag: ::core::option::Option<LinkLag>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LinkProbe {
+    #[prost(uint64, tag = "1")]
+    pub sent_at_us: u64,
+    #[prost(uint64, tag = "2")]
+    pub commit: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub aside: ::prost::alloc::vec::Vec<LinkAside>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LinkAside {
+    #[prost(uint64, tag = "1")]
+    pub node: u64,
+    #[prost(enumeration = "LinkStage", tag = "2")]
+    pub stage: i32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LinkLag {
+    #[prost(uint64, tag = "1")]
+    pub sent_at_us: u64,
+    #[prost(uint64, tag = "2")]
+    pub lag_us: u64,
+    #[prost(enumeration = "LinkStage", tag = "3")]
+    pub stage: i32,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum LinkStage {
+    Line = 0,
+    Log = 1,
+    State = 2,
+}
+impl LinkStage {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Line => "LINK_STAGE_LINE",
+            Self::Log => "LINK_STAGE_LOG",
+            Self::State => "LINK_STAGE_STATE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "LINK_STAGE_LINE" => Some(Self::Line),
+            "LINK_STAGE_LOG" => Some(Self::Log),
+            "LINK_STAGE_STATE" => Some(Self::State),
+            _ => None,
+        }
+    }
 }

@@ -155,13 +155,13 @@ class Master:
     async def _report(self, replica: Replica, server: Server) -> None:
         """Report each change to the slave, the routers and health checks.
 
-        Problems and a silent leader are reported at once, because clients must move. A new leader and closed links can
+        Problems and slow members are reported at once, because clients must move. A new leader and closed links can
         wait: every master accepts calls, clients notice a killed one themselves, and an election needs the processors.
         """
-        reported: tuple[str, bool] | None = None
+        reported: tuple[str, frozenset[int]] | None = None
         while True:
             change = replica.next_change()
-            if (urgent := (replica.problem, replica.has_silent_peer)) != reported:
+            if (urgent := (replica.problem, replica.slow_members)) != reported:
                 reported = urgent
                 self._router_links.changed()
                 self._heartbeats.set_state(self._incarnation, replica.problem)

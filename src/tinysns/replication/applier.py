@@ -5,8 +5,8 @@ thread, so that the event loop keeps running. Meanwhile, newly committed entries
 next batch. Batches share a transaction, which is committed after their clients were answered.
 
 If the disk makes SQLite wait, the event loop can stop. This affects only the clients of this master. Consensus, the
-heartbeats to peers and the disk watchdog run in threads of the native node. These never wait for Python. A stalled disk
-also leaves little to apply: raft delivers only entries that are durable in this member's own log.
+heartbeats to peers and the measure of lag run in threads of the native node. These never wait for Python. A stalled
+disk also leaves little to apply: raft delivers only entries that are durable in this member's own log.
 """
 
 import asyncio
@@ -34,7 +34,6 @@ COMMIT_SECONDS = 0.15
 # in the native member, or only in its log.
 TRANSACTION_BYTES = 1024 * 1024
 LOCK_RETRY_SECONDS = 0.01
-RETRIES_BEFORE_LOCK_WARNING = 200  # if the holder is unknown; our own checkpoint holds the lock for less time
 MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 _TIGHT_LOG_BYTES = 64 * 1024 * 1024  # the limit on a tight disk; the native member removes no file of a shorter log
 CHECKPOINT_SECONDS = 1.0
@@ -124,6 +123,7 @@ class Applier:
     def _note_applied(self, effects: Sequence[Effect], index: int) -> None:
         if self._commit_timer is None:
             self._commit_timer = self._loop.call_later(COMMIT_SECONDS, self._commit)
+        self._node.applied(index)
         self._applied(effects, index)
 
     def _commit(self) -> None:
@@ -139,13 +139,13 @@ class Applier:
         except Exception as e:  # a transaction must not fail unnoticed (ARCHITECTURE.md, G7)
             self._loop.call_soon_threadsafe(self._crash, e)
 
-    def _hand_over(self, apply: Callable[[], list[Effect]], index: int, tries: int = 1) -> None:
+    def _hand_over(self, apply: Callable[[], list[Effect]], index: int) -> None:
         if not self._closed:
             applying = self._loop.run_in_executor(self._thread, apply)
-            applying.add_done_callback(functools.partial(self._finished, apply, index, tries))
+            applying.add_done_callback(functools.partial(self._finished, apply, index))
 
     def _finished(
-        self, apply: Callable[[], list[Effect]], index: int, tries: int, applying: "asyncio.Future[list[Effect]]"
+        self, apply: Callable[[], list[Effect]], index: int, applying: "asyncio.Future[list[Effect]]"
     ) -> None:
         if self._closed:
             return
@@ -156,9 +156,9 @@ class Applier:
             self._note_applied(effects, index)
             self.apply_next()
         except StateLocked as e:  # SQLite does not report when the lock is released, so try again
-            if e.by or tries > RETRIES_BEFORE_LOCK_WARNING:
+            if e.by:  # an unknown holder may be our own checkpoint
                 self._report_lock(str(e))
-            self._loop.call_later(LOCK_RETRY_SECONDS, self._hand_over, apply, index, tries + 1)
+            self._loop.call_later(LOCK_RETRY_SECONDS, self._hand_over, apply, index)
         except Exception as e:  # neither the transaction nor a callback may fail unnoticed (ARCHITECTURE.md, G7)
             self._crash(e)
 

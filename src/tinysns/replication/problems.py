@@ -1,14 +1,15 @@
 """The reasons why this member refuses clients or should not lead, as sentences for users.
 
 A busy event loop is never the reason. A disk is stalled if a system call of the log thread has not returned, by the
-thread's own record. Contact is lost if the native member has known no leader for two election timeouts.
+thread's own record. Contact is lost if the native member has known no leader for two election timeouts. The leader
+decides whether a member steps aside (native/member/src/lag.rs).
 """
 
 import asyncio
 import logging
 from collections.abc import Callable
 
-from raftnode import Disk, Health, Node, Status
+from raftnode import Aside, Disk, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
 from tinysns.replication.disk_space import DiskSpace, reserve_bytes
@@ -17,6 +18,11 @@ from tinysns.runtime.settings import MasterSettings
 log = logging.getLogger(__name__)
 
 _ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
+_LAGS = {
+    "LINE": "it answers late; check its network and its share of the processors",
+    "LOG": "it writes its log late; check the disk of {data}",
+    "STATE": "it updates its database late; check the disk of {data}",
+}
 
 
 class Problems:
@@ -34,6 +40,7 @@ class Problems:
         self._fetching = self._lacks_space = False
         self._disk: int = Disk.GOOD
         self._contact = self._outside() or f"{self._name} has just started and has not found a leader yet"
+        self._aside = ""
         self.stopping = ""
         self.disk = ""
         self.short_peers: set[str] = set()  # the names of the other voters that are short of space
@@ -42,7 +49,8 @@ class Problems:
     @property
     def refusal(self) -> str:
         """Why this master refuses clients; empty if it accepts them."""
-        return self.stopping or (self.disk if self.disk_is_stalled else "") or self.locked or self._contact
+        cannot_write = self.disk if self.disk_is_stalled else self.locked
+        return self.stopping or cannot_write or self._contact or self._aside
 
     @property
     def disk_is_stalled(self) -> bool:
@@ -79,6 +87,14 @@ class Problems:
             self._wait(self._loop.time())
         elif fetching and self._contact:
             self._contact = f"{self._name} is too far behind and is fetching a snapshot"
+
+    def aside_changed(self, aside: Aside) -> None:
+        """Update the refusal after a new decision of the leader."""
+        if stage := aside.members.get(self._settings.node):
+            self._aside = f"{self._name} is slower than the others: {_LAGS[stage].format(data=self._settings.data)}"
+        elif self._aside:
+            self._aside = ""
+            log.info("keeping pace with the other masters again")
 
     def disk_changed(self, health: Health, status: Status) -> None:
         """Update `disk` after the native member has reported a change."""

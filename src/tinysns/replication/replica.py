@@ -92,6 +92,7 @@ class Replica:
         self._visible = state.applied_index
         self._wanted_index = 0  # the least index of the snapshot to fetch; 0: none is needed
         self._contacts: dict[int, raftnode.Contact] = {}  # the last event of each peer
+        self._aside = frozenset[int]()
         self._decisions: deque[asyncio.Future[raftnode.Decided]] = deque()  # one for each unanswered change of members
         self._change: asyncio.Future[None] | None = None
         self._unlogged: list[Elected | FirstCommit] = []
@@ -171,19 +172,20 @@ class Replica:
 
     @property
     def lost_peers(self) -> Mapping[int, int]:
-        """The node id and last known incarnation of each current member whose link was lost or is silent.
+        """The node id and last known incarnation of each current member that is unlinked, silent or aside.
 
-        Readers close their links to each other, which is no loss.
+        A member that is aside may hang, and be unable to send its own clients away. Readers close their links to each
+        other, which is no loss.
         """
-        lost = {peer: contact.incarnation for peer, contact in self._contacts.items() if not contact.up}
+        lost = {peer: c.incarnation for peer, c in self._contacts.items() if not c.up or peer in self._aside}
         voters, learners = self._node.members() if lost else ([], [])
         members = voters + learners if self._settings.node in voters else voters
         return {peer: incarnation for peer, incarnation in lost.items() if peer in members}
 
     @property
-    def has_silent_peer(self) -> bool:
-        """Whether a leader has become silent with its link open, and has sent nothing since."""
-        return any(contact.silent for contact in self._contacts.values())
+    def slow_members(self) -> frozenset[int]:
+        """The node ids of the members that are aside, and of a leader that is silent with its link open."""
+        return self._aside | {peer for peer, contact in self._contacts.items() if contact.silent}
 
     @property
     def has_other_voters(self) -> bool:
@@ -325,6 +327,10 @@ class Replica:
                 if event.disk == raftnode.Disk.FULL:
                     raise OSError(self._problems.disk)  # the next start waits for free space before it opens the log
                 self._note_space()
+                self._reconsider()
+            case raftnode.Aside():
+                self._aside = frozenset(event.members)
+                self._problems.aside_changed(event)
                 self._reconsider()
             case raftnode.Decided():
                 self._decisions.popleft().set_result(event)

@@ -6,7 +6,6 @@ pub mod log;
 pub mod log_thread;
 mod peers;
 pub mod space;
-pub mod stall;
 pub mod watch;
 
 #[cfg(test)]

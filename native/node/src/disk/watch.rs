@@ -1,70 +1,58 @@
-//! Watches the health of the data disk: whether it stalls, and how full it is.
+//! Reports the health of the data disk: how full it is, and whether a write hangs.
+//!
+//! A write that hangs only gives people and clients the reason, also where no quorum goes on to compare with. It has no
+//! effect on consensus: member/src/lag.rs decides whether the member steps aside.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::io_notes::IoNotes;
 use super::space::SpaceNote;
-use super::stall::StallWatch;
 use crate::outbox::{DiskState, Health};
 
-/// The event loop owns it. `awake` times are those of `AwakeTime`, and all others those of the monotonic clock.
+/// Only a call that takes this many times longer than usual hangs. A disk that is always slow still works.
+const TIMES_USUAL: u32 = 4;
+
+/// The event loop owns it.
 pub struct DiskWatch {
     notes: Arc<IoNotes>,
     space: Arc<SpaceNote>,
     reserve_bytes: u64,
-    stall: StallWatch,
-    /// Orders of the last write that was handed over, and of the last that has returned.
-    handed_over: u64,
-    returned: u64,
+    /// `Timing::disk_stall`.
+    stall: Duration,
+    /// When the current system call of the log thread began, and the awake time of the first look at it.
+    call: Option<(Duration, Duration)>,
     state: DiskState,
 }
 
 impl DiskWatch {
-    /// `stall`: `Timing::disk_stall`.
     pub fn new(notes: Arc<IoNotes>, space: Arc<SpaceNote>, reserve_bytes: u64, stall: Duration) -> DiskWatch {
-        let stall = StallWatch::new(stall);
-        DiskWatch { notes, space, reserve_bytes, stall, handed_over: 0, returned: 0, state: DiskState::Good }
+        DiskWatch { notes, space, reserve_bytes, stall, call: None, state: DiskState::Good }
     }
 
-    pub fn handed_over(&mut self, order: u64, awake: Duration) {
-        self.handed_over = order;
-        self.stall.handed_over(awake);
-    }
-
-    pub fn returned(&mut self, order: u64, awake: Duration) {
-        self.returned = order;
-        self.stall.returned(awake, order == self.handed_over);
-    }
-
-    /// Returns the health of the disk if it has changed.
-    pub fn look(&mut self, now: Duration, awake: Duration) -> Option<Health> {
-        let (in_flight_since, usual) = (self.notes.in_flight_since(), self.notes.usual());
-        let state = if self.stall.is_stalled(now, awake, in_flight_since, usual) {
-            DiskState::Stalled
-        } else {
-            self.space.get().disk_state(self.reserve_bytes)
-        };
-        if state == std::mem::replace(&mut self.state, state) {
-            return None;
+    /// Returns the health of the disk if it has changed. Only `AwakeTime` counts: after a pause of the whole process, a
+    /// call may have returned without a record of it.
+    pub fn look(&mut self, awake: Duration) -> Option<Health> {
+        let began = self.notes.in_flight_since();
+        if began != self.call.map(|(began, _)| began) {
+            self.call = began.map(|began| (began, awake));
         }
-        let stalled_since = in_flight_since.filter(|_| state == DiskState::Stalled);
-        Some(Health { disk: state, stalled: stalled_since.map_or(Duration::ZERO, |since| now.saturating_sub(since)) })
-    }
-
-    /// When to call `look` again, in awake time, unless a write returns before.
-    pub fn deadline(&self) -> Option<Duration> {
-        self.stall.deadline(self.notes.usual())
+        let limit = self.stall.max(self.notes.usual() * TIMES_USUAL);
+        let health = match self.call.map(|(_, seen_at)| awake - seen_at) {
+            Some(stalled) if stalled >= limit => Health { disk: DiskState::Stalled, stalled },
+            _ => Health { disk: self.space.get().disk_state(self.reserve_bytes), stalled: Duration::ZERO },
+        };
+        (health.disk != std::mem::replace(&mut self.state, health.disk)).then_some(health)
     }
 }
 
 impl DiskState {
-    /// The health as the member sees it. Python handles a full disk: it ends the process.
-    pub fn for_member(self) -> tinysns_member::Disk {
+    /// The free space as the member sees it. Python handles a full disk: it ends the process.
+    pub fn for_member(self) -> Option<tinysns_member::Disk> {
         match self {
-            DiskState::Good => tinysns_member::Disk::Good,
-            DiskState::Scarce | DiskState::Full => tinysns_member::Disk::Scarce,
-            DiskState::Stalled => tinysns_member::Disk::Stalled,
+            DiskState::Good => Some(tinysns_member::Disk::Good),
+            DiskState::Scarce | DiskState::Full => Some(tinysns_member::Disk::Scarce),
+            DiskState::Stalled => None,
         }
     }
 }
@@ -75,19 +63,35 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_call_stalls_after_the_limit_in_awake_time_and_later_on_a_disk_that_is_always_slow() {
+        let ms = Duration::from_millis;
+        for (usual, limit) in [(1, 1000), (400, 1600)] {
+            let notes = Arc::new(IoNotes::default());
+            (0..2).for_each(|_| notes.note_write(ms(usual)));
+            let space = Arc::new(SpaceNote::new(Space { free_bytes: 1 << 30, free_inodes: None }));
+            let mut watch = DiskWatch::new(notes.clone(), space, 0, ms(1000));
+            let mut disk_at = |awake| watch.look(ms(awake)).map(|health| health.disk);
+            assert_eq!([0, 5000].map(&mut disk_at), [None, None], "a log thread that does not run makes no call");
+            let during = notes.call(|| [5000, 4999 + limit, 5000 + limit].map(&mut disk_at));
+            assert_eq!(during, [None, None, Some(DiskState::Stalled)]);
+            assert_eq!(notes.call(|| disk_at(9000)), Some(DiskState::Good), "each call begins a new wait");
+        }
+    }
+
+    #[test]
     fn it_tells_only_what_has_changed() {
         let space = |free_bytes| Space { free_bytes, free_inodes: None };
         let note = Arc::new(SpaceNote::new(space(1 << 30)));
         let second = Duration::from_secs(1);
         let mut watch = DiskWatch::new(Arc::new(IoNotes::default()), note.clone(), 100 << 20, second);
-        assert_eq!(watch.look(second, second), None);
+        assert_eq!(watch.look(second), None);
         note.set(space(50 << 20));
         let scarce = Health { disk: DiskState::Scarce, stalled: Duration::ZERO };
-        assert_eq!(watch.look(second, second), Some(scarce));
-        assert_eq!(watch.look(second, second), None);
+        assert_eq!(watch.look(second), Some(scarce));
+        assert_eq!(watch.look(second), None);
         note.set(space(1));
-        assert_eq!(watch.look(second, second).map(|health| health.disk), Some(DiskState::Full));
+        assert_eq!(watch.look(second).map(|health| health.disk), Some(DiskState::Full));
         note.set(space(1 << 30));
-        assert_eq!(watch.look(second, second).map(|health| health.disk), Some(DiskState::Good));
+        assert_eq!(watch.look(second).map(|health| health.disk), Some(DiskState::Good));
     }
 }

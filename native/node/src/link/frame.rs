@@ -1,10 +1,12 @@
 //! Frames on a connection: a length (4 bytes, little endian) and a `LinkFrame` (proto/tinysns/wire/v1/link.proto).
 
+use std::time::Duration;
+
 use prost::encoding::{encode_key, encode_varint, WireType};
 use prost::Message as _;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
-use tinysns_member::{Frame, Item, LogEnd};
+use tinysns_member::{Frame, Item, Lag, LogEnd, Probe, Stage};
 use tinysns_wire::{self as wire, link_frame};
 
 /// The size limit of a frame. Raft messages have at most 1 MiB of entries, or one larger entry. Forward
@@ -56,6 +58,17 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
             let end = wire::LinkLogEnd { lost_leader, lost_term, last_term, last_index };
             encode_wire(link_frame::Frame::LogEnd(end), out);
         }
+        Frame::Probe(Probe { sent_at, commit, aside }) => {
+            let aside =
+                aside.iter().map(|(node, stage)| wire::LinkAside { node: *node, stage: *stage as i32 }).collect();
+            let probe = wire::LinkProbe { sent_at_us: microseconds(*sent_at), commit: *commit, aside };
+            encode_wire(link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), ..Default::default() }), out);
+        }
+        Frame::Lag { sent_at, lag: Lag { time, stage } } => {
+            let lag =
+                wire::LinkLag { sent_at_us: microseconds(*sent_at), lag_us: microseconds(*time), stage: *stage as i32 };
+            encode_wire(link_frame::Frame::Pulse(wire::LinkPulse { lag: Some(lag), ..Default::default() }), out);
+        }
     }
 }
 
@@ -64,7 +77,7 @@ pub fn encode_hello(hello: &wire::LinkHello, out: &mut Vec<u8>) {
 }
 
 pub fn encode_pulse(out: &mut Vec<u8>) {
-    encode_wire(link_frame::Frame::Pulse(wire::LinkPulse {}), out);
+    encode_wire(link_frame::Frame::Pulse(wire::LinkPulse::default()), out);
 }
 
 fn encode_wire(frame: link_frame::Frame, out: &mut Vec<u8>) {
@@ -98,8 +111,29 @@ pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
         link_frame::Frame::LogEnd(wire::LinkLogEnd { lost_leader, lost_term, last_term, last_index }) => {
             Ok(Received::Frame(Frame::LogEnd(LogEnd { lost_leader, lost_term, last_term, last_index })))
         }
+        link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), .. }) => {
+            let sent_at = Duration::from_micros(probe.sent_at_us);
+            let aside = probe.aside.iter().map(|member| (member.node, stage(member.stage()))).collect();
+            Ok(Received::Frame(Frame::Probe(Probe { sent_at, commit: probe.commit, aside })))
+        }
+        link_frame::Frame::Pulse(wire::LinkPulse { lag: Some(answer), .. }) => {
+            let lag = Lag { time: Duration::from_micros(answer.lag_us), stage: stage(answer.stage()) };
+            Ok(Received::Frame(Frame::Lag { sent_at: Duration::from_micros(answer.sent_at_us), lag }))
+        }
         link_frame::Frame::Pulse(_) => Ok(Received::Pulse),
     }
+}
+
+fn stage(stage: wire::LinkStage) -> Stage {
+    match stage {
+        wire::LinkStage::Line => Stage::Line,
+        wire::LinkStage::Log => Stage::Log,
+        wire::LinkStage::State => Stage::State,
+    }
+}
+
+fn microseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Splits received bytes into frames.
@@ -160,6 +194,15 @@ mod tests {
             Frame::Forward { term: 7, items: vec![item(1), item(2)] },
             Frame::LogEnd(LogEnd { lost_leader: 1, lost_term: 7, last_term: 7, last_index: 43 }),
             Frame::Raft(Message::default()),
+            Frame::Probe(Probe {
+                sent_at: Duration::from_micros(9),
+                commit: 39,
+                aside: [(2, Stage::Line), (4, Stage::Log)].into(),
+            }),
+            Frame::Lag {
+                sent_at: Duration::from_micros(9),
+                lag: Lag { time: Duration::from_secs(2), stage: Stage::State },
+            },
         ]
     }
 

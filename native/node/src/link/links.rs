@@ -50,9 +50,8 @@ pub struct Links {
     /// The timeouts that were logged for each peer since its last link. A host that is down causes each line once.
     pub(super) logged_timeouts: BTreeSet<(NodeId, &'static str)>,
     next_token: usize,
+    /// The data of this member is an older copy, so it has no links.
     pub(super) isolated: bool,
-    /// The data of this member is an older copy. It stays isolated.
-    rolled_back: bool,
     scratch: Vec<u8>,
 }
 
@@ -85,7 +84,6 @@ impl Links {
             logged_timeouts: BTreeSet::new(),
             next_token: 0,
             isolated: false,
-            rolled_back: false,
             scratch: vec![0; SCRATCH_BYTES],
         };
         links.choose_whom_to_dial();
@@ -293,8 +291,7 @@ impl Links {
             }
             Refusal::RolledBack { by, incarnation } => {
                 turn.made.push(Made::Output(Output::RolledBack { peer: *by, incarnation: *incarnation }));
-                self.rolled_back = true;
-                self.isolate(true, turn);
+                self.isolate(turn);
             }
             _ => {}
         }
@@ -413,13 +410,11 @@ impl Links {
         turn.made.push(contact(peer, Contact::Ended));
     }
 
-    /// True: closes all links and accepts none. False: accepts links again, unless this member was rolled back.
-    pub fn isolate(&mut self, isolated: bool, turn: &mut Turn) {
-        self.isolated = isolated || self.rolled_back;
-        if self.isolated {
-            let all: Vec<_> = self.connections.keys().copied().collect();
-            all.into_iter().for_each(|token| self.close(token, turn));
-        }
+    /// Closes all links for good.
+    pub(super) fn isolate(&mut self, turn: &mut Turn) {
+        self.isolated = true;
+        let all: Vec<_> = self.connections.keys().copied().collect();
+        all.into_iter().for_each(|token| self.close(token, turn));
     }
 
     /// Sends the output of all connections.

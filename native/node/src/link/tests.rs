@@ -344,7 +344,6 @@ fn an_older_copy_of_a_member_hears_that_it_is_one_and_says_nothing_any_more() {
             spin_all(&mut [&mut peer, &mut rolled_back]);
             rolled_back.turn.made == [Made::Output(Output::RolledBack { peer: other, incarnation: 8 })]
         });
-        rolled_back.links.isolate(false, &mut rolled_back.turn); // as when its disk is healthy again; it stays isolated
         rolled_back.pass(Timing::default().redial);
         assert_eq!((rolled_back.linked(), rolled_back.links.deadline(rolled_back.turn.awake)), (vec![], None));
     }
@@ -519,7 +518,7 @@ fn a_dead_peer_is_not_dialed_during_the_election() {
         two.linked() == [(1, 10)]
     });
     two.pass(Timing::default().redial);
-    one.links.isolate(true, &mut one.turn);
+    one.links.isolate(&mut one.turn);
     until("lost", || {
         two.spin();
         two.linked().is_empty()
@@ -557,10 +556,10 @@ fn a_quiet_link_is_kept_alive() {
 }
 
 #[test]
-fn an_isolated_member_looks_dead_until_that_is_over() {
+fn an_isolated_member_looks_dead() {
     let mut side = Side::new(1, 10, &[]);
     let mut raw = Raw::greeted(&mut side, 2, 1);
-    side.links.isolate(true, &mut side.turn);
+    side.links.isolate(&mut side.turn);
     until("ended", || raw.is_closed());
     let mut again = Raw::dial(&side);
     again.hello(&identity(2, 1).hello());
@@ -568,8 +567,6 @@ fn an_isolated_member_looks_dead_until_that_is_over() {
         side.spin();
         again.is_closed()
     });
-    side.links.isolate(false, &mut side.turn);
-    Raw::greeted(&mut side, 2, 1);
 }
 
 #[test]
@@ -605,7 +602,7 @@ mod encrypted {
         a_silent_link_ends_but_only_when_somebody_listened
         what_a_peer_said_before_its_end_counts
         a_quiet_link_is_kept_alive
-        an_isolated_member_looks_dead_until_that_is_over
+        an_isolated_member_looks_dead
         a_peer_that_takes_nothing_loses_its_link
     }
 

@@ -34,7 +34,7 @@ pub struct Outbox {
     taking: Mutex<()>,
     eventfd: OwnedFd,
     log: Arc<Log>,
-    polls: AtomicU64,
+    applied: AtomicU64,
     wakes: AtomicU64,
     /// See `owner_late`.
     late_ns: AtomicU64,
@@ -59,7 +59,7 @@ impl Outbox {
             taking: Mutex::default(),
             eventfd: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
             log,
-            polls: AtomicU64::new(0),
+            applied: AtomicU64::new(0),
             wakes: AtomicU64::new(0),
             late_ns: AtomicU64::new(0),
         })
@@ -69,9 +69,13 @@ impl Outbox {
         self.eventfd.as_raw_fd()
     }
 
-    /// How often Python has polled.
-    pub fn polls(&self) -> u64 {
-        self.polls.load(Relaxed)
+    /// The index that Python has applied.
+    pub fn applied(&self) -> u64 {
+        self.applied.load(Relaxed)
+    }
+
+    pub fn set_applied(&self, index: u64) {
+        self.applied.fetch_max(index, Relaxed);
     }
 
     /// How often Python was woken.
@@ -94,9 +98,8 @@ impl Outbox {
         self.untaken().entries.discard();
     }
 
-    /// Called by the event loop: adds the results of a turn, and wakes Python if `wake`. Returns whether Python was
-    /// woken and has not polled since.
-    pub fn publish(&self, made: impl IntoIterator<Item = Made>, wake: bool) -> bool {
+    /// Called by the event loop: adds the results of a turn, and wakes Python if `wake`.
+    pub fn publish(&self, made: impl IntoIterator<Item = Made>, wake: bool) {
         let mut untaken = self.untaken();
         for made in made {
             match made {
@@ -107,7 +110,6 @@ impl Outbox {
         if wake && !(untaken.news.is_empty() && untaken.entries.is_empty()) {
             self.signal(&mut untaken);
         }
-        untaken.signalled.is_some()
     }
 
     fn signal(&self, untaken: &mut Untaken) {
@@ -121,7 +123,6 @@ impl Outbox {
     /// Called by Python: returns all events. Clears the signal before it looks, so that later events signal again.
     pub fn poll(&self) -> Vec<Output> {
         let _ = rustix::io::read(&self.eventfd, &mut [0u8; 8]); // fails if there was no signal
-        self.polls.fetch_add(1, Relaxed);
         let mut untaken = self.untaken();
         if let Some(since) = untaken.signalled.take() {
             let (late, average) = (clock::monotonic() - since, self.owner_late());
@@ -192,7 +193,7 @@ mod tests {
         log.found(&[1]).expect("it is new");
         log.write(&[Write { entries: entries(2..=60, ENTRY), ..Write::default() }]).expect("there is room");
         let outbox = Outbox::with_limit(log, 32 * ENTRY).expect("there is eventfd");
-        assert!(outbox.publish((2..=60).map(commit), true));
+        outbox.publish((2..=60).map(commit), true);
         let (mut next, mut batches) = (2, 0);
         while let Some(Batch { entries, index }) = outbox.committed(4 * ENTRY) {
             batches += 1;
@@ -205,7 +206,8 @@ mod tests {
         assert_eq!(next, 61);
         assert!((13..30).contains(&batches), "{batches}");
         assert!(outbox.poll().is_empty());
-        assert!(!outbox.publish([], true));
+        outbox.publish([], true);
+        assert_eq!(outbox.untaken().signalled, None);
     }
 
     #[test]
@@ -213,9 +215,12 @@ mod tests {
         let folder = Folder::new();
         let outbox = Outbox::new(log_in(&folder)).expect("there is eventfd");
         let readable = || rustix::io::read(&outbox.eventfd, &mut [0u8; 8]).is_ok();
-        assert!(!outbox.publish([commit(1)], false) && !readable());
-        assert!(outbox.publish([commit(2)], true) && readable());
-        assert!(outbox.publish([commit(3)], true) && !readable());
+        outbox.publish([commit(1)], false);
+        assert!(!readable());
+        outbox.publish([commit(2)], true);
+        assert!(readable());
+        outbox.publish([commit(3)], true);
+        assert!(!readable());
         assert!(outbox.poll().is_empty());
         assert_eq!(outbox.committed(1).map(|batch| batch.index), Some(1));
         assert!(readable());

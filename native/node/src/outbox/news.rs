@@ -7,7 +7,7 @@ use super::output::Output;
 /// Further events for people are dropped, and only counted.
 const UNTAKEN_NOTES: usize = 256;
 
-/// A queue with a limit. A new view, health or contact replaces the older one, and surplus events for
+/// A queue with a limit. A new view, health, list of members aside or contact replaces the older one, and surplus events for
 /// people are dropped.
 #[derive(Default)]
 pub struct News {
@@ -52,6 +52,7 @@ impl News {
 fn replaces(newer: &Output, older: &Output) -> bool {
     match (newer, older) {
         (Output::View(_), Output::View(_)) | (Output::Health(_), Output::Health(_)) => true,
+        (Output::Aside(_), Output::Aside(_)) => true,
         (Output::Contact { peer, .. }, Output::Contact { peer: other, .. }) => peer == other,
         _ => false,
     }

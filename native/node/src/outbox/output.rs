@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tinysns_member::{Committed, NodeId, Objection, Ticket, View};
+use tinysns_member::{Aside, Committed, NodeId, Objection, Ticket, View};
 
 /// An event for Python. raftnode.pyi documents them all.
 #[derive(Clone, Debug, PartialEq)]
@@ -13,6 +13,7 @@ pub enum Output {
     StateWanted { index: u64 },
     Decided(Option<Objection>),
     Health(Health),
+    Aside(Aside),
     Contact { peer: NodeId, state: Contact, incarnation: u64 },
     RolledBack { peer: NodeId, incarnation: u64 },
     Elected { at: UnixNs, view: View, loss: Option<Loss> },

@@ -9,7 +9,7 @@ use tinysns_sim::world::World;
 use crate::ms;
 
 #[test]
-fn a_leader_with_a_stalled_disk_hands_over_and_accepts_no_links_until_the_write_returns() {
+fn a_leader_with_a_stalled_disk_hands_over_and_stays_aside() {
     for seed in 0..20 {
         let mut group = World::serving(3 + seed as usize % 2, seed);
         let stalled = group.led_by();
@@ -17,7 +17,7 @@ fn a_leader_with_a_stalled_disk_hands_over_and_accepts_no_links_until_the_write_
         group.until_another_leads(stalled, group.plan.timing.disk_stall + ms(300));
         let served = group.checker.last_committed();
         group.pass(ms(2000));
-        assert!(group.process(stalled).isolated);
+        assert!(group.process(stalled).aside.contains_key(&stalled));
         assert_eq!(group.view(stalled).role, Role::Follower, "it does not campaign");
         assert!(group.checker.last_committed() > served + 50, "the others serve");
         group.settle();

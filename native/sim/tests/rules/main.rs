@@ -16,13 +16,14 @@
 //! | 6 and 14, lost data | `lost_data`, `old_copy.rs`; bugs `LostTail`, `PageCacheTrusted`, `ProofsForgotten` |
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
-//! | 12, bad disks | `disks` |
+//! | 12, slow members | `lag`, `disks` |
 //! | 15, membership | `members`, `check/members.rs`; bug `ChangesForgotten` |
 
 mod backlogs;
 mod copies;
 mod disks;
 mod elections;
+mod lag;
 mod lost_data;
 mod members;
 mod proposals;

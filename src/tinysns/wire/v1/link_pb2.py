@@ -25,13 +25,15 @@ _sym_db = _symbol_database.Default()
 from tinysns.wire.v1 import log_pb2 as tinysns_dot_wire_dot_v1_dot_log__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1atinysns/wire/v1/link.proto\x12\ntinysns.v1\x1a\x19tinysns/wire/v1/log.proto\"\xcb\x01\n\tLinkFrame\x12&\n\x05hello\x18\x01 \x01(\x0b\x32\x15.tinysns.v1.LinkHelloH\x00\x12\x0e\n\x04raft\x18\x02 \x01(\x0cH\x00\x12*\n\x07\x66orward\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.LinkForwardH\x00\x12)\n\x07log_end\x18\x04 \x01(\x0b\x32\x16.tinysns.v1.LinkLogEndH\x00\x12&\n\x05pulse\x18\x05 \x01(\x0b\x32\x15.tinysns.v1.LinkPulseH\x00\x42\x07\n\x05\x66rame\"\x8b\x02\n\tLinkHello\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x13\n\x0bincarnation\x18\x03 \x01(\x04\x12\x0e\n\x06\x66ormat\x18\x04 \x01(\r\x12.\n\x07purpose\x18\x05 \x01(\x0e\x32\x1d.tinysns.v1.LinkHello.Purpose\x12\x0e\n\x06listen\x18\x06 \x01(\t\x12\x0c\n\x04life\x18\x07 \x01(\x04\x12\n\n\x02to\x18\x08 \x01(\x04\x12\r\n\x05heard\x18\t \x01(\x04\x12+\n\x05start\x18\n \x01(\x0b\x32\x1c.tinysns.v1.LinkDiskPosition\"!\n\x07Purpose\x12\x08\n\x04LINK\x10\x00\x12\x0c\n\x08LIFELINE\x10\x01\"/\n\x10LinkDiskPosition\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\"<\n\x0bLinkForward\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\x1f\n\x05items\x18\x02 \x03(\x0b\x32\x10.tinysns.v1.Item\"[\n\nLinkLogEnd\x12\x13\n\x0blost_leader\x18\x01 \x01(\x04\x12\x11\n\tlost_term\x18\x02 \x01(\x04\x12\x11\n\tlast_term\x18\x03 \x01(\x04\x12\x12\n\nlast_index\x18\x04 \x01(\x04\"\x0b\n\tLinkPulseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1atinysns/wire/v1/link.proto\x12\ntinysns.v1\x1a\x19tinysns/wire/v1/log.proto\"\xcb\x01\n\tLinkFrame\x12&\n\x05hello\x18\x01 \x01(\x0b\x32\x15.tinysns.v1.LinkHelloH\x00\x12\x0e\n\x04raft\x18\x02 \x01(\x0cH\x00\x12*\n\x07\x66orward\x18\x03 \x01(\x0b\x32\x17.tinysns.v1.LinkForwardH\x00\x12)\n\x07log_end\x18\x04 \x01(\x0b\x32\x16.tinysns.v1.LinkLogEndH\x00\x12&\n\x05pulse\x18\x05 \x01(\x0b\x32\x15.tinysns.v1.LinkPulseH\x00\x42\x07\n\x05\x66rame\"\x8b\x02\n\tLinkHello\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x13\n\x0bincarnation\x18\x03 \x01(\x04\x12\x0e\n\x06\x66ormat\x18\x04 \x01(\r\x12.\n\x07purpose\x18\x05 \x01(\x0e\x32\x1d.tinysns.v1.LinkHello.Purpose\x12\x0e\n\x06listen\x18\x06 \x01(\t\x12\x0c\n\x04life\x18\x07 \x01(\x04\x12\n\n\x02to\x18\x08 \x01(\x04\x12\r\n\x05heard\x18\t \x01(\x04\x12+\n\x05start\x18\n \x01(\x0b\x32\x1c.tinysns.v1.LinkDiskPosition\"!\n\x07Purpose\x12\x08\n\x04LINK\x10\x00\x12\x0c\n\x08LIFELINE\x10\x01\"/\n\x10LinkDiskPosition\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\"<\n\x0bLinkForward\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\x1f\n\x05items\x18\x02 \x03(\x0b\x32\x10.tinysns.v1.Item\"[\n\nLinkLogEnd\x12\x13\n\x0blost_leader\x18\x01 \x01(\x04\x12\x11\n\tlost_term\x18\x02 \x01(\x04\x12\x11\n\tlast_term\x18\x03 \x01(\x04\x12\x12\n\nlast_index\x18\x04 \x01(\x04\"S\n\tLinkPulse\x12$\n\x05probe\x18\n \x01(\x0b\x32\x15.tinysns.v1.LinkProbe\x12 \n\x03lag\x18\x0b \x01(\x0b\x32\x13.tinysns.v1.LinkLag\"U\n\tLinkProbe\x12\x12\n\nsent_at_us\x18\x01 \x01(\x04\x12\x0e\n\x06\x63ommit\x18\x02 \x01(\x04\x12$\n\x05\x61side\x18\x03 \x03(\x0b\x32\x15.tinysns.v1.LinkAside\"?\n\tLinkAside\x12\x0c\n\x04node\x18\x01 \x01(\x04\x12$\n\x05stage\x18\x02 \x01(\x0e\x32\x15.tinysns.v1.LinkStage\"S\n\x07LinkLag\x12\x12\n\nsent_at_us\x18\x01 \x01(\x04\x12\x0e\n\x06lag_us\x18\x02 \x01(\x04\x12$\n\x05stage\x18\x03 \x01(\x0e\x32\x15.tinysns.v1.LinkStage*J\n\tLinkStage\x12\x13\n\x0fLINK_STAGE_LINE\x10\x00\x12\x12\n\x0eLINK_STAGE_LOG\x10\x01\x12\x14\n\x10LINK_STAGE_STATE\x10\x02\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tinysns.wire.v1.link_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
+  _globals['_LINKSTAGE']._serialized_start=1071
+  _globals['_LINKSTAGE']._serialized_end=1145
   _globals['_LINKFRAME']._serialized_start=70
   _globals['_LINKFRAME']._serialized_end=273
   _globals['_LINKHELLO']._serialized_start=276
@@ -45,5 +47,11 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LINKLOGEND']._serialized_start=656
   _globals['_LINKLOGEND']._serialized_end=747
   _globals['_LINKPULSE']._serialized_start=749
-  _globals['_LINKPULSE']._serialized_end=760
+  _globals['_LINKPULSE']._serialized_end=832
+  _globals['_LINKPROBE']._serialized_start=834
+  _globals['_LINKPROBE']._serialized_end=919
+  _globals['_LINKASIDE']._serialized_start=921
+  _globals['_LINKASIDE']._serialized_end=984
+  _globals['_LINKLAG']._serialized_start=986
+  _globals['_LINKLAG']._serialized_end=1069
 # @@protoc_insertion_point(module_scope)

@@ -8,6 +8,15 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class LinkStage(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    LINK_STAGE_LINE: _ClassVar[LinkStage]
+    LINK_STAGE_LOG: _ClassVar[LinkStage]
+    LINK_STAGE_STATE: _ClassVar[LinkStage]
+LINK_STAGE_LINE: LinkStage
+LINK_STAGE_LOG: LinkStage
+LINK_STAGE_STATE: LinkStage
+
 class LinkFrame(_message.Message):
     __slots__ = ("hello", "raft", "forward", "log_end", "pulse")
     HELLO_FIELD_NUMBER: _ClassVar[int]
@@ -81,5 +90,37 @@ class LinkLogEnd(_message.Message):
     def __init__(self, lost_leader: _Optional[int] = ..., lost_term: _Optional[int] = ..., last_term: _Optional[int] = ..., last_index: _Optional[int] = ...) -> None: ...
 
 class LinkPulse(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("probe", "lag")
+    PROBE_FIELD_NUMBER: _ClassVar[int]
+    LAG_FIELD_NUMBER: _ClassVar[int]
+    probe: LinkProbe
+    lag: LinkLag
+    def __init__(self, probe: _Optional[_Union[LinkProbe, _Mapping]] = ..., lag: _Optional[_Union[LinkLag, _Mapping]] = ...) -> None: ...
+
+class LinkProbe(_message.Message):
+    __slots__ = ("sent_at_us", "commit", "aside")
+    SENT_AT_US_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    ASIDE_FIELD_NUMBER: _ClassVar[int]
+    sent_at_us: int
+    commit: int
+    aside: _containers.RepeatedCompositeFieldContainer[LinkAside]
+    def __init__(self, sent_at_us: _Optional[int] = ..., commit: _Optional[int] = ..., aside: _Optional[_Iterable[_Union[LinkAside, _Mapping]]] = ...) -> None: ...
+
+class LinkAside(_message.Message):
+    __slots__ = ("node", "stage")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    stage: LinkStage
+    def __init__(self, node: _Optional[int] = ..., stage: _Optional[_Union[LinkStage, str]] = ...) -> None: ...
+
+class LinkLag(_message.Message):
+    __slots__ = ("sent_at_us", "lag_us", "stage")
+    SENT_AT_US_FIELD_NUMBER: _ClassVar[int]
+    LAG_US_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
+    sent_at_us: int
+    lag_us: int
+    stage: LinkStage
+    def __init__(self, sent_at_us: _Optional[int] = ..., lag_us: _Optional[int] = ..., stage: _Optional[_Union[LinkStage, str]] = ...) -> None: ...

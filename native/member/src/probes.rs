@@ -1,0 +1,154 @@
+//! Measures the lag of each member for the leader, and spreads the leader's decisions. lag.rs has the rule and its terms.
+//!
+//! 1. `probe`: with each heartbeat, the leader sends its commit index, its time, and the members that are aside.
+//! 2. `on_probe`: a member answers at once with the longer wait of its log and its state. The answer needs no disk.
+//! 3. `on_lag`: the leader compares that with the delay of the answer itself, and takes the longer one as a sample.
+//!
+//! The shortest round trip of a link is no delay: a host that is far away is not slow. Members of release 0.4.0 take a
+//! probe for a pulse, so they never step aside.
+
+use std::time::Duration;
+
+use raft::StateRole;
+
+use crate::event::{Action, Aside, Frame, Lag, NodeId, Probe, Stage};
+use crate::lag::Standings;
+use crate::member::Member;
+
+/// The shortest round trip of a link grows by this with each answer, so that a longer route becomes usual in minutes.
+const ROUND_TRIP_DRIFT: Duration = Duration::from_micros(100);
+
+#[derive(Default)]
+pub(crate) struct Probes {
+    /// The last decision of a leader.
+    pub aside: Aside,
+    /// See `Event::StateLag`.
+    pub state_lag: Duration,
+    /// The commit index in the last probe. raft sends a member none beyond the end of its log.
+    leaders_commit: u64,
+    /// From the commit of an entry until it is durable here.
+    log: Stopwatch,
+    /// As leader: from the proposal of an entry until its commit.
+    commit: Stopwatch,
+    standings: Standings,
+    /// The term in which the last probe of a leader arrived, or this member sent one.
+    term: u64,
+}
+
+/// Measures how long one index takes to reach the value that another one had.
+#[derive(Default)]
+struct Stopwatch {
+    /// The goal, and when it was set.
+    running: Option<(u64, Duration)>,
+    longest: Duration,
+}
+
+impl Stopwatch {
+    fn note(&mut self, reached: u64, goal: u64, now: Duration) {
+        if let Some((_, since)) = self.running {
+            self.longest = self.longest.max(now - since);
+        }
+        if self.running.is_none_or(|(running_goal, _)| reached >= running_goal) {
+            self.running = (reached < goal).then_some((goal, now));
+        }
+    }
+
+    /// The longest time since the last call, that of a running measurement included.
+    fn take(&mut self, now: Duration) -> Duration {
+        let running = self.running.map_or(Duration::ZERO, |(_, since)| now - since);
+        std::mem::take(&mut self.longest).max(running)
+    }
+}
+
+impl Member {
+    /// Call this after each turn.
+    pub(crate) fn note_progress(&mut self) {
+        let (log, now) = (&self.raft.raft.raft_log, self.now.monotonic);
+        self.probes.log.note(log.persisted, log.committed.max(self.probes.leaders_commit), now);
+        self.probes.commit.note(log.committed, log.last_index(), now);
+    }
+
+    /// Step 1. Call this after each tick.
+    pub(crate) fn probe(&mut self) {
+        let (raft, now) = (&self.raft.raft, self.now.monotonic);
+        if raft.state != StateRole::Leader {
+            return self.drop_outdated_decision();
+        }
+        if raft.heartbeat_elapsed() > 0 {
+            return;
+        }
+        let commit = raft.raft_log.committed;
+        if std::mem::replace(&mut self.probes.term, raft.term) != raft.term {
+            self.probes.standings = Standings::inherit(&self.probes.aside);
+            self.probes.commit = Stopwatch::default();
+        }
+        let own = self.own_lag();
+        self.sample(self.me, own);
+        let voters = &self.memberships.latest().voters;
+        let aside = self.probes.standings.decide(self.probes.commit.take(now), voters, &self.timing);
+        for peer in self.links.keys() {
+            let probe = Probe { sent_at: now, commit, aside: aside.clone() };
+            self.out.push(Action::Send { to: *peer, frame: Frame::Probe(probe) });
+        }
+        self.take_decision(aside);
+    }
+
+    /// Step 2.
+    pub(crate) fn on_probe(&mut self, from: NodeId, probe: Probe) {
+        if from != self.raft.raft.leader_id {
+            return;
+        }
+        self.probes.term = self.raft.raft.term;
+        self.probes.leaders_commit = probe.commit;
+        let lag = self.own_lag();
+        self.out.push(Action::Send { to: from, frame: Frame::Lag { sent_at: probe.sent_at, lag } });
+        self.take_decision(probe.aside);
+    }
+
+    /// Step 3.
+    pub(crate) fn on_lag(&mut self, from: NodeId, sent_at: Duration, reported: Lag) {
+        let link = self.links.get_mut(&from).expect("frames arrive over links");
+        let round_trip = self.now.monotonic.saturating_sub(sent_at);
+        let shortest = link.round_trip.map_or(round_trip, |shortest| round_trip.min(shortest + ROUND_TRIP_DRIFT));
+        link.round_trip = Some(shortest);
+        let line = Lag { time: round_trip - shortest, stage: Stage::Line };
+        // a process that does not run also writes late, which is no fault of its disk
+        self.sample(from, if reported.time > line.time * 2 { reported } else { line });
+    }
+
+    /// Treats a member as aside until a leader decides otherwise.
+    #[allow(dead_code)]
+    pub(crate) fn set_aside(&mut self, member: NodeId, stage: Stage) {
+        let mut aside = self.probes.aside.clone();
+        aside.entry(member).or_insert(stage);
+        self.take_decision(aside);
+    }
+
+    fn own_lag(&mut self) -> Lag {
+        let log = Lag { time: self.probes.log.take(self.now.monotonic), stage: Stage::Log };
+        log.max(Lag { time: self.probes.state_lag, stage: Stage::State })
+    }
+
+    fn sample(&mut self, member: NodeId, lag: Lag) {
+        let mut present = self.memberships.latest().voters.clone();
+        present.retain(|voter| *voter == self.me || self.links.contains_key(voter));
+        self.probes.standings.on_sample(member, lag, &present, &self.timing);
+    }
+
+    /// A leader of release 0.4.0 sends no probes, and would never let a member return.
+    fn drop_outdated_decision(&mut self) {
+        let is_unprobed = self.view.leader != 0 && self.probes.term != self.view.term;
+        if is_unprobed && self.now.monotonic >= self.leader_seen_at + self.timing.lag_rest() {
+            self.take_decision(Aside::new());
+        }
+    }
+
+    fn take_decision(&mut self, aside: Aside) {
+        if aside != self.probes.aside {
+            self.probes.aside = aside.clone();
+            self.order_voters();
+            self.handover.offer_from(self.now.monotonic);
+            self.out.push(Action::Aside(aside));
+        }
+    }
+}

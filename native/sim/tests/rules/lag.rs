@@ -1,0 +1,121 @@
+//! Members that stay behind the quorum step aside, and that makes nothing worse (G8).
+
+use std::time::Duration;
+
+use raft::eraftpb::MessageType;
+use tinysns_member::{Aside, NodeId, Stage};
+use tinysns_sim::plan::Plan;
+use tinysns_sim::world::World;
+
+use crate::{ms, received};
+
+fn slow_down(group: &mut World, node: NodeId, stage: Stage, time: Option<Duration>) {
+    match stage {
+        Stage::Log => group.host(node).slow_fsync = time,
+        _ => group.host(node).slow_apply = time,
+    }
+}
+
+fn all_know(group: &World, aside: &Aside) -> bool {
+    group.processes().all(|(_, process)| process.aside == *aside)
+}
+
+/// Lets time pass, in which exactly these members are aside, and no election takes place.
+#[track_caller]
+fn stays(group: &mut World, aside: &Aside, time: Duration) {
+    let (term, end) = (group.term(), group.now + time);
+    while group.now < end {
+        group.pass(ms(50));
+        group.processes().for_each(|(_, process)| assert_eq!(process.aside, *aside));
+        assert_eq!(group.term(), term);
+    }
+}
+
+#[test]
+fn a_slow_member_steps_aside_for_as_long_as_it_is_slow_and_for_the_rest_after_that() {
+    for seed in 0..12 {
+        let mut group = World::serving(3 + seed as usize % 3, seed);
+        let leader = group.led_by();
+        let slow = if seed % 2 == 0 { leader } else { group.peers_of(leader)[0] };
+        let stage = if seed < 6 { Stage::Log } else { Stage::State };
+        slow_down(&mut group, slow, stage, Some(ms(400)));
+        let aside = Aside::from([(slow, stage)]);
+        group.until(ms(2000), |group| all_know(group, &aside));
+        group.until_another_leads(slow, ms(200));
+        stays(&mut group, &aside, ms(8000));
+        slow_down(&mut group, slow, stage, None);
+        stays(&mut group, &aside, ms(4000));
+        group.until(ms(4000), |group| all_know(group, &Aside::new()));
+        group.settle();
+    }
+}
+
+#[test]
+fn a_disk_that_slows_down_in_steps_is_not_accepted() {
+    let mut group = World::serving(4, 1);
+    let slow = group.led_by();
+    for fsync in (20..=400).step_by(20) {
+        group.host(slow).slow_fsync = Some(ms(fsync));
+        group.pass(ms(500));
+    }
+    assert!(all_know(&group, &[(slow, Stage::Log)].into()) && group.led_by() != slow);
+}
+
+#[test]
+fn single_slow_writes_set_nobody_aside() {
+    let mut group = World::serving(4, 1);
+    for _ in 0..4 {
+        group.host(1).stall = Some(ms(500));
+        stays(&mut group, &Aside::new(), ms(10_000));
+    }
+}
+
+#[test]
+fn nobody_steps_aside_if_all_are_slow() {
+    for seed in 0..24 {
+        let plan = Plan { client_timeout: ms(10_000), ..Plan::without_faults([1, 3, 4, 5][seed as usize % 4]) };
+        let mut group = World::settled(plan, seed);
+        let time = ms([100, 400, 1500][seed as usize % 3]);
+        group.running().into_iter().for_each(|node| slow_down(&mut group, node, Stage::Log, Some(time)));
+        stays(&mut group, &Aside::new(), ms(60_000));
+    }
+}
+
+#[test]
+fn each_quorum_has_a_voter_that_serves_when_one_after_the_other_slows_down() {
+    for voters in [1, 3, 4, 5, 7] {
+        let mut group = World::serving(voters, 1);
+        for node in group.running() {
+            slow_down(&mut group, node, Stage::State, Some(ms(300 << node)));
+            for _ in 0..30 {
+                group.pass(ms(100));
+                assert!(group.processes().all(|(_, process)| process.aside.len() <= voters / 2));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_member_that_is_aside_votes_but_is_the_last_to_lead() {
+    let mut group = World::idle(4);
+    slow_down(&mut group, 2, Stage::State, Some(ms(600_000))); // the next one of the list
+    group.write(1, 1);
+    let aside = Aside::from([(2, Stage::State)]);
+    group.until(ms(2000), |group| all_know(group, &aside));
+    group.kill(1, None);
+    group.until_another_leads(1, ms(20));
+    assert_eq!(group.led_by(), 3);
+    stays(&mut group, &aside, ms(8000));
+}
+
+#[test]
+fn messages_for_a_disk_that_hangs_do_not_pile_up() {
+    let mut group = World::idle(3);
+    group.host(2).stall = Some(ms(3000));
+    let term = group.term() + 1; // each response waits until this term is durable
+    (0..60_000).for_each(|_| group.step(2, vec![received(MessageType::MsgHeartbeat, 1, 2, term)]));
+    group.messages.insert(2, 0);
+    group.pass(ms(3100));
+    assert!((49_000..51_000).contains(&group.messages[&2]), "{}", group.messages[&2]);
+    group.settle();
+}
