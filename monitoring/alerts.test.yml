@@ -22,6 +22,18 @@ tests:
           - exp_labels: {severity: warning, job: tinysns, instance: h1}
             exp_annotations: {summary: The process at h1 does not answer}
 
+  - name: One master is aside for half a minute, and another for the shortest time
+    interval: 5s
+    input_series:
+      - {series: 'tinysns_master_serving{instance="h2"}', values: '1 0x5 1x5'}
+      - {series: 'tinysns_master_serving{instance="h3"}', values: '1x3 0 0 1x5'}
+    alert_rule_test:
+      - eval_time: 25s
+        alertname: TinySNSMasterNotServing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: h2}
+            exp_annotations: {summary: The master of h2 does not serve}
+
   - name: Of five voters and two readers, a reader fails, then a voter, and then another voter
     interval: 1m
     input_series:

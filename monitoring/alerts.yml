@@ -29,7 +29,7 @@ groups:
 
       - alert: TinySNSMasterNotServing
         expr: tinysns_master_serving == 0
-        for: 1m
+        for: 15s
         labels: {severity: warning}
         annotations:
           summary: The master of {{ $labels.instance }} does not serve

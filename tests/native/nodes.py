@@ -207,7 +207,10 @@ def _serve(settings: dict[str, Any]) -> None:
                 return
             for question in map(json.loads, line.splitlines()):
                 if seconds := question.get("stand_still"):
-                    time.sleep(seconds)  # the Python of this process does nothing, as in a long collection of garbage
+                    time.sleep(seconds)  # as in a database that hangs
+                busy_until = time.monotonic() + question.get("compute", 0)
+                while time.monotonic() < busy_until:  # as in a long collection of garbage
+                    pass
                 if commands := question.get("propose"):
                     member.node.propose([command.encode() for command in commands])
                 if keep := question.get("compact"):

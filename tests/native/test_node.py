@@ -309,7 +309,7 @@ def test_a_leader_whose_python_pauses_keeps_leading(tmp_path: Path) -> None:
         leads = leading(members)
         others = [member for member in members if member is not leads]
         term = leads.ask()["term"]
-        leads.tell(stand_still=2)
+        leads.tell(compute=2)
         until_then = time.monotonic() + 1.5
         expected = []
         while time.monotonic() < until_then:
@@ -322,11 +322,12 @@ def test_a_leader_whose_python_pauses_keeps_leading(tmp_path: Path) -> None:
         assert {member.ask()["term"] for member in members} == {term}
 
 
-def test_a_leader_whose_python_is_stuck_hands_over(tmp_path: Path) -> None:
-    with processes(tmp_path, 3, stuck_seconds=0.5) as members:
+@pytest.mark.parametrize(("how", "stuck_seconds"), [("compute", 0.5), ("stand_still", 3600)])
+def test_a_leader_whose_python_is_stuck_hands_over(tmp_path: Path, how: str, stuck_seconds: float) -> None:
+    with processes(tmp_path, 3, stuck_seconds=stuck_seconds) as members:
         leads = leading(members)
         others = [member for member in members if member is not leads]
-        leads.tell(stand_still=3600)
+        leads.tell(**{how: 300})
         others[0].ask(propose=["something that it ought to take"])
         wait_for(lambda: others[0].ask()["leader"] not in (0, leads.id))
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import random
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 
 from tests.replication.cluster import Cluster, Member
 
@@ -46,6 +46,12 @@ async def transfer(cluster: Cluster, chance: random.Random, member: Member) -> N
 
 
 async def stall(cluster: Cluster, chance: random.Random, member: Member) -> None:
+    with hanging_database(member):
+        await asyncio.sleep(chance.uniform(0, 0.5))
+
+
+@contextlib.contextmanager
+def hanging_database(member: Member) -> Iterator[None]:
     """Stall the database, so that committed entries wait to be applied."""
     state, apply, release = member.state, member.state.apply, threading.Event()
     member.replica._applier.disk_is_good = False  # otherwise the event loop would wait, and block this test
@@ -55,9 +61,11 @@ async def stall(cluster: Cluster, chance: random.Random, member: Member) -> None
         return apply(*arguments, **options)
 
     state.apply = held
-    await asyncio.sleep(chance.uniform(0, 0.5))
-    state.apply = apply
-    release.set()
+    try:
+        yield
+    finally:
+        state.apply = apply
+        release.set()
     member.replica._applier.disk_is_good = True
 
 

@@ -21,7 +21,9 @@ class Member:
 
     def __init__(self, folder: Path) -> None:
         self.state, self.crashes, self._batches = StateMachine.create(folder, "c"), [], []
-        node = SimpleNamespace(committed=lambda _: self._batches.pop() if self._batches else None)
+        node = SimpleNamespace(
+            applied=lambda _: None, committed=lambda _: self._batches.pop() if self._batches else None
+        )
         self.applier = applier.Applier(node, self.state, lambda *_: None, self.crashes.append, lambda _: None)
 
     async def apply(self, size_bytes: int) -> None:

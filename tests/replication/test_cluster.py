@@ -9,6 +9,7 @@ import pytest
 
 from tests.replication.bad_disks import SmallDisk, small_disk
 from tests.replication.cluster import Member, running, until
+from tests.replication.faults import hanging_database
 from tinysns.domain.events import Elected
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.domain.writes import Follow, Login, Outcome, Post, check_write
@@ -281,6 +282,20 @@ async def test_a_member_with_a_nearly_full_disk_gives_leadership_back(tmp_path: 
             await asyncio.wait_for(leader.replica.read_barrier(), 60)
         await until(lambda: not leader.replica.problem, "there is room again")
         await leader.write(5, 2, Login("bob"))
+
+
+@pytest.mark.seconds
+async def test_a_leader_whose_database_hangs_steps_aside_and_comes_back(tmp_path: Path) -> None:
+    async with running(tmp_path, disk_stall_ms=1000) as cluster:
+        slow = await cluster.settled()
+        with hanging_database(slow):
+            with pytest.raises(NotServing, match="slower than the others: it updates its database late"):
+                await slow.write(5, 1, Login("ann"))
+            await until(lambda: cluster.leader not in (slow, None), "another member leads")
+            assert slow.node in cluster.leader.replica.lost_peers, "routers learn of it, even if its Python hangs"
+            assert slow.node in cluster.leader.replica.connected
+        await until(lambda: not slow.replica.problem, "it keeps pace again")
+        await cluster.equal()
 
 
 async def test_leadership_is_transferred_on_request(tmp_path: Path) -> None:

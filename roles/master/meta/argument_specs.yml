@@ -20,7 +20,7 @@ argument_specs:
       master_stuck_seconds:
         type: float
         default: 30
-        description: Seconds that Python can hang in a master before the master hands over leadership (5 to 3600)
+        description: Seconds that Python can compute without applying a write before the master steps aside (5 to 3600)
         example: 20
       master_keep_entries:
         type: int
@@ -56,5 +56,6 @@ argument_specs:
       master_disk_stall_ms:
         type: float
         description: >-
-          Milliseconds that a log write can take before the master hands over leadership; 1000 by default (10 to 5000)
+          Milliseconds that a log write can take, or a master can stay behind the others, before the master steps aside;
+          1000 by default (10 to 5000)
         example: 1100

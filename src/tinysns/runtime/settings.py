@@ -53,7 +53,7 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     election_ms: float | None = None  # followers campaign after so long without a message from the leader
     heartbeat_ms: float | None = None
     suspect_ms: float | None = None  # the shortest silence after which voters replace the leader together
-    disk_stall_ms: float | None = None  # a leader hands over if a write to its log takes longer
+    disk_stall_ms: float | None = None  # a master steps aside if it stays behind the others for longer
 
     @property
     def durations_ms(self) -> dict[str, float]:
@@ -112,8 +112,8 @@ class MasterSettings(ServingSettings, frozen=True):
     tls_routers: tuple[str, ...] = ()  # the same routers in the same order, for clients over TLS; empty: none
     reserve_mb: int = 64  # a leader with less free disk space hands over
     retention_posts: int = 0  # keep so many of the newest posts, and at most twice as many; 0: all
-    # If Python has not run for so long, a leader hands over. This is longer than any garbage collection or call. The
-    # slave kills the process after the same time (SlaveSettings).
+    # If Python computes for so long and applies nothing, the master steps aside. This is longer than any garbage
+    # collection or call. The slave kills the process after the same time (SlaveSettings).
     stuck_seconds: float = 30.0
     consensus: Consensus = Consensus()
     metrics: str = ""  # the address for Prometheus; empty: no metrics
