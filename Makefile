@@ -22,7 +22,7 @@ endif
 .DEFAULT_GOAL := help
 .PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz setup setup-chaos setup-lab \
   setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
-  bench-loopback bench-crowd bench-scale bench-peers setup-peers test-old-hosts animation lint format clean
+  bench-loopback bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint format clean
 
 ##@ Try it
 
@@ -130,6 +130,9 @@ bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large
 
 bench-scale: setup  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
 	$(VENV)/python -m bench scale $(BENCH)
+
+bench-slow: setup-peers  ## measure slow masters, slow lines and lasting faults (BENCH="--only leader --against COMMIT")
+	$(VENV)/python -m bench slow $(BENCH)
 
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
 	$(VENV)/python -m bench peers $(BENCH)

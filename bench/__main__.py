@@ -10,6 +10,7 @@ _COMMANDS = {
     "cluster": "Measure what a cluster costs, and how long its clients wait.",
     "crowd": "Measure a cluster with many clients and a large graph of users.",
     "scale": "Measure how reads grow with readers.",
+    "slow": "Measure slow masters, slow lines and lasting faults.",
     "peers": "Measure Tiny SNS beside etcd and NATS JetStream.",
     "evaluation": "Run the assignment's evaluation, and write its page.",
     "figures": "Measure the figures in the docs, and write them there.",

@@ -34,7 +34,7 @@ class Etcd(PeerCluster):
         return system.find_program("etcd", "`make bench-peers` unpacks Debian's package")
 
     @cached_property
-    def _ports(self) -> list[int]:
+    def ports(self) -> list[int]:
         return free_ports(len(NODES))
 
     @cached_property
@@ -51,7 +51,7 @@ class Etcd(PeerCluster):
         )
 
     def command(self, node: int) -> Sequence[str]:
-        clients, peers = f"http://{HOST}:{self._ports[node]}", self._peer_urls[node]
+        clients, peers = f"http://{HOST}:{self.ports[node]}", self._peer_urls[node]
         return (
             self._program,
             f"--name=n{node}",
@@ -72,7 +72,7 @@ class Etcd(PeerCluster):
 
         async def agreed() -> bool:
             try:
-                statuses[:] = [await _status(port) for port in self._ports]
+                statuses[:] = [await status_of(port) for port in self.ports]
             except grpc.aio.AioRpcError:
                 return False
             return statuses[0].leader != 0 and all(status.leader == statuses[0].leader for status in statuses)
@@ -81,10 +81,10 @@ class Etcd(PeerCluster):
         return [status.header.member_id for status in statuses].index(statuses[0].leader)
 
     def writer(self, *, faults: bool) -> "EtcdWriter":
-        return EtcdWriter(self._ports, faults)
+        return EtcdWriter(self.ports, faults)
 
     def crowd(self, author: str, first: int) -> Callable[[], PeerCrowd]:
-        return partial(Watches, self._ports, first)
+        return partial(Watches, self.ports, first)
 
 
 class EtcdWriter(PeerWriter):
@@ -93,7 +93,7 @@ class EtcdWriter(PeerWriter):
         self._stubs: dict[int, Any] = {}
 
     async def open(self, node: int) -> None:
-        channel = _channel(self.ports[node])  # a new one: the old one may wait before it connects again
+        channel = channel_to(self.ports[node])  # a new one: the old one may wait before it connects again
         await channel.channel_ready()
         self._stubs[node] = rpc.KVStub(channel)
 
@@ -111,7 +111,7 @@ class Watches(PeerCrowd):
     async def _read(self, index: int, cursor: int) -> None:
         first, end = f"{self._tag}/".encode(), f"{self._tag}0".encode()  # "0" is the character after "/"
         create = rpc.WatchCreateRequest(key=first, range_end=end, start_revision=1)
-        async with _channel(self._port(index)) as channel:
+        async with channel_to(self._port(index)) as channel:
             call = rpc.WatchStub(channel).Watch(wait_for_ready=True)
             await call.write(rpc.WatchRequest(create_request=create))
             async for response in call:
@@ -119,12 +119,12 @@ class Watches(PeerCrowd):
                     self._receive(index, event.kv.value.decode())
 
 
-def _channel(port: int) -> grpc.aio.Channel:
+def channel_to(port: int) -> grpc.aio.Channel:
     return grpc.aio.insecure_channel(f"ipv4:{HOST}:{port}", _OPTIONS)
 
 
-async def _status(port: int) -> Any:
+async def status_of(port: int) -> Any:
     """Return the status of a node once it has caught up, which a linearizable read proves."""
-    async with _channel(port) as channel:
+    async with channel_to(port) as channel:
         await rpc.KVStub(channel).Range(rpc.RangeRequest(key=b"health"), timeout=1)
         return await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=1)
