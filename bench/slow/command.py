@@ -23,6 +23,7 @@ _SPARE_SECONDS = 300  # for a case, beside its fault
 _LEGEND = """\
 - ms: the median before the fault / the median in its last fifth / the longest wait.
 - recovered: from then on, calls take at most three times as long as before, apart from single ones.
+- under 100 ms: like recovered, but calls may always take that long. Other work on the machine disturbs this less.
 - refusals: how often a master stopped serving. named: when `sns status` first had a problem with the host's name.
 - The status is polled twice a second. Seconds count from the moment at which the fault has its full strength."""
 

@@ -1,7 +1,7 @@
 """Measures etcd while the fsync of one node is slow: three nodes with default settings, as in `make bench-peers`.
 
 The writer puts, the follower watches, and a list call is a linearizable read. Each stays with its node. Go makes its
-system calls without the C library, so strace delays them. A delay of 0 shows what strace itself costs.
+system calls without the C library, so strace delays them. It also runs before the fault, because it costs time.
 """
 
 import asyncio
@@ -29,7 +29,10 @@ async def measure(folder: Path, seconds: float, steps_ms: Sequence[int], slow: i
         leader = await etcd.leader()
         port = etcd.ports[(leader + used) % len(etcd.ports)]
         term = (await status_of(port)).raftTerm
-        fault = _slow_disk(etcd.pid((leader + slow) % len(etcd.ports)), steps_ms)
+        pid = etcd.pid((leader + slow) % len(etcd.ports))
+        before = await stack.enter_async_context(contextlib.AsyncExitStack())
+        await before.enter_async_context(_traced(pid, 0))
+        fault = _slow_disk(pid, steps_ms, before)
         found = await waits.measure(await _probes(stack, port), fault, seconds)
         await etcd.leader()
         return found.row() | {"elections": str((await status_of(port)).raftTerm - term)}
@@ -54,7 +57,8 @@ async def _probes(stack: contextlib.AsyncExitStack, port: int) -> dict[str, Prob
 
 
 @contextlib.asynccontextmanager
-async def _slow_disk(pid: int, steps_ms: Sequence[int]) -> AsyncIterator[None]:
+async def _slow_disk(pid: int, steps_ms: Sequence[int], before: contextlib.AsyncExitStack) -> AsyncIterator[None]:
+    await before.aclose()  # a process can have only one tracer
     for delay_ms in steps_ms[:-1]:
         async with _traced(pid, delay_ms):
             await asyncio.sleep(STEP_SECONDS)

@@ -45,12 +45,20 @@ os.execv(sys.executable, [sys.executable, "-P", "-m", "tinysns.master", settings
 
 
 @contextlib.asynccontextmanager
-async def running(folder: Path, *, policy: str = "available", can_be_cut: bool = False) -> AsyncIterator[LocalCluster]:
-    """Run four voters that can have these faults, with the timers of a deployment."""
+async def running(
+    folder: Path, *, policy: str = "available", can_be_cut: bool = False, first: str = ""
+) -> AsyncIterator[LocalCluster]:
+    """Run four voters that can have these faults, with the timers of a deployment. `first`: in the succession."""
+
+    def reorder(kind: str, table: Table) -> Table:
+        if kind == "client":
+            return table
+        return {**table, "members": sorted(table["members"], key=lambda member: member["name"] != first)}
+
     library = str(folder / "preload.so")
     settings: dict[str, Table] = {"slave": {"silence_seconds": 3.0}, "router": {"policy": policy}}
     master = ("-c", _PRELOADING, library)
-    with LocalCluster(folder, settings=settings, run_master=master, can_be_cut=can_be_cut) as cluster:
+    with LocalCluster(folder, settings=settings, run_master=master, can_be_cut=can_be_cut, adapt=reorder) as cluster:
         _run("cc", "-shared", "-fPIC", "-o", library, str(Path(__file__).with_name("preload.c")))
         if _is_isolated():
             for name, host in cluster.hosts.items():
@@ -183,7 +191,7 @@ def _processes(cluster: LocalCluster, count: int, *arguments: str) -> Iterator[N
     try:
         yield
         if any(process.poll() is not None for process in processes):
-            raise CannotRun("the load has ended early; see its error above")
+            raise CannotRun("the load has ended early; see its error in clients.log")
     finally:
         for process in processes:
             process.kill()

@@ -18,7 +18,7 @@ from bench.slow.waits import Fault, Probe, Row
 from chaos.cannot_run import CannotRun
 from tinysns.client import Client, Limits, Unreachable
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.operators.status import cluster_status, master_state
+from tinysns.operators.status import cluster_status, master_state, transfer_leadership
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438.sns_pb2 import Message
 
@@ -72,8 +72,9 @@ async def measure(
     can_be_cut: bool = False,
 ) -> Row:
     policy = "balanced" if target == "standby" else "available"
+    first = "h1" if target == "leader with the router" else ""
     async with (
-        faults.running(folder, policy=policy, can_be_cut=can_be_cut) as cluster,
+        faults.running(folder, policy=policy, can_be_cut=can_be_cut, first=first) as cluster,
         contextlib.AsyncExitStack() as stack,
     ):
         async with asyncio.timeout(_SETUP_SECONDS):
@@ -89,9 +90,7 @@ async def measure(
 async def _choose(cluster: LocalCluster, target: str) -> str:
     leader = await cluster.leader()
     while target == "leader with the router" and leader != "h1":
-        cluster.kill_master(leader)
-        await asyncio.sleep(_STATUS_SECONDS)
-        await cluster.ready()
+        await transfer_leadership(cluster.masters[leader], cluster.to_master)
         leader = await cluster.leader()
     return next(name for name in cluster.names[1:] if name != leader) if target == "standby" else leader
 

@@ -77,11 +77,12 @@ class _Line:
             result = await job
         except SnsError as e:
             result = type(e).__name__
+            line_seconds = 0
         seconds = time.monotonic() - began
         return {
             "result": result,
             "time, s": f"{seconds:.1f}",
-            "multiple of the line's time": f"{seconds / line_seconds:.2f}",
+            "multiple of the line's time": f"{seconds / line_seconds:.2f}" if line_seconds else "–",
             "new connections": str(self.connections),
             "KB": str(self.bytes // 1000),
         }

@@ -52,16 +52,16 @@ class Waits:
     full_at: float
     ended: float
 
-    def recovered(self) -> str:
+    def _recovered(self, allowed_seconds: float = 0) -> str:
         """Return the seconds from `full_at` until all clients have recovered, or "never"; and the last clients."""
-        until = {name: self._suffers_until(calls) for name, calls in self.calls.items()}
+        until = {name: self._suffers_until(calls, allowed_seconds) for name, calls in self.calls.items()}
         if still := [name for name, at in until.items() if at > self._last_part_at]:
             return f"never ({', '.join(still)})"
         name = max(until, key=until.__getitem__)
         return f"{until[name] - self.full_at:.1f} ({name})" if until[name] > self.full_at else "0"
 
     def row(self) -> Row:
-        row = {"recovered, s": self.recovered()}
+        row = {"recovered, s": self._recovered(), "under 100 ms, s": self._recovered(0.1)}
         for name, calls in self.calls.items():
             last = [call.seconds for call in calls if call.ended > self._last_part_at] or [calls[-1].seconds]
             longest = max(call.seconds for call in calls if call.ended > self.began)
@@ -76,8 +76,8 @@ class Waits:
     def _usual_seconds(self, calls: Sequence[Call]) -> float:
         return statistics.median(call.seconds for call in calls if call.began < self.began)
 
-    def _suffers_until(self, calls: Sequence[Call]) -> float:
-        limit = FACTOR * self._usual_seconds(calls)
+    def _suffers_until(self, calls: Sequence[Call], allowed_seconds: float) -> float:
+        limit = max(allowed_seconds, FACTOR * self._usual_seconds(calls))
         late = [call for call in calls if call.has_failed or call.seconds > limit]
         for last in reversed(late):
             since = last.ended - _WINDOW_SECONDS
