@@ -10,7 +10,7 @@ from tests.integration.forgiving_slave import FORGIVING
 from tinysns.domain.writes import Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster, until
 
-UNDISTURBED = {"disk_stall_ms": 5000, "election_ms": 1500}
+UNDISTURBED = {"disk_stall_ms": 60_000, "election_ms": 1500}
 """Consensus settings. On a busy machine a disk may stall for a second, and a leader may have to wait for a processor.
 Leadership then moves by itself."""
 

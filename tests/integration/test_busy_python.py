@@ -1,4 +1,4 @@
-"""A leader whose Python stands still leads on: consensus has threads of its own (design: the native member)."""
+"""A leader whose Python stands still leads on until it steps aside: consensus has threads of its own."""
 
 import contextlib
 import fcntl
