@@ -54,6 +54,7 @@ class Routing:
     def __init__(self, settings: RouterSettings, chance: Random) -> None:
         self.settings = settings
         self.table = Table(settings.members, settings.silence_seconds, self._changed)
+        self._local_master = next((m.address for m in settings.members if m.name == settings.name), "")
         self._refused = LogLimit(log)
         self._chance = chance
         self._sent = Counter[str]()  # see `route`
@@ -90,6 +91,7 @@ class Routing:
             dead=self.table.dead(),
             readers=self.table.readers(),
             spread=self.spread(),
+            local_master=self._local_master,
         )
 
     def spread(self) -> list[str]:

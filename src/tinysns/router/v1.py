@@ -71,9 +71,13 @@ class RouterService(router_pb2_grpc.RouterServicer):
 
     async def Watch(self, request: pb.RouteRequest, context: AnyContext) -> None:
         stay, translate = self._addresses.plain(request.stay), self._addresses.for_client(context, request.router)
+        master = self._addresses.plain(request.only_loss_of)
+        is_first = True
         async with contextlib.aclosing(self._routing.routes(stay, request.heartbeats)) as routes:
             async for route in routes:
-                await context.write(_translated(route, translate))
+                if is_first or not master or master in self._routing.table.hanging():
+                    await context.write(_translated(route, translate))
+                is_first = False
 
     async def GetMasters(self, request: pb.MastersRequest, context: AnyContext) -> pb.Masters:
         found = pb.Masters(
@@ -94,6 +98,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
 def _translated(route: pb.Route, translate: Translate) -> pb.Route:
     """Change the addresses in the route, and return it."""
     route.primary, route.leader = translate(route.primary), translate(route.leader)
+    route.local_master = translate(route.local_master)
     for addresses in (route.backups, route.readers, route.spread, route.routers, route.dead):
         addresses[:] = map(translate, addresses)
     return route

@@ -4,6 +4,7 @@ A client needs routers only to connect. If all of them are lost, it continues wi
 
     connect         ask one router; if it fails or does not answer at once, ask the next one as well
     follow          watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
+    lost host       in a crowd, a second router reports the loss of the first one's host (lookout.py); watch that one
     lower terms     the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
                     them: it is a new cluster
     no leader       if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
@@ -16,13 +17,14 @@ import asyncio
 import contextlib
 import math
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 import grpc
 
 from tinysns.client._links import timing
 from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.lookout import Lookout
 from tinysns.client._links.reasons import NO_ANSWER, no_router_answers, reason
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client.errors import Unreachable
@@ -73,6 +75,7 @@ class Routes:
 
     `on_route`: called with each route that is accepted, even if it has not changed.
     `to_router`: opens a channel to a router.
+    `until_linked`: returns once the client has a link to this master.
     Raise BadAddress if one of `routers` is not a literal "address:port".
     """
 
@@ -82,6 +85,7 @@ class Routes:
         tasks: Tasks,
         on_route: Callable[[Route], None],
         to_router: Opener,
+        until_linked: Callable[[str], Awaitable[None]],
     ) -> None:
         for router in routers:
             check_address(router)
@@ -90,8 +94,9 @@ class Routes:
         self._tasks = tasks
         self._on_route = on_route
         self._to_router = to_router
+        self._until_linked = until_linked
         self._answered = ""  # the router that answered last
-        self._channel: grpc.aio.Channel | None = None  # on which `find` got its answer, until `watch` takes it over
+        self._channel: grpc.aio.Channel | None = None  # to that router, until `watch` takes it over
         self._term = 0  # of the last route with a leader that was accepted
         self._watched = set[str]()  # the routers that were tried while no route had named a leader
         self._lower_since: float | None = None  # when the first lower term arrived after it
@@ -124,14 +129,19 @@ class Routes:
     async def watch(self) -> None:
         """Follow changes of the route, on one router after the other, until cancelled. Call `find` first."""
         backoff = Backoff(timing.ROUTER_PAUSES_SECONDS)
-        router, channel, tried = self._answered, self._channel, set[str]()
-        self._channel = None
+        router, tried = self._answered, set[str]()
         while True:
-            async with channel or self._to_router(router) as channel:
-                if await self._watch_one(router, channel, backoff.timeout_factor):
-                    self._answered = router
-                    backoff.succeeded()
-                    tried.clear()
+            channel = self._channel or self._to_router(router)
+            self._channel = None
+            async with channel:
+                has_answered = await self._watch_one(router, channel, backoff.timeout_factor)
+            if self._channel is not None:  # the lookout has taken over
+                router = self._answered
+                continue
+            if has_answered:
+                self._answered = router
+                backoff.succeeded()
+                tried.clear()
             tried.add(router)
             crowd_seconds = self.current.crowd_seconds
             if tried.issuperset(self._in_turn()):
@@ -139,7 +149,7 @@ class Routes:
                 await asyncio.sleep(backoff.failed(crowd_seconds))
             left = [router for router in self._in_turn() if router not in tried]
             left = [router for router in left if router in self.current.routers] or left  # the others may be gone
-            router, channel = random.choice(left) if crowd_seconds else left[0], None
+            router = random.choice(left) if crowd_seconds else left[0]
             await asyncio.sleep(turn_in_crowd(crowd_seconds))
 
     async def _ask(self, router: str, replies: dict[str, str], found: "asyncio.Queue[Route | None]") -> None:
@@ -177,6 +187,18 @@ class Routes:
             answer = await calls.route(channel)(router_pb2.RouteRequest(stay=self.current.primary))
             self._on_route(replace(self.current, log_index=answer.log_index))
 
+        def leave() -> None:
+            if not silence.expired():
+                silence.reschedule(0)
+
+        def on_loss(second: str, its_channel: grpc.aio.Channel, route: router_pb2.Route) -> bool:
+            if not self._take(decode(route)):
+                return False
+            self._answered, self._channel = second, its_channel
+            leave()
+            return True
+
+        lookout = Lookout(router, self._tasks, self._to_router, self._until_linked, on_loss)
         loop, answered, leave_at = asyncio.get_running_loop(), False, math.inf
         if not self._term and router not in self._watched:
             self._watched.add(router)
@@ -188,20 +210,21 @@ class Routes:
                     channel,
                     self._tasks,
                     ask,
-                    lambda: silence.reschedule(0),
+                    leave,
                     pace.ROUTER_HEARTBEAT_SECONDS,
                     timing.ROUTER_ANSWER_SECONDS,
                     lambda: self.current.crowd_seconds,
                     timeout_factor,
                 )
                 watchdog.expect_heartbeats(True)
-                with contextlib.closing(watchdog):
+                with contextlib.closing(watchdog), contextlib.closing(lookout):
                     async for message in calls.watch_route(channel)(request):
                         leaderless_until = min(leave_at, loop.time() + timing.LEADERLESS_SECONDS)
                         leave_at = math.inf if message.leader else leaderless_until
                         if not self._take(decode(message)) or loop.time() >= leave_at:
                             break
                         answered = True
+                        lookout.note_route(message)
                         watchdog.note_message(message.heartbeat_ms / 1000)
         return answered
 

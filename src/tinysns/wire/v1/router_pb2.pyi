@@ -69,17 +69,19 @@ class LostPeer(_message.Message):
     def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ...) -> None: ...
 
 class RouteRequest(_message.Message):
-    __slots__ = ("stay", "heartbeats", "router")
+    __slots__ = ("stay", "heartbeats", "router", "only_loss_of")
     STAY_FIELD_NUMBER: _ClassVar[int]
     HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     ROUTER_FIELD_NUMBER: _ClassVar[int]
+    ONLY_LOSS_OF_FIELD_NUMBER: _ClassVar[int]
     stay: str
     heartbeats: bool
     router: str
-    def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ..., router: _Optional[str] = ...) -> None: ...
+    only_loss_of: str
+    def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ..., router: _Optional[str] = ..., only_loss_of: _Optional[str] = ...) -> None: ...
 
 class Route(_message.Message):
-    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers", "spread")
+    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers", "spread", "local_master")
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -92,6 +94,7 @@ class Route(_message.Message):
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     READERS_FIELD_NUMBER: _ClassVar[int]
     SPREAD_FIELD_NUMBER: _ClassVar[int]
+    LOCAL_MASTER_FIELD_NUMBER: _ClassVar[int]
     primary: str
     backups: _containers.RepeatedScalarFieldContainer[str]
     leader: str
@@ -104,7 +107,8 @@ class Route(_message.Message):
     heartbeat_ms: int
     readers: _containers.RepeatedScalarFieldContainer[str]
     spread: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ..., spread: _Optional[_Iterable[str]] = ...) -> None: ...
+    local_master: str
+    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ..., spread: _Optional[_Iterable[str]] = ..., local_master: _Optional[str] = ...) -> None: ...
 
 class MastersRequest(_message.Message):
     __slots__ = ("router",)
