@@ -164,7 +164,8 @@ class Client(Reads):
         try:
             with self._waits.waiting("the connection to the service"):
                 addresses = await look_up(self._routers, self._limits.connect_seconds)
-                routes = Routes(addresses, self._tasks, self._masters.set_route, self._to_router)
+                masters = self._masters
+                routes = Routes(addresses, self._tasks, masters.set_route, self._to_router, masters.until_linked)
                 await routes.find(self._limits.connect_seconds)
             self._tasks.start("watch the route", routes.watch())
             await self._masters.connect(self._limits.try_seconds)

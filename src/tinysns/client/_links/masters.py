@@ -158,6 +158,11 @@ class Masters:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
 
+    async def until_linked(self, address: str) -> None:
+        """Return once the client has a link to this master."""
+        while address not in self._links:
+            await self.changed(None)
+
     async def _candidates(self, avoid: Collection[Link], only: Collection[str]) -> list[Link]:
         while True:
             if self._left:

@@ -24,5 +24,6 @@ ROUTER_ANSWER_SECONDS = 1.0
 # Delay before one more router is asked. On the same network, a router answers in 5 ms. Each router that is asked counts
 # this client in its load balancing, so ask few.
 NEXT_ROUTER_SECONDS = 0.01
+LOOKOUT_PAUSES_SECONDS = 0.5, 30.0  # after no second router has answered: a firewall may block them for good
 LOWER_TERM_SECONDS = 3.0  # if only lower terms arrive for so long, the cluster is a new one
 LEADERLESS_SECONDS = 5.0  # a client leaves a router that names no leader for so long: its host may have been removed
