@@ -6,15 +6,13 @@ from functools import cached_property
 from tinysns.storage.lookups import StoredPost
 from tinysns.wire.v1 import sns_pb2
 
-# Approximate limit for the posts in one message. A slow client must accept a message as a whole.
-BATCH_BYTES = 256 * 1024
-# Approximate memory for a post without its text.
+# Approximate size of a post without its text.
 _OVERHEAD_BYTES = 96
 
 
 def weight_bytes(text: str) -> int:
-    """Return the approximate memory that a post with this text needs in a queue."""
-    return _OVERHEAD_BYTES + len(text)
+    """Return the approximate size of a post with this text, in a queue or a message."""
+    return _OVERHEAD_BYTES + (len(text) if text.isascii() else len(text.encode()))
 
 
 class Batch:
@@ -54,13 +52,13 @@ class Batch:
         return messages
 
 
-def split(posts: Iterable[StoredPost]) -> Iterator[Batch]:
-    """Yield the posts in batches of about BATCH_BYTES at most."""
+def split(posts: Iterable[StoredPost], max_bytes: int) -> Iterator[Batch]:
+    """Yield the posts in batches of `max_bytes` at most. A longer post is a batch of its own."""
     chunk: list[StoredPost] = []
     size = 0
     for post in posts:
         weight = weight_bytes(post.text)
-        if chunk and size + weight > BATCH_BYTES:
+        if chunk and size + weight > max_bytes:
             yield Batch(chunk)
             chunk, size = [], 0
         chunk.append(post)

@@ -16,8 +16,9 @@ from itertools import islice
 
 from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow, user_of
 from tinysns.replication.interface import NotServing
+from tinysns.service import message_size
 from tinysns.service.audience import Audience, Following
-from tinysns.service.batches import BATCH_BYTES, Batch, split
+from tinysns.service.batches import Batch, split
 from tinysns.storage.lookups import StoredPost
 from tinysns.storage.schema import FOREVER
 
@@ -89,11 +90,11 @@ class Subscription:
         """Start to queue posts."""
         self.collecting, self.has_deletions = True, False
 
-    def take(self) -> list[Batch]:
-        """Remove and return queued batches, up to about BATCH_BYTES."""
+    def take(self, max_bytes: int = message_size.MAX_BYTES) -> list[Batch]:
+        """Remove and return queued batches, up to `max_bytes`, but at least one."""
         taken: list[Batch] = []
         size = 0
-        while self._queue and (not taken or size + self._queue[0].weight_bytes <= BATCH_BYTES):
+        while self._queue and (not taken or size + self._queue[0].weight_bytes <= max_bytes):
             batch = self._queue.popleft()
             size += batch.weight_bytes
             taken.append(batch)
@@ -133,7 +134,7 @@ class Hub:
                 case Post(author, texts):
                     if followers := list(self._audience.of(author)):
                         subscriptions = [s for follower in followers for s in self._by_user[follower.user]]
-                        _hand_out(split(_posts(effect, author, texts)), subscriptions)
+                        _hand_out(split(_posts(effect, author, texts), message_size.MIN_BYTES), subscriptions)
                 case Follow(user) | Unfollow(user):
                     for subscription in islice(self._by_user.get(user, ()), 1):  # all of them share one `following`
                         self._audience.apply_follow(subscription.following, effect)

@@ -27,6 +27,7 @@ from tinysns.runtime.waker import Waker
 from tinysns.service import read_queue
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
+from tinysns.service.message_size import MessageSize
 from tinysns.service.queries import Queries
 from tinysns.service.timeline import Delivery, Ended, News, Sources, Timeline
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
@@ -53,7 +54,8 @@ class Timelines:
     def feed(self, hold_seconds: float | None, *, may_refuse: bool = True) -> Iterator["Feed"]:
         """Return a feed, and close its timelines at the end of the block. Sources describes the parameters."""
         turns = asyncio.Semaphore(read_queue.MAX_RUNNING)
-        feed = Feed(self, Sources(self.hub, self.reads, self.queue, turns, hold_seconds, may_refuse))
+        size = MessageSize(asyncio.get_running_loop().time)
+        feed = Feed(self, Sources(self.hub, self.reads, self.queue, turns, size, hold_seconds, may_refuse))
         try:
             yield feed
         finally:
@@ -132,6 +134,7 @@ class Feed:
             return self.close(number)
         if isinstance(news, Delivery):
             self._shared.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
+            self._sources.size.note_sent(sum([batch.weight_bytes for batch in news.batches]))
         if opened.timeline.has_news:
             self._ready[number] = None
         if opened.heartbeat is not None:

@@ -39,6 +39,7 @@ from tinysns.service.admission import check_cursor, check_token
 from tinysns.service.batches import Batch, split
 from tinysns.service.call_limits import time_limit
 from tinysns.service.fanout import Hub
+from tinysns.service.message_size import MessageSize
 from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, read_opening
 from tinysns.service.queries import Queries
 from tinysns.service.read_queue import ReadQueue
@@ -100,6 +101,7 @@ class Sources:
     reads: Queries
     queue: ReadQueue
     turns: asyncio.Semaphore
+    size: MessageSize
     hold_seconds: float | None
     may_refuse: bool
 
@@ -153,7 +155,7 @@ class Timeline:
         if self._must_catch_up:
             self._task = asyncio.create_task(self._catch_up(is_new=False), name="catch up")
             return None
-        while batches := subscription.take():
+        while batches := subscription.take(self._sources.size.limit_bytes):
             if batches := self._not_sent(batches):
                 return Delivery(batches)
         return None
@@ -267,7 +269,7 @@ class Timeline:
         """Move the cursor over a page of stored posts, and return its messages."""
         assert self._stored_index is not None
         self._page_posts = min(max(_MIN_PAGE_POSTS, 2 * len(posts)), _MAX_PAGE_POSTS)
-        groups = [[batch] for batch in self._not_sent(split(posts))]
+        groups = [[batch] for batch in self._not_sent(split(posts, self._sources.size.limit_bytes))]
         if applied_index >= self._stored_index and (is_complete or self._cursor >= end_of(self._stored_index)):
             self._stored_index = None
             if is_complete:
