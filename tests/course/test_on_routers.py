@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
+from functools import partial
 from typing import Any
 
 import pytest
@@ -12,7 +13,7 @@ from tests.course.clients import CourseClient
 from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
 from tests.waiting import fast_forward, until
-from tinysns.client import Session
+from tinysns.client import Limits, Session
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
 
@@ -40,8 +41,7 @@ async def router(
     cluster: Cluster, settings: dict[str, Any], try_seconds: float, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Router]:
     """A router that is connected to all masters."""
-    monkeypatch.setattr(proxy, "_TRY_SECONDS", try_seconds)
-    monkeypatch.setattr(proxy, "_ANSWER_SECONDS", try_seconds)
+    monkeypatch.setattr(proxy, "Limits", partial(Limits, try_seconds=try_seconds))
     addresses = [master.address for master in cluster.masters]
     async with running(addresses, routers=(), **{"hold_seconds": HOLD_SECONDS} | settings) as router:
         for rank in (1, 2, 3):
@@ -118,11 +118,9 @@ async def test_a_call_is_retried_when_its_master_hangs(cluster: Cluster, client:
     await client.call("List", "ann")
 
 
-async def test_a_read_that_takes_long_is_made_once(
-    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Router, client: CourseClient) -> None:
     """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
-    monkeypatch.setattr(proxy, "_READ_SECONDS", 0.02)
+    router.proxy._limits = Limits(try_seconds=0.02)
     first = cluster.masters[0]
     first.answers_reads.clear()
     reading = client.call("List", "ann")

@@ -4,7 +4,7 @@ The proxy follows the routing table, and keeps links to all masters. It opens th
 clients, a failover has fewer connections to handle.
 
 The timelines of all course clients share one stream to each master, and their posts another one: gRPC needs 20 KiB for
-each open stream. A short silence is no reason to leave a master.
+each open stream. The library alone decides when to leave a master.
 """
 
 import asyncio
@@ -37,15 +37,6 @@ from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
 
-# Limit for a health check. A link that exceeds it is closed with all its calls, so it is longer than any busy master
-# needs. Calls try another master long before. A master that hangs is soon killed by its slave.
-_ANSWER_SECONDS = 2.0
-# A write without an answer for this time is also tried on another master. This is for masters that hang: a dead master
-# is reported much sooner. On a busy machine, an earlier second try would not help.
-_TRY_SECONDS = 1.0
-_READ_SECONDS = 0.2  # limit for one try of a read; then its master must answer a health check
-# How long the first calls wait for links to the masters that the route prefers.
-_CONNECT_SECONDS = 0.2
 # Further reads wait here. At a master, thousands would all be late, and their answers would delay its health checks.
 MAX_RUNNING_READS = 32
 
@@ -56,9 +47,9 @@ class Proxy:
     def __init__(self, routing: Routing, tasks: Tasks) -> None:
         self._routing, self._tasks = routing, tasks
         to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
-        self._limits = Limits(deadline_seconds=math.inf, try_seconds=_TRY_SECONDS)
+        self._limits = Limits(deadline_seconds=math.inf)
         self._waits = Waits(None, self._limits.notice_seconds)
-        self._masters = Masters(tasks, _ANSWER_SECONDS, to_master, keeps_all=True)
+        self._masters = Masters(tasks, self._limits.try_seconds, to_master, keeps_all=True)
         self._wanted = False
         self._connected = asyncio.Event()
         self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
@@ -75,7 +66,7 @@ class Proxy:
         self._masters.note_log_index(self._routing.table.log_index)
         if not self._connected.is_set():
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_CONNECT_SECONDS):
+                async with asyncio.timeout(self._limits.try_seconds):
                     await self._connected.wait()
 
     def session(self) -> "_ProxySession":
@@ -92,7 +83,8 @@ class Proxy:
         async def ask(link: Link) -> bool:
             try:
                 async with asyncio.timeout(seconds):
-                    return (await link.call(calls.has_timeline, HasTimelineRequest(user=user), _READ_SECONDS)).is_open
+                    request = HasTimelineRequest(user=user)
+                    return (await link.call(calls.has_timeline, request, self._limits.try_seconds)).is_open
             except (*FAILURES, TimeoutError):  # a lost master has no timelines
                 return False
 
@@ -123,7 +115,7 @@ class Proxy:
         with self._waits.waiting("a call") as waiting:
             try:
                 async with self._turn(seconds):
-                    return await read(self._masters, waiting, method, request, _READ_SECONDS)
+                    return await read(self._masters, waiting, method, request, self._limits.try_seconds)
             except Definite as e:
                 raise _error_of_master(e) from None
             except TimeoutError:
@@ -163,7 +155,7 @@ class Proxy:
             async for route in routes:
                 self._masters.set_route(decode(route))
                 if not self._connected.is_set():
-                    await self._masters.connect(_CONNECT_SECONDS)
+                    await self._masters.connect(self._limits.try_seconds)
                     self._connected.set()
 
 
