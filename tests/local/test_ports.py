@@ -1,8 +1,12 @@
 """A port is given to one process only, even before it is bound."""
 
+import socket
 import subprocess
 import sys
 
+import pytest
+
+from tinysns.local import ports
 from tinysns.local.ports import free_ports
 
 
@@ -15,3 +19,13 @@ def test_no_port_is_given_to_two_processes() -> None:
     ask = "from tinysns.local.ports import free_ports; print(*free_ports(500))"
     theirs = subprocess.run([sys.executable, "-c", ask], capture_output=True, text=True, check=True).stdout.split()
     assert len({*ours, *map(int, theirs)}) == 1000
+
+
+def test_the_port_of_a_server_is_free_as_soon_as_it_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+    used, other = free_ports(2)
+    holder, _ = ports._block()
+    monkeypatch.setattr(ports, "_block", lambda: (holder, iter((used, other))))
+    with socket.create_server(("127.0.0.1", used)) as server, socket.create_connection(("127.0.0.1", used)):
+        assert free_ports(1) == [other]
+        server.accept()[0].close()  # the side that closes first stays in TIME_WAIT
+    assert free_ports(1) == [used]

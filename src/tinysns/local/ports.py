@@ -19,7 +19,8 @@ def free_ports(count: int) -> list[int]:
     found: list[int] = []
     holder, ports = _block()
     for port in itertools.islice(ports, _BLOCK - 1):
-        with contextlib.suppress(OSError), _bound(port):
+        # Like a server, this ignores closed connections. So a playground that restarts gets the same ports again.
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
             found.append(port)
         if len(found) == count:
             return found
