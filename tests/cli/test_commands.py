@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 import threading
+from functools import partial
 from typing import IO
 
 import pytest
@@ -15,6 +16,7 @@ from tests.client.double import NOWHERE, Service
 from tinysns import __version__
 from tinysns.cli import client_config, running
 from tinysns.cli.reading import printable
+from tinysns.client import Limits
 from tinysns.domain.writes import Follow, Login
 
 FRIENDS = (Login("ada"), Login("bob"), Follow("bob", "ada"))
@@ -61,6 +63,18 @@ def test_limit_ends_a_followed_timeline(service: Service, sns: Sns) -> None:
     sns("post", "ada", "-", input="a\nb\nc\n")
     result = sns("timeline", "bob", "--follow", "--limit", "2", "--json")
     assert [json.loads(line)["text"] for line in result.output.splitlines()] == ["a", "b"]
+
+
+def test_only_a_command_without_a_deadline_warns_of_a_wait(
+    service: Service, sns: Sns, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("tinysns.client.waits.WARNING_SECONDS", 0.0)
+    monkeypatch.setattr("tinysns.client.client.Limits", partial(Limits, connect_seconds=60.0, notice_seconds=0.0))
+    service.write(*FRIENDS)
+    sns("post", "ada", "hello")
+    assert "has waited" not in caplog.text
+    sns("timeline", "bob", "--follow", "--limit", "1")
+    assert "has waited" in caplog.text
 
 
 def test_timeline_of_a_busy_author_ends_where_it_began(service: Service, sns: Sns) -> None:

@@ -4,9 +4,12 @@ import asyncio
 import time
 from contextlib import aclosing
 
+import pytest
+
 from tests.client.double import Cluster
 from tests.waiting import fast_forward, until
 from tinysns.client import Client, Indefinite, Limits, Wait
+from tinysns.client.waits import Waits
 
 LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, connect_seconds=60.0, notice_seconds=1.0)
 
@@ -73,3 +76,37 @@ async def test_a_call_that_gives_up_waits_no_longer() -> None:
         assert isinstance(writing.exception(), Indefinite)
         assert [w.over for w in told] == [False, True]
         assert "does not answer" in told[0].reason
+
+
+@pytest.mark.parametrize("has_on_wait", [False, True])
+async def test_an_outage_logs_one_warning_unless_the_program_takes_notices(
+    has_on_wait: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    told: list[Wait] = []
+    on_wait = told.append if has_on_wait else None
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=LIMITS, on_wait=on_wait) as client:
+        await cluster.kill_masters()
+        await until(lambda: not client.connected)
+        caplog.clear()  # a busy machine may have been slow until here
+        reading = [asyncio.ensure_future(anext(client.timeline_batches("ada"))) for _ in range(100)]
+        loop = asyncio.get_running_loop()
+        end = loop.time() + 20
+        await fast_forward(lambda: loop.time() > end, 20)
+        for future in reading:
+            future.cancel()
+        await asyncio.wait(reading)
+    warnings = [record.getMessage() for record in caplog.records if record.name == "tinysns.client"]
+    assert len(warnings) == (0 if has_on_wait else 1)
+    assert all("'ada'" in warning and cluster.masters[0].address in warning for warning in warnings)
+
+
+def test_a_second_try_to_connect_gets_notices_on_its_own_loop() -> None:
+    told: list[Wait] = []
+    waits = Waits(told.append, 30.0)
+
+    async def wait(notices: int) -> None:
+        with waits.waiting("the connection"):
+            await fast_forward(lambda: len(told) == notices, 60)
+
+    asyncio.run(wait(0))
+    asyncio.run(wait(1))

@@ -17,13 +17,17 @@ def delete(user: str, position: int, operator: bool, routers: tuple[str, ...]) -
     """
     from tinysns.cli.members_table import to_masters
     from tinysns.client import Client
+    from tinysns.client.waits import ignore_wait
 
     endpoints = client_config.endpoints(routers)
     to_master = to_masters() if operator else None
 
     async def work() -> bool:
-        as_operator = Client(endpoints.routers, ca=endpoints.ca, to_master=to_master) if to_master else None
-        async with as_operator or running.client_of(endpoints, user) as client:
+        if to_master:
+            client = Client(endpoints.routers, ca=endpoints.ca, on_wait=ignore_wait, to_master=to_master)
+        else:
+            client = running.client_of(endpoints, user, ignore_wait)
+        async with client:
             return await client.delete_post(user, position)
 
     if not running.run(work()):

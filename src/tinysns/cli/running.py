@@ -30,7 +30,11 @@ def with_client(work: Callable[..., Awaitable[None]]) -> Callable[..., None]:
     @functools.wraps(work)
     def command(routers: tuple[str, ...], **arguments: Any) -> None:
         async def main() -> None:
-            async with client_of(client_config.endpoints(routers), arguments.get("user", "")) as client:
+            from tinysns.client.waits import ignore_wait
+
+            # A command with a deadline reports an outage in its error. Only an endless one needs the library's warning.
+            on_wait = None if arguments.get("forever") else ignore_wait
+            async with client_of(client_config.endpoints(routers), arguments.get("user", ""), on_wait) as client:
                 await work(client, **arguments)
 
         run(main())

@@ -51,6 +51,7 @@ class Client(Reads):
     `token`: token of a registered name, for all calls; needs TLS. For several names, use `user`.
     `on_wait`: called when a call or timeline has waited for `Limits.notice_seconds`, and again (`over`) when none
     waits. Each outage causes one such pair of calls. They run on the event loop, and must not block or raise.
+    Without it, the logger "tinysns.client" gets one warning after 5 s.
     `to_master`: opens the channels to masters instead, for example with an operator's certificate.
     Raise ValueError (such as BadAddress or NotConfigured), and OSError (such as ssl.SSLError) if `ca` cannot be used.
     """
@@ -76,7 +77,9 @@ class Client(Reads):
         limits = limits or Limits()
         self._tasks = Tasks(self._crashed)
         masters = Masters(self._tasks, limits.try_seconds, to_master or opener_for_clients(ca, MASTER))
-        super().__init__(masters, limits, Waits(on_wait, limits.notice_seconds), token, self._require_connected)
+        seconds = limits.notice_seconds
+        waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: masters.problem)
+        super().__init__(masters, limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._state: Literal["new", "connected", "closed"] = "new"

@@ -1,14 +1,19 @@
 """Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
 A failover is too short to cause a notice. A longer outage causes one, however many calls and timelines wait.
+A program that takes no notices gets a warning in its log instead.
 """
 
 import asyncio
+import logging
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cached_property
 from typing import Self
+
+log = logging.getLogger("tinysns.client")
+
+WARNING_SECONDS = 5.0  # longer than the failover of a crowd, and shorter than the default deadline
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +26,10 @@ class Wait:
     over: bool
 
 
+def ignore_wait(_: Wait) -> None:
+    """An `on_wait` for programs that report outages in another way."""
+
+
 class Waits:
     """The waits of one client. `on_wait` gets the notices on the event loop, and must not block or raise."""
 
@@ -30,11 +39,18 @@ class Waits:
         self._notice: Wait | None = None
         self._began = 0.0  # of the wait in `_notice`
         self._timer: asyncio.TimerHandle | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None  # of the last wait that began
 
-    @cached_property
-    def _loop(self) -> asyncio.AbstractEventLoop:
-        """The loop of the first use. A program can create its sessions before its loop runs."""
-        return asyncio.get_running_loop()
+    @classmethod
+    def logged(cls, notice_seconds: float, problem: Callable[[], str]) -> Self:
+        """Return waits that log one warning for each outage. `problem`: returns why no master is available, if so."""
+
+        def warn(wait: Wait) -> None:
+            if not wait.over:
+                reason = problem() or wait.reason or "no answer"
+                log.warning("%s has waited for %.0f s (%s); see `sns status`", wait.what, wait.seconds, reason)
+
+        return cls(warn, max(notice_seconds, WARNING_SECONDS))
 
     def waiting(self, what: str) -> "Waiting":
         """Return a `Waiting` for a call or timeline. It does not wait yet."""
@@ -45,12 +61,17 @@ class Waits:
         if self._on_wait is not None:
             self._since.pop(waiting, None)
             if waiting.has_begun:
-                self._since[waiting] = self._loop.time()
+                loop = asyncio.get_running_loop()
+                if loop is not self._loop:  # a program can try to connect again, on another loop
+                    self._loop, self._timer = loop, None
+                self._since[waiting] = loop.time()
             self._check(self._on_wait, self._timer)
 
     def _check(self, on_wait: Callable[[Wait], None], timer: asyncio.TimerHandle | None = None) -> None:
         """Send the notice that is due. `timer`: the one that still runs."""
         loop, notice, self._timer = self._loop, self._notice, timer
+        if loop is None or loop.is_closed():  # the garbage collector ends the waits of a client that was not closed
+            return
         oldest, since = next(iter(self._since.items()), (None, 0.0))
         if oldest is not None and loop.time() - since >= self._after_seconds:
             if notice is None:

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 from chaos.checks.delivery import Delivered, check_delivery
 from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory
 from tinysns.client import Client, Limits, Session, TimelinePost
+from tinysns.client.waits import ignore_wait
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators.status import transfer_leadership
 from tinysns.runtime.tasks import cancel
@@ -46,7 +47,8 @@ class Scene:
 
     async def client(self, host: str) -> Client:
         """Return a new client that uses the router of this host, once the router sends it to this host's master."""
-        client = await self._stack.enter_async_context(Client(self.cluster.hosts[host].router, limits=_LIMITS))
+        client = Client(self.cluster.hosts[host].router, limits=_LIMITS, on_wait=ignore_wait)
+        await self._stack.enter_async_context(client)
 
         async def is_connected() -> bool:
             return client.connected[:1] == (client.route.leader,) == (self.cluster.masters[host],)

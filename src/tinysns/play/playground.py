@@ -16,6 +16,8 @@ from pathlib import Path
 
 import uvloop
 
+from tinysns.client import Client
+from tinysns.client.waits import ignore_wait
 from tinysns.local import published
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.play import registration
@@ -183,7 +185,8 @@ async def _serve(
 
     tasks = Tasks(on_crash)
     await cluster.ready()
-    async with cluster.client(replace(HOWEVER_SLOW, deadline_seconds=math.inf)) as client:
+    limits = replace(HOWEVER_SLOW, deadline_seconds=math.inf)
+    async with Client(cluster.client_routers, ca=cluster.ca, limits=limits, on_wait=ignore_wait) as client:
         live = Live(cluster, client, tasks)
         try:
             await live.begin()
