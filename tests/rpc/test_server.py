@@ -1,12 +1,14 @@
 """A server disconnects clients that have vanished, and limits calls and connections."""
 
 import asyncio
+import os
 import resource
+import socket
 import subprocess
 import sys
 from collections import Counter
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import grpc
@@ -17,6 +19,7 @@ from tests import waiting
 from tests.namespaces import unshare
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
+from tinysns.rpc import lost_hosts
 from tinysns.rpc import server as rpc_server
 from tinysns.rpc.callers import ANYBODY
 from tinysns.rpc.channels import Options
@@ -87,6 +90,20 @@ async def test_with_keepalive_the_stream_of_a_client_that_is_gone_ends() -> None
             hole.swallows = True
             async with asyncio.timeout(60):
                 await ended.wait()
+
+
+async def test_a_connection_has_a_short_send_queue_from_its_start() -> None:
+    """Otherwise, a ping to a client on a slow line waits for longer than its timeout."""
+    async with serving("Wait", grpc.unary_unary_rpc_method_handler(lambda *_: b"")) as (port,):
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
+        await reader.read(1)
+        limits = []
+        for descriptor in os.listdir("/proc/self/fd"):
+            with suppress(OSError), lost_hosts._borrowed(int(descriptor)) as connection:
+                if connection.getpeername() and connection.getsockname()[1:2] == (port,):
+                    limits.append(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT))
+        writer.close()
+    assert limits == [lost_hosts.MAX_UNSENT_BYTES]
 
 
 class Watcher:

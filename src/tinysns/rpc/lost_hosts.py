@@ -12,10 +12,12 @@ import asyncio
 import os
 import socket
 import struct
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
 
 from tinysns.rpc.channels import Options
+
+MAX_UNSENT_BYTES = 64 * 1024  # in the kernel, for one connection: 2 s at 256 kbit/s
 
 _NEVER_MS = (1 << 31) - 1
 _PING_MS = 3_600_000  # without any pings, gRPC would set no TCP_USER_TIMEOUT
@@ -36,6 +38,17 @@ def ping_options(seconds: float) -> Options:
     )
 
 
+def limit_unsent_bytes(ports: Collection[int]) -> None:
+    """Keep the send queues of future connections to `ports` short. Bytes that are on the line do not count.
+
+    Linux would queue megabytes. On a slow line, pings and answers would then be late, as if a host were lost.
+    """
+    for descriptor in os.listdir("/proc/self/fd"):
+        with suppress(OSError), _borrowed(int(descriptor)) as listener:  # most are no sockets
+            if listener.family in (socket.AF_INET, socket.AF_INET6) and listener.getsockname()[1] in ports:
+                listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
+
+
 async def watch_connections(ports: Collection[int], seconds: float) -> None:
     """Make each connection to `ports` end within `3 * seconds` after the loss of its client's host. Never return.
 
@@ -51,16 +64,21 @@ async def watch_connections(ports: Collection[int], seconds: float) -> None:
 
 
 def _check(descriptor: int, ports: Collection[int], seconds: float) -> None:
-    with suppress(OSError):  # not a TCP connection, or closed since the listing
-        # Borrowed, not duplicated: closing a duplicate of SQLite's file would release its locks.
-        connection = socket.socket(fileno=descriptor)
-        try:
-            info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
-            if connection.getpeername() and connection.getsockname()[1] in ports:
-                _keep_alive(connection, seconds)
-                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _timeout_ms(info, seconds))
-        finally:
-            connection.detach()
+    with suppress(OSError), _borrowed(descriptor) as connection:  # not a TCP connection, or closed since the listing
+        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
+        if connection.getpeername() and connection.getsockname()[1] in ports:
+            _keep_alive(connection, seconds)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _timeout_ms(info, seconds))
+
+
+@contextmanager
+def _borrowed(descriptor: int) -> Iterator[socket.socket]:
+    """Provide the socket itself: closing a duplicate of SQLite's file would release its locks. Raise OSError."""
+    borrowed = socket.socket(fileno=descriptor)
+    try:
+        yield borrowed
+    finally:
+        borrowed.detach()
 
 
 def _keep_alive(connection: socket.socket, seconds: float) -> None:

@@ -20,7 +20,7 @@ from grpc_reflection.v1alpha import reflection
 
 from tinysns.rpc.callers import CALLERS, Guard, Handler
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
-from tinysns.rpc.lost_hosts import ping_options, watch_connections
+from tinysns.rpc.lost_hosts import limit_unsent_bytes, ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
 from tinysns.runtime.access import no_port
 from tinysns.runtime.errors import CannotStart
@@ -181,6 +181,7 @@ class Server:
                 self._listen(self._tls.listen, server_credentials(self._tls), names, for_cluster)
             if tls_address:
                 self._listen(tls_address, server_credentials(self._tls, for_clients=True), names, for_clients)
+        limit_unsent_bytes(self._port_numbers)
         for port in self._ports:
             await port.start()
         self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
