@@ -29,3 +29,14 @@ def test_the_port_of_a_server_is_free_as_soon_as_it_has_ended(monkeypatch: pytes
         assert free_ports(1) == [other]
         server.accept()[0].close()  # the side that closes first stays in TIME_WAIT
     assert free_ports(1) == [used]
+
+
+def test_a_new_cluster_can_start_at_a_random_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    holder, _ = ports._block()
+    firsts = set()
+    for _ in range(10):
+        block = iter(range(1000))
+        monkeypatch.setattr(ports, "_block", lambda block=block: (holder, block))
+        ports.skip_some_ports()
+        firsts.add(next(block))
+    assert len(firsts) > 1

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import itertools
+import random
 import socket
 from collections.abc import Iterator
 
@@ -28,6 +29,13 @@ def free_ports(count: int) -> list[int]:
     raise CannotStart(
         f"fewer than {count} ports are free from {first} to {first + _BLOCK - 1}; end other servers there"
     )
+
+
+def skip_some_ports() -> None:
+    """Continue at a random port of the block, so that clients of an earlier cluster rarely reach the next one."""
+    ports = _block()[1]
+    for _ in range(random.randrange(_BLOCK)):
+        next(ports)
 
 
 @functools.cache

@@ -20,6 +20,7 @@ from tinysns.client import Client
 from tinysns.client.waits import ignore_wait
 from tinysns.local import published
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+from tinysns.local.ports import skip_some_ports
 from tinysns.play import registration
 from tinysns.play.live import LEADER_PID, Live
 from tinysns.play.users import FOLLOWER, WRITER
@@ -119,6 +120,8 @@ def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalClust
     try:
         hosts, readers = _size(setup, folder)
         _check_resources(folder, hosts + readers)
+        if keep is None:  # it has a new CA, and gRPC prints each failed handshake of an earlier client
+            skip_some_ports()
         settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
         cluster = LocalCluster(
             folder,
