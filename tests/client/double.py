@@ -54,7 +54,6 @@ class Process:
     def __init__(self, address: str) -> None:
         self.address = address
         self.incarnation = 0
-        self.health_checks = 0
         self.running = asyncio.Event()  # cleared: hung
         self.running.set()
         self._server: Server | None = None
@@ -82,7 +81,6 @@ class Process:
         self._server = server
 
     async def _check_health(self, _: bytes, context: Context) -> bytes:
-        self.health_checks += 1
         await self.running.wait()
         return b""
 
@@ -172,6 +170,9 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.beating, self.cluster_clients = dict[object, bool](), lambda: 0
         self.course_reads = 0
         self.lists = 0
+        self.probes = 0
+        self.has_quorum = asyncio.Event()  # cleared: it sends only heartbeats
+        self.has_quorum.set()
         self.answers_reads = asyncio.Event()  # cleared: it computes
         self.answers_reads.set()
         self.takes_writes = asyncio.Event()  # cleared: it runs, but commits nothing
@@ -297,6 +298,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         return self.model.listing(request.user)
 
     async def GetUsers(self, request: sns_pb2.UsersRequest, context: Context) -> sns_pb2.UserPage:
+        self.probes += request.limit == 1
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         await self._may_serve(context)
@@ -320,6 +322,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     async def _may_serve(self, context: Context = None) -> None:
         await self.running.wait()
+        await self.has_quorum.wait()
         if self.refusing:
             error = CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_LEADER", self.refusing)
             if context is None:

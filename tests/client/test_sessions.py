@@ -13,7 +13,7 @@ from tests.client.double import FULL_SECONDS, Cluster, Context, Master
 from tests.waiting import until
 from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable
 from tinysns.client._links import timing
-from tinysns.client._writes.sender import Sender
+from tinysns.client._links.link import Link
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
@@ -63,13 +63,13 @@ async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPat
 
     async def take_long(self: Master, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         asked.append(self.name)
-        await until(lambda: self.health_checks >= 3)
+        client._masters._links[self.address]._watchdog.expect_answer(0.02)
+        await until(lambda: self.probes >= 3)
         return await make(self, request, context)
 
     monkeypatch.setattr(Master, "List", take_long)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         await client.session().login("ada")
-        monkeypatch.setattr(client, "_limits", Limits(deadline_seconds=60.0, try_seconds=0.02))
         assert (await client.list("ada")).users == ("ada",)
     assert len(asked) == 1
 
@@ -131,14 +131,14 @@ async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, ses
 
 
 async def test_hung_leader_is_left_after_one_try(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    usual = Sender.try_seconds.fget
+    usual = Link.timeout_seconds
 
-    def try_seconds(sender: Sender) -> float:
+    def timeout_seconds(link: Link) -> float:
         """On a busy machine, a master that runs would also miss the short timeout."""
-        hangs = session.master == cluster.leader.address and not cluster.leader.well
-        return usual(sender) if hangs else PATIENT.try_seconds
+        hangs = link.address == cluster.leader.address and not cluster.leader.well
+        return usual(link) if hangs else PATIENT.try_seconds
 
-    monkeypatch.setattr(Sender, "try_seconds", property(try_seconds))
+    monkeypatch.setattr(Link, "timeout_seconds", timeout_seconds)
     limits = Limits(deadline_seconds=60.0, try_seconds=0.5, connect_seconds=60.0)
     async with Client(cluster.router_addresses, limits=limits) as client:
         await cluster.met_by(client)

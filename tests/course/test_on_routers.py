@@ -120,12 +120,12 @@ async def test_a_call_is_retried_when_its_master_hangs(cluster: Cluster, client:
 
 async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Router, client: CourseClient) -> None:
     """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
-    router.proxy._limits = Limits(try_seconds=0.02)
     first = cluster.masters[0]
     first.answers_reads.clear()
     reading = client.call("List", "ann")
     await until(lambda: first.course_reads)
-    await asyncio.sleep(0.2)
+    router.proxy._masters.connected()[0]._watchdog.expect_answer(0.02)
+    await until(lambda: first.probes >= 3)
     first.answers_reads.set()
     await reading
     assert [master.course_reads for master in cluster.masters] == [1, 0, 0]

@@ -3,6 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
+from unittest.mock import Mock
 
 import pytest
 
@@ -23,7 +24,7 @@ from tinysns.wire.v1.sns_pb2 import Answer, Command, Commands, Login, Post
 async def stream(master: Member) -> AsyncIterator[WriteStream]:
     crashes: list[BaseException] = []
     tasks = Tasks(crashes.append)
-    yield WriteStream(master.channel, tasks, "", lambda: None)
+    yield WriteStream(master.channel, tasks, "", Mock(timeout_seconds=lambda: 60.0))
     await tasks.stop()
     assert not crashes
 
@@ -31,7 +32,7 @@ async def stream(master: Member) -> AsyncIterator[WriteStream]:
 class Writer:
     """Sends these commands, and records what comes back."""
 
-    token, is_one_of_many, attempt, try_seconds = "", False, 0, 60.0
+    token, is_one_of_many, attempt = "", False, 0
 
     def __init__(self, stream: WriteStream, *commands: Command) -> None:
         self.unsent, self.answers, self.error = deque(commands), list[Answer](), None

@@ -178,8 +178,7 @@ class Reads(Pages):
         with self._waits.waiting(what) as waiting:
             try:
                 async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
-                    try_seconds = self._limits.try_seconds
-                    return await read(self._masters, waiting, method, request, try_seconds, self._token, on_error)
+                    return await read(self._masters, waiting, method, request, self._token, on_error)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 

@@ -59,13 +59,12 @@ class Session:
         self._masters, self._limits, self._outbox, self._window = masters, limits, outbox, window
         self._on_submit = on_submit
         self._waiting = waits.waiting("a write")
-        self._sender = Sender(masters, tasks, outbox, self._waiting, limits.try_seconds, token, is_one_of_many=rests)
+        self._sender = Sender(masters, tasks, outbox, self._waiting, token, is_one_of_many=rests)
         self._closed = False
         self._sibling = partial(Session, masters, tasks, limits, waits, rests=rests, on_submit=on_submit)
         self._siblings = set[Session]()  # see `_call_once`
         self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
-        self._queued = 0  # callers that wait in `room`
 
     @property
     def master(self) -> str:
@@ -159,7 +158,7 @@ class Session:
 
     async def _call(self, write: Write) -> Answer:
         seconds = self._limits.deadline_seconds
-        if self._queued or len(self._outbox) >= self._window:
+        if self._sender.queued or len(self._outbox) >= self._window:
             require(check_write, write)
             loop = asyncio.get_running_loop()
             end = loop.time() + seconds
@@ -172,9 +171,10 @@ class Session:
 
     async def room(self, deadline_seconds: float | None = None) -> None:
         """Wait until `submit` is allowed, in the order of the calls. Raise Unreachable at the deadline."""
-        if not self._queued and len(self._outbox) < self._window:
+        if not self._sender.queued and len(self._outbox) < self._window:
             return
-        self._queued += 1
+        self._sender.queued += 1
+        self._sender.wake()  # writes that have failed for their callers may fill the window
         try:
             # The lock is fair: a new caller waits for its turn, even if there is room at the moment.
             async with asyncio.timeout(deadline_seconds or self._limits.deadline_seconds), self._queue:
@@ -184,7 +184,8 @@ class Session:
         except TimeoutError:
             raise Unreachable(f"the service has not answered earlier writes in time{self._because()}") from None
         finally:
-            self._queued -= 1
+            self._sender.queued -= 1
+            self._sender.note_caller_gone()
 
     def submit(self, write: Write, deadline_seconds: float | None = None) -> "asyncio.Future[Answer]":
         """Send a write without waiting for earlier answers. Call this directly after `await room()`:
@@ -193,7 +194,8 @@ class Session:
             answers.append(session.submit(Post("ada", texts)))
 
         The future returns an Answer, whose outcome may be an error such as UNKNOWN_USER, or raises SnsError. At the
-        deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent.
+        deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent. The session sends
+        such a write again only before its next one.
 
         Raise Definite for invalid input or a closed session, and RuntimeError if the window has no room.
         """
@@ -229,8 +231,8 @@ class Session:
     async def close(self) -> None:
         """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
         self.fail("the session was closed before the answer")
-        if self._sender.finding is not None:
-            await asyncio.gather(self._sender.finding, return_exceptions=True)
+        if self._sender.task is not None:
+            await asyncio.gather(self._sender.task, return_exceptions=True)
 
     def fail(self, sentence: str) -> None:
         """Close the session without waiting for its task. Unanswered writes fail with this sentence."""
@@ -249,6 +251,7 @@ class Session:
         self._window_changed.set()
         if not self._outbox.awaited:
             self._waiting.end()
+            self._sender.note_caller_gone()
 
     def _because(self) -> str:
         reason = self._waiting.reason or self._masters.problem

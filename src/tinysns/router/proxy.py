@@ -84,7 +84,7 @@ class Proxy:
             try:
                 async with asyncio.timeout(seconds):
                     request = HasTimelineRequest(user=user)
-                    return (await link.call(calls.has_timeline, request, self._limits.try_seconds)).is_open
+                    return (await link.call(calls.has_timeline, request)).is_open
             except (*FAILURES, TimeoutError):  # a lost master has no timelines
                 return False
 
@@ -115,7 +115,7 @@ class Proxy:
         with self._waits.waiting("a call") as waiting:
             try:
                 async with self._turn(seconds):
-                    return await read(self._masters, waiting, method, request, self._limits.try_seconds)
+                    return await read(self._masters, waiting, method, request)
             except Definite as e:
                 raise _error_of_master(e) from None
             except TimeoutError:

@@ -1,7 +1,7 @@
-"""The retry policy of the client, for calls, links and routers alike.
+"""The retry policy of the client, for links and routers alike.
 
 Pauses double with each failure, and have jitter. In a crowd, they grow until all clients together stay within a budget
-of retries for each second (domain/pace.py). Timeouts double as well, so that a slow server gets the time that it needs.
+of retries for each second (domain/pace.py).
 """
 
 import random
@@ -16,19 +16,15 @@ class Backoff:
     def __init__(self, pauses_seconds: tuple[float, float]) -> None:
         self._first_seconds, self._longest_seconds = pauses_seconds
         self._growth = 1
-        self._timeouts = 0
 
     @property
     def timeout_factor(self) -> int:
-        return min(max(self._growth, 1 << self._timeouts // 2), timing.MAX_TIMEOUT_FACTOR)
+        """For calls to routers. Masters have timeout.py."""
+        return min(self._growth, timing.MAX_TIMEOUT_FACTOR)
 
     def succeeded(self) -> None:
         """Start again with the first pause. Only an answer is a success, however long a try has lasted."""
-        self._growth, self._timeouts = 1, 0
-
-    def timed_out(self) -> None:
-        """Count a try without an answer. One server may hang; if two are silent, the timeout is probably too short."""
-        self._timeouts = min(self._timeouts + 1, 32)
+        self._growth = 1
 
     def failed(self, crowd_seconds: float = 0.0) -> float:
         """Count a failure, and return the seconds to wait before the next try."""

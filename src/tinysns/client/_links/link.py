@@ -1,63 +1,80 @@
 """One connection to a master, with one stream for writes and one for timelines.
 
-    CONNECTING ---> READY ---> OVER
-         +----------------------^
+    CONNECTING ---> SERVING <---> FAILING        each of them ---> OVER
+
+The link checks its master for all its users. After a failure, or if anything is late, it sends a *probe*: the shortest
+linearizable read. Only a master that runs, reaches a quorum and applies the log can answer it.
 
 gRPC would reconnect by itself, but it waits at least 100 ms. If a process is stopped, gRPC shows its channel as ready
-for a minute. So a link ends at the first failure or silence, and masters.py opens the next one.
+for a minute. So a link ends if its connection fails or stays silent, and masters.py opens the next one.
 """
 
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from enum import Enum, auto
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Protocol, TypeAlias, TypeVar
 
 import grpc
 from grpc import ChannelConnectivity
 
 from tinysns.client._links import timing
 from tinysns.client._links.backoff import turn_in_crowd
-from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, LinkLost
+from tinysns.client._links.pauses import Pauses, Work
+from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, Failure, LinkLost
 from tinysns.client._links.timeline_stream import OpenTimeline, TimelineStream
+from tinysns.client._links.timeout import Timeout
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._links.write_stream import WriteStream
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
+from tinysns.rpc.failures import retry_seconds
 from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import TimelineRequest
+from tinysns.wire.v1.sns_pb2 import TimelineNews, TimelineRequest, UsersRequest
 
 Q = TypeVar("Q")
 A = TypeVar("A")
 Method: TypeAlias = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Q, A]"]
 
+_ANSWER_BYTES = 64 * 1024  # the size to expect of a page or a list
+_CONNECT_ROUND_TRIPS = 2  # at least: one for TCP, and one for HTTP/2
+
 
 class State(Enum):
     CONNECTING = auto()
-    READY = auto()
+    SERVING = auto()
+    """It takes all work that is not paused (pauses.py)."""
+    FAILING = auto()
+    """The last probe was refused, or is late. It takes no work, and probes until the master answers."""
     OVER = auto()
 
 
+class Owner(Protocol):
+    """The links of a client, as each of them uses them."""
+
+    timeout: Timeout
+
+    def crowd_seconds(self) -> float: ...
+
+    def on_state(self, link: "Link") -> None: ...
+
+    def on_probe_answered(self) -> None: ...
+
+    def notify(self) -> None: ...
+
+
 class Link:
-    """The channel to one master. It connects at once.
+    """The channel to one master. It connects at once."""
 
-    `on_change`: called with this link after each change of its state. Watchdog describes the last three parameters.
-    """
-
-    def __init__(
-        self,
-        address: str,
-        channel: grpc.aio.Channel,
-        tasks: Tasks,
-        on_change: Callable[["Link"], None],
-        answer_seconds: float,
-        crowd_seconds: Callable[[], float],
-        timeout_factor: int,
-    ) -> None:
-        self.address, self.state = address, State.CONNECTING
+    def __init__(self, address: str, channel: grpc.aio.Channel, tasks: Tasks, owner: Owner) -> None:
+        self.address = address
+        self.state = State.CONNECTING
         self.has_worked = False
-        """whether it was connected, and did not end in silence before any message"""
+        """whether it was connected, and did not end in silence before any answer"""
+        self.problem = ""
+        """the last failure, for people"""
+        self.failed_at: dict[Work, float] = {}
         self.timelines = 0  # number of open ones
         self.is_counted = False  # whether its master counts this client; see Masters.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
@@ -65,7 +82,11 @@ class Link:
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
         """when it was opened, or when a call last used it"""
-        self._channel, self._tasks, self._on_change, self._crowd_seconds = channel, tasks, on_change, crowd_seconds
+        self._silent_since: float | None = None  # when a probe became late, if no message has arrived after that
+        self._channel = channel
+        self._tasks = tasks
+        self._owner = owner
+        self._timeout = owner.timeout
         # The streams, by the token in their metadata. That is empty, unless a token cannot travel in messages.
         self._writes: dict[str, WriteStream] = {}
         self._timelines: dict[str, TimelineStream] = {}
@@ -73,23 +94,36 @@ class Link:
         self._watchdog = Watchdog(
             channel,
             tasks,
-            lambda: calls.health(channel)(b""),
+            self._ask,
             self._on_silence,
             MASTER_HEARTBEAT_SECONDS,
-            answer_seconds,
-            crowd_seconds,
-            timeout_factor,
+            self.timeout_seconds,
+            owner.crowd_seconds,
         )
+        self.pauses = Pauses(tasks, self._watchdog.probed, self._on_pause_end)
         self._running = tasks.start(f"link to {address}", self._run())
         self._running.add_done_callback(lambda _: self._end())  # it can be cancelled before it starts
 
     @property
     def ready(self) -> bool:
-        return self.state is State.READY
+        """Whether it is connected."""
+        return self.state is State.SERVING or self.state is State.FAILING
+
+    def takes(self, work: Work) -> bool:
+        return self.state is State.SERVING and work not in self.pauses
+
+    def avoided_until(self, work: Work) -> float:
+        """Return until when this work prefers other links; 0 if it does not."""
+        if work not in self.failed_at:
+            return 0.0
+        until = self.failed_at[work] + timing.AVOID_SECONDS
+        return until if until > self._loop.time() else 0.0
 
     @property
     def is_busy(self) -> bool:
         return bool(self.calls or self.timelines or any(stream.is_busy for stream in self._writes.values()))
+
+    # -- work ----------------------------------------------------------------------------------------------------------
 
     def writes(self, token: str) -> WriteStream:
         """Return the stream for a session with this token. Open it if there is none."""
@@ -99,26 +133,27 @@ class Link:
             self._takes_tokens = False
         key = "" if self._takes_tokens and len(token) <= MAX_MESSAGE_TOKEN_CHARACTERS else token
         if (stream := self._writes.get(key)) is None or stream.over:
-            stream = self._writes[key] = WriteStream(self._channel, self._tasks, key, self._watchdog.probe)
+            stream = self._writes[key] = WriteStream(self._channel, self._tasks, key, self)
         return stream
 
     def timeline_stream(self, token: str = "") -> TimelineStream:
         """Return the stream with this token in its metadata. Open it if there is none."""
         if (stream := self._timelines.get(token)) is None or stream.over:
-            stream = TimelineStream(self._channel, self._tasks, token, self._watchdog.note_message)
+            stream = TimelineStream(self._channel, self._tasks, token, self._on_news)
             self._timelines[token] = stream
         return stream
 
     @contextmanager
-    def timeline(self, request: TimelineRequest, token: str, *, may_move: bool) -> Iterator[OpenTimeline]:
-        """Open a timeline until the end of the block. `may_move`: whether spreading.py may close it."""
+    def timeline(self, request: TimelineRequest, token: str, *, is_pinned: bool) -> Iterator[OpenTimeline]:
+        """Open a timeline until the end of the block. `is_pinned`: whether its caller has chosen the masters."""
         key = token if len(token) > MAX_MESSAGE_TOKEN_CHARACTERS else ""
         request.token = "" if key else token
-        timeline = self.timeline_stream(key).open(request, is_counted=self.is_counted)
-        if may_move:
+        timeline = self.timeline_stream(key).open(request, is_counted=self.is_counted, is_pinned=is_pinned)
+        if not is_pinned and not request.until_now:
             self.movable.add(timeline)
         self.timelines += 1
         self._watchdog.expect_heartbeats(True)
+        self._watch_requests()
         try:
             yield timeline
         finally:
@@ -128,57 +163,170 @@ class Link:
             self.movable.discard(timeline)
             self.timelines -= 1
             self._watchdog.expect_heartbeats(self.timelines > 0)
+            self._watch_requests()
             self.used_at = self._loop.time()
 
-    async def call(self, method: "Method[Q, A]", request: Q, try_seconds: float, token: str = "") -> A:
+    async def call(self, method: "Method[Q, A]", request: Q, token: str = "") -> A:
         """Return the answer to a read. Raise one of FAILURES.
 
-        Wait as long as the master runs, and check that every `try_seconds`. Another master would need the same time.
+        Wait as long as the master answers probes. Another master would need the same time.
         """
+        if self.state is not State.SERVING:
+            raise LinkLost("does not answer")
         call, ended = method(self._channel)(request, metadata=bearer(token)), asyncio.Event()
         call.add_done_callback(lambda _: ended.set())
         self.calls.add(call)
-        self._watchdog.expect_answer(try_seconds)
+        self._watch_requests()
+        began = self._loop.time()
         try:
             await ended.wait()  # not the call itself: it raises CancelledError when the link is lost
         finally:
             call.cancel()
             self.calls.discard(call)
-            if not self.calls:
-                self._watchdog.expect_no_answer()
+            self._watch_requests()
             self.used_at = self._loop.time()
         if call.cancelled():
             raise LinkLost("does not answer")
         answer = await call
-        self._watchdog.note_answer()
+        self._timeout.note_round_trip(self._loop.time() - began)
+        self._note_answer()
         return answer
+
+    # -- answers and failures ------------------------------------------------------------------------------------------
+
+    def timeout_seconds(self) -> float:
+        """Return how long the master may make no progress. Each answer can wait behind the messages on their way."""
+        return self._timeout.seconds + self._transfer_seconds()
+
+    def probe(self) -> None:
+        self._watchdog.probe()
+
+    def describe(self, error: Failure) -> str:
+        if isinstance(error, LinkLost):
+            return f"{self.address} {error}"
+        return f"{self.address}: {error.details() or error.code().name}"
+
+    def note_failure(self, work: Work, error: Failure) -> None:
+        """Pause this kind of work."""
+        if self.ready and work not in self.pauses:
+            self.problem = self.describe(error)
+            self.failed_at[work] = self._loop.time()
+            asked_seconds = 0.0 if isinstance(error, LinkLost) else retry_seconds(error)
+            self.pauses.begin(work, self._owner.crowd_seconds(), asked_seconds)
+
+    def on_writes_answered(self, waited_seconds: float, round_trip_seconds: float) -> None:
+        self._timeout.note_round_trip(round_trip_seconds)
+        self._timeout.note_answer(self.address, waited_seconds - self._transfer_seconds())
+        self.pauses.note_success(Work.WRITE)
+        self._note_answer()
+
+    def on_writes_late(self) -> None:
+        self._timeout.note_expiry(self.address)
+
+    def on_writes_failed(self, error: Failure) -> None:
+        self.note_failure(Work.WRITE, error)
+
+    def _on_news(self, news: TimelineNews, requested_at: float | None) -> None:
+        self._silent_since = None
+        # A master that is cut off still sends heartbeats, so they are no progress.
+        self._watchdog.note_message(news.heartbeat_ms / 1000, is_answer=news.timeline != 0)
+        if requested_at is not None:
+            self._timeout.note_round_trip(self._loop.time() - requested_at)
+            self._watch_requests()
+            if not news.end.code:
+                self.pauses.note_success(Work.TIMELINE)
+
+    def _note_answer(self) -> None:
+        self._silent_since = None
+        self._watchdog.note_answer()
+
+    def _watch_requests(self) -> None:
+        if self.calls or any(stream.opening for stream in self._timelines.values()):
+            self._watchdog.expect_answer(self._timeout.seconds)
+        else:
+            self._watchdog.expect_no_answer()
+
+    def _transfer_seconds(self) -> float:
+        size_bytes = _ANSWER_BYTES if self.calls else 0
+        for writes in self._writes.values():
+            size_bytes += writes.awaited_bytes
+        for timelines in self._timelines.values():
+            size_bytes += timelines.awaited_bytes
+        return self._timeout.transfer_seconds(size_bytes)
+
+    async def _ask(self) -> None:
+        """Make a probe, and change the state by its result."""
+        began = self._loop.time()
+        transfer_seconds = self._transfer_seconds()
+        try:
+            await calls.user_page(self._channel)(UsersRequest(limit=1))
+        except grpc.aio.AioRpcError as e:
+            if e.code() is grpc.StatusCode.UNAVAILABLE:  # any other error concerns only this call
+                return self._become_failing(e)
+        finally:
+            self._silent_since = None
+        self._timeout.note_answer(self.address, self._loop.time() - began - transfer_seconds)
+        self.pauses.note_success(Work.PROBE)
+        if self.state is State.FAILING:
+            self._become(State.SERVING)
+        self._owner.on_probe_answered()
+
+    def _on_silence(self) -> None:
+        if self._silent_since is None:
+            self._silent_since = self._loop.time()
+        if self.state is State.SERVING:
+            self._timeout.note_expiry(self.address)
+            self._become_failing(LinkLost("does not answer"))
+        elif self._loop.time() - self._silent_since >= timing.SILENT_LINK_SECONDS:
+            self.has_worked = self._watchdog.answers > 0
+            self.lose()
+
+    def _on_pause_end(self) -> None:
+        if self.state is State.FAILING:
+            self.pauses.begin(Work.PROBE, self._owner.crowd_seconds())
+        else:
+            self._owner.notify()
+
+    # -- transitions ---------------------------------------------------------------------------------------------------
+
+    def evict(self) -> None:
+        """Make writes, reads and timelines leave. The connection stays."""
+        for writes in tuple(self._writes.values()):
+            writes.end(LinkLost("does not answer"))
+        for timelines in self._timelines.values():
+            timelines.evict(LinkLost("does not answer"))
+        for call in tuple(self.calls):
+            call.cancel()
 
     def lose(self) -> None:
         """End the link and its calls at once. The master is silent or reported dead, so its sockets may stay open."""
         if self.state is not State.OVER:
             self._running.cancel()
         self._end()
-        for writes in self._writes.values():
-            writes.end(LinkLost("does not answer"))
         for timelines in self._timelines.values():
             timelines.end(LinkLost("does not answer"))
-        for call in tuple(self.calls):
-            call.cancel()
+        self.evict()
 
     def close(self) -> None:
         """End the link, and close its channel without a delay."""
         self.has_worked = False
         self.lose()
 
-    def _on_silence(self) -> None:
-        self.has_worked = self._watchdog.messages > 0
-        self.lose()
+    def _become(self, state: State) -> None:
+        self.state = state
+        self._owner.on_state(self)
+
+    def _become_failing(self, error: Failure) -> None:
+        self.problem = self.describe(error)
+        if self.state is State.SERVING:
+            self.pauses.begin(Work.PROBE, self._owner.crowd_seconds())
+            self._become(State.FAILING)
 
     def _end(self) -> None:
         if self.state is not State.OVER:
-            self.state = State.OVER
             self._watchdog.close()
-            self._on_change(self)
+            self.pauses.close()
+            self._become(State.OVER)
 
     async def _run(self) -> None:
         try:
@@ -187,18 +335,20 @@ class Link:
             self._end()  # if the connection has failed, its calls end by themselves, with their reasons
             try:
                 if self.has_worked:  # otherwise, gRPC would go on dialing
-                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._crowd_seconds()))
+                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._owner.crowd_seconds()))
             finally:
                 self.lose()
                 await self._channel.close()
 
     async def _follow(self) -> None:
         """Return when the connection has failed."""
+        began = self._loop.time()
         state = self._channel.get_state(try_to_connect=True)
         while state in (ChannelConnectivity.IDLE, ChannelConnectivity.CONNECTING):
             await self._channel.wait_for_state_change(state)
             state = self._channel.get_state(try_to_connect=True)
         if state is ChannelConnectivity.READY:
-            self.state, self.has_worked = State.READY, True
-            self._on_change(self)
+            self._timeout.note_round_trip((self._loop.time() - began) / _CONNECT_ROUND_TRIPS)
+            self.has_worked = True
+            self._become(State.SERVING)
             await self._channel.wait_for_state_change(state)

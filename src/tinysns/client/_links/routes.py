@@ -212,9 +212,8 @@ class Routes:
                     ask,
                     leave,
                     pace.ROUTER_HEARTBEAT_SECONDS,
-                    timing.ROUTER_ANSWER_SECONDS,
+                    lambda: timing.ROUTER_ANSWER_SECONDS * (1 if answered else timeout_factor),
                     lambda: self.current.crowd_seconds,
-                    timeout_factor,
                 )
                 watchdog.expect_heartbeats(True)
                 with contextlib.closing(watchdog), contextlib.closing(lookout):

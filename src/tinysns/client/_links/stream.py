@@ -22,10 +22,6 @@ class LinkLost(Exception):
     """A call has ended without an answer. The text completes a sentence that starts with the master's address."""
 
 
-class Late(LinkLost):
-    """The master has not answered a write in time. It may still run."""
-
-
 class OpenAgain(Exception):
     """A timeline or session must start again, but no master has failed."""
 
@@ -63,9 +59,6 @@ class Stream(ABC, Generic[Q, A]):
     @abstractmethod
     def _ended(self, error: Failure) -> None: ...
 
-    async def _write(self, message: Q) -> None:
-        await self._call.write(message)
-
     def _send_soon(self) -> None:
         if self._sending is None and not self.over and not sys.is_finalizing():  # then, no event loop runs
             self._sending = self._tasks.start(f"write {self._name}", self._send())
@@ -74,7 +67,7 @@ class Stream(ABC, Generic[Q, A]):
         # Not a request iterator: when one is cancelled, gRPC formats a traceback. That delays a failover by 1 to 3 ms.
         with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and `_read` learns why
             while (message := self._next_message()) is not None:
-                await self._write(message)
+                await self._call.write(message)
             self._sending = None
 
     async def _read(self) -> None:

@@ -16,6 +16,8 @@ from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOr
 # Limit for the unread messages of one timeline. Beyond it, the timeline is closed, and its consumer continues later
 # from its cursor. A single message may be longer.
 MAX_UNREAD_BYTES = 256 * 1024
+# The longest usual message with stored posts, which masters of release 0.4.0 send.
+_PAGE_BYTES = 256 * 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
@@ -24,15 +26,24 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
     """If it ends, each of its timelines ends with an error.
 
     `token`: the stream's metadata.
-    `on_message`: called for each message, with the seconds until the next one is due.
+    `on_message`: called for each message. For the first one of a timeline, it also gets the time of the request.
     """
 
     def __init__(
-        self, channel: grpc.aio.Channel, tasks: Tasks, token: str, on_message: Callable[[float], None]
+        self,
+        channel: grpc.aio.Channel,
+        tasks: Tasks,
+        token: str,
+        on_message: Callable[[TimelineNews, float | None], None],
     ) -> None:
         super().__init__(calls.timelines(channel)(metadata=bearer(token)), tasks, "timelines")
         self._on_message = on_message
         self._open: dict[int, OpenTimeline] = {}
+        self.opening: dict[int, float] = {}
+        """The timelines that wait for their first message, with the time of the request."""
+        self.behind = set[int]()
+        """The timelines that still get stored posts."""
+        self._posts_bytes = 0  # of the last message with posts
         self._last = 0
         self._orders = deque[TimelineOrder]()
         self._order(TimelineOrder(heartbeats=True))
@@ -41,17 +52,37 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
     def is_busy(self) -> bool:
         return bool(self._open)
 
-    def open(self, request: TimelineRequest, *, is_counted: bool) -> "OpenTimeline":
+    @property
+    def awaited_bytes(self) -> int:
+        """The size to expect of the next message."""
+        if not self._open:
+            return 0
+        return max(self._posts_bytes, _PAGE_BYTES if self.behind else 0)
+
+    def open(self, request: TimelineRequest, *, is_counted: bool, is_pinned: bool) -> "OpenTimeline":
         self._last += 1
-        timeline = self._open[self._last] = OpenTimeline(self, self._last)
+        timeline = self._open[self._last] = OpenTimeline(self, self._last, is_pinned=is_pinned)
+        self.opening[self._last] = asyncio.get_running_loop().time()
+        self.behind.add(self._last)
         raw = request.SerializeToString()
         self._order(TimelineOrder(timeline=self._last, open=raw, is_counted_elsewhere=not is_counted))
         return timeline
 
     def close(self, number: int) -> None:
         """Close a timeline. Do nothing if it has ended."""
+        self.opening.pop(number, None)
+        self.behind.discard(number)
         if self._open.pop(number, None) is not None:
             self._order(TimelineOrder(timeline=number))
+
+    def evict(self, error: LinkLost) -> None:
+        """End the timelines that any master can serve."""
+        leaving = [timeline for timeline in self._open.values() if not timeline.is_pinned]
+        if leaving and len(leaving) == len(self._open):
+            return self.end(error)  # this needs no order for each one
+        for timeline in leaving:
+            timeline.end(str(error))
+            timeline.close()
 
     def _order(self, order: TimelineOrder) -> None:
         self._orders.append(order)
@@ -61,12 +92,14 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         return self._orders.popleft() if self._orders else None
 
     def _received(self, message: TimelineNews) -> None:
-        self._on_message(message.heartbeat_ms / 1000)
+        self._on_message(message, self.opening.pop(message.timeline, None))
         if timeline := self._open.get(message.timeline):
             if message.HasField("end"):
                 self._open.pop(message.timeline).end(message.end)
             else:
-                timeline.take(message.posts)
+                posts = message.posts
+                self._posts_bytes = len(posts)
+                timeline.take(posts)
 
     def _ended(self, error: Failure) -> None:
         end: TimelineEnd | str = str(error)
@@ -76,12 +109,14 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         for timeline in self._open.values():
             timeline.end(end)
         self._open.clear()
+        self.opening.clear()
 
 
 class OpenTimeline:
-    """One timeline on its stream, for a single consumer."""
+    """One timeline on its stream, for a single consumer. `is_pinned`: whether its caller has chosen the masters."""
 
-    def __init__(self, stream: TimelineStream, number: int) -> None:
+    def __init__(self, stream: TimelineStream, number: int, *, is_pinned: bool) -> None:
+        self.is_pinned = is_pinned
         self._stream, self._number = stream, number
         self._unread = deque[bytes]()
         self._unread_bytes = 0
@@ -105,7 +140,10 @@ class OpenTimeline:
                     timer.cancel()
         if self._unread:
             self._unread_bytes -= len(self._unread[0])
-            return Posts.FromString(self._unread.popleft())
+            posts = Posts.FromString(self._unread.popleft())
+            if posts.caught_up:
+                self._stream.behind.discard(self._number)
+            return posts
         if (end := self._end) is None:
             return Posts()
         if isinstance(end, str):

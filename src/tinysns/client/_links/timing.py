@@ -1,26 +1,33 @@
 """All durations of the client. Programs can set only those in limits.py; the servers' are in domain/pace.py."""
 
-# -- retries (retrying.py): the first pause, and the longest one outside a crowd ---------------------------------------
+# -- retries (backoff.py): the first pause, and the longest one outside a crowd ----------------------------------------
 
-CALL_PAUSES_SECONDS = 0.005, 0.2  # after each connected master has failed a call
+CALL_PAUSES_SECONDS = 0.005, 0.2  # of a link whose master has failed a call or a probe
 ROUTER_PAUSES_SECONDS = 0.02, 0.5  # after each router has failed
 DIAL_PAUSES_SECONDS = 0.05, 2.0  # after a link has ended
 MOVE_PAUSES_SECONDS = 0.1, 30.0  # before timelines move to their home; it grows while that refuses them
-MAX_TIMEOUT_FACTOR = 16  # timeouts double with each failure up to this factor, for servers that are busy or far away
+
+# -- the timeout (timeout.py) ------------------------------------------------------------------------------------------
+
+MAX_ANSWER_SECONDS = 5.0  # neither slow masters nor a crowd raise the timeout further
+LEARNED_SECONDS = 3.0  # a raised timeout falls back if no answer has needed it for so long, plus twice its length
+PROCESSING_SECONDS = 0.005  # the part of a round trip that the two processes may need, and not the line
+PACKET_SECONDS = 0.0002, 0.04  # the shortest and the longest time for 1 KiB: 40 Mbit/s and 200 kbit/s
+PROMPT_BATCH_SECONDS = 1.0  # `post_all` puts more bytes in flight while its batches are answered within this time
 
 # -- masters -----------------------------------------------------------------------------------------------------------
 
 FAILOVER_SECONDS = 0.05  # for so long after a loss, links are not opened or closed: the election needs the processors
 PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred master once another one is connected
-MAX_ANSWER_SECONDS = 5.0  # even a crowd leaves a server that answers no health check for so long
+SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so long after the timeout of a probe
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
 IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
-AVOID_LEADER_SECONDS = 10.0  # a session does not return to a leader that has failed it, unless the term changes
-BLOCKED_SEND_SECONDS = 0.01  # a send that takes longer was delayed by flow control
+AVOID_SECONDS = 10.0  # for so long, work prefers other masters to one that has failed it, unless the term changes
 
 # -- routers -----------------------------------------------------------------------------------------------------------
 
 ROUTER_ANSWER_SECONDS = 1.0
+MAX_TIMEOUT_FACTOR = 16  # that time doubles with each failure up to this factor, for routers that are busy or far away
 # Delay before one more router is asked. On the same network, a router answers in 5 ms. Each router that is asked counts
 # this client in its load balancing, so ask few.
 NEXT_ROUTER_SECONDS = 0.01

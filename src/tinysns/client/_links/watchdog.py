@@ -1,8 +1,8 @@
-"""Notice a master or router that has stopped while its connection stays open.
+"""Notice a master or router that makes no progress while its connection stays open.
 
 Each message of the server says when the next one is due. If that one is late, or the answer to a call, the watchdog
-asks the server a question. The server has stopped if neither the answer nor any other message arrives in time. So a
-busy server that still sends anything keeps its clients.
+sends a *probe*, which is a cheap call. The server fails if neither its answer nor any other one arrives in time. So a
+busy server that still answers anything keeps its clients.
 
 The watchdog watches connections, not timelines. A timeout for each timeline would cancel slow openings and repeat them,
 which makes them slower. gRPC's keepalive is no substitute: the client chooses its pace, and it does not notice a master
@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 
 import grpc
 
-from tinysns.client._links import timing
+from tinysns.client._links.timeout import in_crowd
 from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.tasks import Tasks
 
@@ -24,12 +24,11 @@ from tinysns.runtime.tasks import Tasks
 class Watchdog:
     """Watches one connection, until `close`.
 
-    `ask`: makes a cheap call to the server, on `channel`. An error counts as an answer.
-    `on_silence`: called when the server has stopped.
+    `ask`: makes the probe, on `channel`. An error counts as an answer.
+    `on_silence`: called after each timeout in which a probe waits and no answer arrives.
     `heartbeat_seconds`: the shortest interval of this kind of server.
-    `answer_seconds`: how long a server with few clients may take to answer.
+    `timeout_seconds`: returns how long a server with few clients may take to answer.
     `crowd_seconds`: returns the current `Route.crowd_seconds`. A crowd allows its servers more time.
-    `timeout_factor`: multiplies `answer_seconds`, until the server has answered once.
     """
 
     def __init__(
@@ -39,20 +38,19 @@ class Watchdog:
         ask: Callable[[], Awaitable[object]],
         on_silence: Callable[[], None],
         heartbeat_seconds: float,
-        answer_seconds: float,
+        timeout_seconds: Callable[[], float],
         crowd_seconds: Callable[[], float],
-        timeout_factor: int,
     ) -> None:
         self._channel, self._tasks, self._ask, self._on_silence = channel, tasks, ask, on_silence
-        self._heartbeat_seconds, self._answer_seconds = heartbeat_seconds, answer_seconds
-        self._crowd_seconds, self._timeout_factor = crowd_seconds, timeout_factor
+        self._heartbeat_seconds = heartbeat_seconds
+        self._timeout_seconds = timeout_seconds
+        self._crowd_seconds = crowd_seconds
         self._alarm = Alarm(self.probe)
         self._heartbeat_due = self._answer_due = math.inf
         self._call_seconds = math.inf  # the time for the answer to a call
         self._checking: asyncio.Task[None] | None = None
         self._closed = False
-        self.messages = 0
-        """how many messages and answers have arrived"""
+        self.answers = 0
 
     def expect_heartbeats(self, expects: bool) -> None:
         if expects != (self._heartbeat_due < math.inf):
@@ -66,26 +64,35 @@ class Watchdog:
         self._plan()
 
     def expect_no_answer(self) -> None:
-        self._answer_due = math.inf
-        self._plan()
+        if self._answer_due < math.inf:
+            self._answer_due = math.inf
+            self._plan()
 
-    def note_message(self, next_seconds: float = 0.0) -> None:
+    def note_message(self, next_seconds: float = 0.0, *, is_answer: bool = True) -> None:
         """Record a message. `next_seconds`: the time until the next one; 0 if the server does not say."""
         if self._heartbeat_due < math.inf:
             self._heartbeat_due = self._next_heartbeat(next_seconds)
-        self.note_answer()
+        if is_answer:
+            self.note_answer()
+        else:
+            self._plan()
 
     def note_answer(self) -> None:
-        self.messages += 1
-        self._timeout_factor = 1
+        self.answers += 1
         if self._answer_due < math.inf:
             self._answer_due = self._alarm.now() + self._call_seconds
         self._plan()
 
     def probe(self) -> None:
-        """Ask at once, unless a question is on its way."""
+        """Send a probe, unless one is on its way."""
         if self._checking is None and not self._closed:
-            self._checking = self._tasks.start("health check", self._check())
+            self._checking = self._tasks.start("probe", self._check())
+
+    async def probed(self) -> None:
+        """Call `probe`, and wait for the end of that probe."""
+        self.probe()
+        if self._checking is not None:
+            await asyncio.wait((self._checking,))
 
     def close(self) -> None:
         self._closed = True
@@ -105,33 +112,32 @@ class Watchdog:
             self._alarm.set(due - self._alarm.now())
 
     async def _check(self) -> None:
-        before = self.messages
-        seconds = answer_seconds(self._answer_seconds * self._timeout_factor, self._crowd_seconds())
-        asking = asyncio.ensure_future(self._note_reply())
+        asking = self._tasks.start("wait for the answer to a probe", self._ask_once())
         try:
-            while self.messages == before:
-                began = self._alarm.now()
-                if (await asyncio.wait((asking,), timeout=seconds))[0]:
-                    break
-                # If this process is late or busy itself, the answer may be waiting for it. The next line needs no
-                # server, but gRPC completes it only after all events that came before.
-                await self._channel.wait_for_state_change(grpc.ChannelConnectivity.SHUTDOWN)
-                if self._alarm.now() - began < 1.25 * seconds:
-                    break
+            while not asking.done():
+                if await self._is_silent(asking):
+                    self._on_silence()
         finally:
             asking.cancel()
             self._checking = None
-        if self.messages == before:
-            self._on_silence()
-        else:
-            self._plan()
-
-    async def _note_reply(self) -> None:
-        with contextlib.suppress(grpc.aio.AioRpcError):  # a reply, or a lost connection that its owner notices as well
-            await self._ask()
         self.note_message()
 
+    async def _is_silent(self, asking: asyncio.Task[None]) -> bool:
+        """Wait for one timeout, or for the end of the probe."""
+        answers = self.answers
+        began = self._alarm.now()
+        seconds = 0.0
+        # A request for a long message can raise the timeout during the wait.
+        while (longer_seconds := in_crowd(self._timeout_seconds(), self._crowd_seconds())) > seconds:
+            seconds = longer_seconds
+            await asyncio.wait((asking,), timeout=began + seconds - self._alarm.now())
+            if asking.done():
+                return False
+        # If this process is late or busy itself, the answer may be waiting for it. The next line needs no server, but
+        # gRPC completes it only after all events that came before.
+        await self._channel.wait_for_state_change(grpc.ChannelConnectivity.SHUTDOWN)
+        return not asking.done() and self.answers == answers and self._alarm.now() - began < 1.25 * seconds
 
-def answer_seconds(usual_seconds: float, crowd_seconds: float) -> float:
-    """Return how long to wait for a server. A crowd waits longer, because it would only overload the next one."""
-    return max(usual_seconds, min(crowd_seconds, timing.MAX_ANSWER_SECONDS))
+    async def _ask_once(self) -> None:
+        with contextlib.suppress(grpc.aio.AioRpcError):  # a reply, or a lost connection that its owner notices as well
+            await self._ask()

@@ -5,13 +5,14 @@ take turns with one write each. No write is delayed for that. The master answers
 """
 
 from collections import OrderedDict, deque
-from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Protocol
 
 import grpc
 
 from tinysns.client._links import timing
-from tinysns.client._links.stream import Failure, Late, LinkLost, OpenAgain, Stream
+from tinysns.client._links.stream import Failure, LinkLost, OpenAgain, Stream
+from tinysns.client._links.timeout import in_crowd
 from tinysns.domain import pace
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
@@ -22,7 +23,7 @@ from tinysns.wire.v1.sns_pb2 import Answer, Answers, Command, Commands
 
 # A message ends after so many commands. With all writes in one, this client and its master would wait for each other.
 _MESSAGE_COMMANDS = 32
-_MESSAGE_BYTES = 64 * 1024  # only a message with a single command is longer
+_MESSAGE_BYTES = 16 * 1024  # 0.5 s at 256 kbit/s; only a message with a single command is longer
 
 
 class Writer(Protocol):
@@ -34,9 +35,6 @@ class Writer(Protocol):
     attempt: int
     """It changes when the session sends its writes again. Answers to an earlier attempt are dropped."""
 
-    @property
-    def try_seconds(self) -> float: ...
-
     def next_command(self, stream: "WriteStream") -> Command | None: ...
 
     def on_answer(self, answer: Answer) -> None: ...
@@ -44,27 +42,52 @@ class Writer(Protocol):
     def on_end(self, stream: "WriteStream", error: Failure | OpenAgain) -> None: ...
 
 
+class Carrier(Protocol):
+    """A link, as its streams of writes use it."""
+
+    def timeout_seconds(self) -> float: ...
+
+    def probe(self) -> None: ...
+
+    def on_writes_answered(self, waited_seconds: float, round_trip_seconds: float) -> None: ...
+
+    def on_writes_late(self) -> None: ...
+
+    def on_writes_failed(self, error: Failure) -> None: ...
+
+
+@dataclass(slots=True)
+class _Message:
+    sent_at: float
+    size_bytes: int = 0
+
+
 class WriteStream(Stream[Commands, Answers]):
     """It ends if an answer is late, and after some time without writes.
 
     `token`: the stream's metadata. Other tokens travel in the messages.
-    `on_late`: called when an answer is late.
     """
 
-    def __init__(self, channel: grpc.aio.Channel, tasks: Tasks, token: str, on_late: Callable[[], None]) -> None:
+    def __init__(self, channel: grpc.aio.Channel, tasks: Tasks, token: str, link: Carrier) -> None:
         super().__init__(calls.writes(channel)(metadata=bearer(token)), tasks, "writes")
         self.rejects_tokens = False
         """Whether the stream has ended because the master runs release 0.3.0, which takes tokens only as metadata."""
-        self._token, self._on_late = token, on_late
+        self._token = token
+        self._link = link
         self._ready = OrderedDict[Writer, None]()
-        self._unanswered = deque[tuple[Writer, int]]()  # for each command: its writer, and the attempt
-        self._taken = deque[tuple[Command, str]]()  # with its token: those of `_unanswered` that are not sent
+        self._unanswered = deque[tuple[Writer, int, _Message]]()  # for each command; the number is the attempt
+        self._taken = deque[tuple[Writer, int, Command]]()  # from its writer, but too long for the last message
         self._alarm = Alarm(self._on_due)
-        self._is_extended = False
+        self._progress_at = 0.0
 
     @property
     def is_busy(self) -> bool:
-        return bool(self._unanswered or self._ready)
+        return bool(self._unanswered or self._taken or self._ready)
+
+    @property
+    def awaited_bytes(self) -> int:
+        """The size of the message that must reach the master before the next answer."""
+        return self._unanswered[0][2].size_bytes if self._unanswered else 0
 
     def wake(self, writer: Writer) -> None:
         """Take commands from this writer, until it has none."""
@@ -72,13 +95,19 @@ class WriteStream(Stream[Commands, Answers]):
         self._send_soon()
 
     def _next_message(self) -> Commands | None:
-        was_idle, commands, tokens, free_bytes = not self._unanswered, list[Command](), list[str](), _MESSAGE_BYTES
+        was_idle = not self._unanswered
+        message = _Message(self._alarm.now())
+        commands = list[Command]()
+        tokens = list[str]()
         while len(commands) < _MESSAGE_COMMANDS and (self._taken or self._take()):
-            command, token = self._taken[0]
-            free_bytes -= command.ByteSize() + len(token)
-            if commands and free_bytes < 0:
+            writer, attempt, command = self._taken[0]
+            token = "" if writer.token == self._token else writer.token
+            size_bytes = message.size_bytes + command.ByteSize() + len(token)
+            if commands and size_bytes > _MESSAGE_BYTES:
                 break
+            message.size_bytes = size_bytes
             self._taken.popleft()
+            self._unanswered.append((writer, attempt, message))
             commands.append(command)
             tokens.append(token)
         if was_idle:
@@ -93,49 +122,46 @@ class WriteStream(Stream[Commands, Answers]):
             writer = next(iter(self._ready))
             if (command := writer.next_command(self)) is not None:
                 self._ready.move_to_end(writer)
-                self._unanswered.append((writer, writer.attempt))
-                self._taken.append((command, "" if writer.token == self._token else writer.token))
+                self._taken.append((writer, writer.attempt, command))
                 return True
             del self._ready[writer]
         return False
 
-    async def _write(self, message: Commands) -> None:
-        began = self._alarm.now()
-        await self._call.write(message)
-        # Flow control has delayed this message, so the master is alive and reads. Long posts take time, and another
-        # master would not be faster.
-        if self._alarm.now() - began > timing.BLOCKED_SEND_SECONDS:
-            self._note_progress()
-
     def _received(self, message: Answers) -> None:
+        if self._unanswered:
+            now = self._alarm.now()
+            self._link.on_writes_answered(now - self._progress_at, now - self._unanswered[0][2].sent_at)
         for answer in message.answers[:]:  # an iterator over the field is slower
-            writer, attempt = self._unanswered.popleft()
+            writer, attempt, _ = self._unanswered.popleft()
             if attempt == writer.attempt:
                 writer.on_answer(answer)
         self._note_progress()
 
     def _note_progress(self) -> None:
         if not self.over:
-            self._is_extended = False
-            self._alarm.set(self._unanswered[0][0].try_seconds if self._unanswered else timing.IDLE_STREAM_SECONDS)
+            self._progress_at = self._alarm.now()
+            self._alarm.set(self._link.timeout_seconds() if self._unanswered else timing.IDLE_STREAM_SECONDS)
 
     def _on_due(self) -> None:
         if not self._unanswered:
-            return self._note_progress() if self._ready else self.end(LinkLost("is not used"))
-        self._on_late()
-        first = self._unanswered[0][0]
-        if first.is_one_of_many and not self._is_extended:  # retries would only add to the writes of the others
-            queued_seconds = pace.crowd_seconds(len({writer for writer, _ in self._unanswered}))
-            if (more_seconds := min(queued_seconds, timing.MAX_ANSWER_SECONDS) - first.try_seconds) > 0:
-                self._is_extended = True
-                return self._alarm.set(more_seconds)
-        self.end(Late("does not answer"))
+            return self._note_progress() if self.is_busy else self.end(LinkLost("is not used"))
+        self._link.probe()
+        seconds = self._link.timeout_seconds()
+        if self._unanswered[0][0].is_one_of_many:  # retries would only add to the writes of the others
+            seconds = in_crowd(seconds, pace.crowd_seconds(len({writer for writer, _, _ in self._unanswered})))
+        if (left_seconds := self._progress_at + seconds - self._alarm.now()) > 0:
+            return self._alarm.set(left_seconds)
+        self._link.on_writes_late()
+        self.end(LinkLost("does not answer"))
 
     def _ended(self, error: Failure) -> None:
         self._alarm.close()
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
-        writers = dict.fromkeys([*(writer for writer, _ in self._unanswered), *self._ready])
+        writers = dict.fromkeys([*(writer for writer, _, _ in (*self._unanswered, *self._taken)), *self._ready])
         self._unanswered.clear()
+        self._taken.clear()
         self._ready.clear()
+        if writers and not self.rejects_tokens:
+            self._link.on_writes_failed(error)
         for writer in writers:
             writer.on_end(self, OpenAgain() if self.rejects_tokens else error)

@@ -1,12 +1,15 @@
 """Make a call with one answer, such as a page, on one master after the other."""
 
 from collections.abc import Callable
+from typing import cast
 
 from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Tries, raise_if_final
+from tinysns.client._links.pauses import Work
+from tinysns.client._links.retrying import raise_if_final
 from tinysns.client._links.stream import FAILURES
 from tinysns.client.waits import Waiting
+from tinysns.rpc import calls
 
 
 async def read(
@@ -14,7 +17,6 @@ async def read(
     waiting: Waiting,
     method: "Method[Q, A]",
     request: Q,
-    try_seconds: float,
     token: str = "",
     on_error: Callable[[BaseException], None] = lambda _: None,
 ) -> A:
@@ -23,12 +25,16 @@ async def read(
     Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
     the error of each failed try, and may raise.
     """
-    tries = Tries(masters, waiting)
+    work = Work.DELETION if cast(object, method) is calls.delete_post else Work.READ
     while True:
-        link = await masters.pick_for_read(tries.avoid)
+        link = await masters.pick_for_read(work, waiting)
         try:
-            return await link.call(method, request, try_seconds, token)
+            answer = await link.call(method, request, token)
         except FAILURES as e:
             on_error(e)
             raise_if_final(e)
-            await tries.failed(link, e)
+            waiting.reason = link.describe(e)
+            link.note_failure(work, e)
+        else:
+            link.pauses.note_success(work)
+            return answer

@@ -1,6 +1,6 @@
 """Read timelines: each post once and in order, whichever masters fail. The cursor is the only state.
 
-A timeline has no timer. It may take any time to open, as long as its link finds the master alive (watchdog.py).
+A timeline has no timer and makes no pause. It may take any time to open, while its master answers probes (link.py).
 """
 
 import math
@@ -8,7 +8,8 @@ from collections.abc import AsyncGenerator, Sequence
 
 from tinysns.client import results
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Tries, raise_if_final
+from tinysns.client._links.pauses import Work
+from tinysns.client._links.retrying import raise_if_final
 from tinysns.client._links.stream import FAILURES, OpenAgain
 from tinysns.client.errors import UpgradeNeeded
 from tinysns.client.results import TimelinePost
@@ -44,15 +45,14 @@ async def batches_of(
     request.quiet = True
     if not request.until_now:
         masters.expect_timelines()
-    tries, end_position = Tries(masters, waiting, only), math.inf
+    end_position = math.inf
     while request.after_position < end_position:
-        link, has_caught_up = await masters.pick_for_timeline(tries.avoid, only), False
+        link, has_caught_up = await masters.pick_for_timeline(waiting, only), False
         masters.note_timeline(link)
         is_first, start = True, None
         try:
-            with link.timeline(request, token, may_move=not only and not request.until_now) as timeline:
+            with link.timeline(request, token, is_pinned=bool(only)) as timeline:
                 while (message := await timeline.next(idle_seconds if has_caught_up else None)) is not None:
-                    tries.backoff.succeeded()
                     masters.resuming.discard(waiting)
                     waiting.end()
                     has_caught_up |= message.caught_up
@@ -77,11 +77,12 @@ async def batches_of(
                         yield posts
             return
         except OpenAgain:
-            tries.avoid.clear()
+            continue
         except FAILURES as e:
             raise_if_final(e)
             if not waiting.has_begun:
                 waiting.begin()
             if not only:
                 masters.resuming.add(waiting)
-            await tries.failed(link, e)
+            waiting.reason = link.describe(e)
+            link.note_failure(Work.TIMELINE, e)

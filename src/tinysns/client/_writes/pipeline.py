@@ -7,15 +7,20 @@ After a failure, the posts that certainly took effect are therefore the first on
 import asyncio
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Protocol
 
 from tinysns.client._deriving import Run
+from tinysns.client._links import timing
 from tinysns.client.errors import Indefinite, Reason, SnsError, definite, refusal
 from tinysns.domain.writes import Answer, Post, Write
 
-# Larger batches are not faster. All batches in flight are sent again when a master dies: 4 MiB with a full window.
+# Larger batches are not faster. All batches in flight are sent again when a master dies: 1 MiB with a full window.
 _BATCH_POSTS = 64
-_BATCH_BYTES = 64 * 1024
+_BATCH_BYTES = 16 * 1024
+# The bytes in flight until batches are answered promptly: 4 s at 256 kbit/s. On a slow line, the last batches of a full
+# window would miss their deadlines.
+_FIRST_FLIGHT_BYTES = 128 * 1024
 
 
 class Window(Protocol):
@@ -34,18 +39,23 @@ class PostPipeline:
         self._author = author
         self._flying = deque[tuple[int, asyncio.Future[Answer]]]()  # for each batch: its number of posts, and answer
         self._posted = 0
+        self._free_bytes = _FIRST_FLIGHT_BYTES
 
     async def add(self, texts: Sequence[str]) -> None:
         """Send one batch when the window has room. Raise SnsError if it or an earlier one failed: see `finish`."""
         try:
-            if error := self._settle():
+            while not (error := self._settle()) and self._flying and self._free_bytes <= 0:
+                await asyncio.wait((self._flying[0][1],))
+            if error:
                 raise error
             await self._window.room()
             post = Post(self._author, tuple(each_text(texts)))
             answer = self._window.submit(post)
         except SnsError as e:
             raise await self._account(e) from None
-        answer.add_done_callback(_looked_at)
+        size_bytes = len("".join(post.texts).encode())
+        self._free_bytes -= size_bytes
+        answer.add_done_callback(partial(self._on_done, size_bytes, answer.get_loop().time()))
         self._flying.append((len(post.texts), answer))
 
     async def finish(self) -> int:
@@ -65,6 +75,12 @@ class PostPipeline:
         """How many posts certainly took effect until now: the first ones."""
         self._settle()
         return self._posted
+
+    def _on_done(self, size_bytes: int, sent_at: float, answer: asyncio.Future[Answer]) -> None:
+        is_prompt = answer.get_loop().time() - sent_at < timing.PROMPT_BATCH_SECONDS
+        self._free_bytes += 2 * size_bytes if is_prompt else size_bytes
+        if not answer.cancelled():
+            answer.exception()  # otherwise, asyncio logs the error if the caller abandons the flow
 
     def _settle(self) -> SnsError | None:
         """Count the first batches that took effect. Return the error of the next one, if it has failed."""
@@ -97,12 +113,6 @@ def post_from_thread(wait: Run, window: Window, author: str, texts: str | Iterab
     for batch in packed(texts):
         wait(pipeline.add(batch))
     return wait(pipeline.finish())
-
-
-def _looked_at(answer: asyncio.Future[Answer]) -> None:
-    """Retrieve the error. Otherwise, asyncio logs it if the caller abandons the flow."""
-    if not answer.cancelled():
-        answer.exception()
 
 
 def each_text(texts: str | Iterable[str]) -> Iterable[str]:

@@ -1,23 +1,30 @@
 """Send the writes of a session so that each takes effect exactly once and in order, whichever masters fail.
 
-A session uses one link at a time, with several writes in flight. It has a task only while it looks for a link.
+A write is *in flight* from its first sending until its answer. An *attempt* sends writes on one stream. It starts with
+all writes in flight, in order and with their old numbers. Two masters may so get the same write, which takes effect
+only once (outbox.py).
 
-    stream ends, or answer is late   send all unanswered writes to the next master, in order and with the same numbers
-    answer GAP                       send them again to the same master
-    another leader is ready          wait for the answers, then move there: a standby would have to forward the writes
+A sender has no timer and makes no pause. Its stream ends if an answer is late, and masters.py names the next link.
 
-During an election, masters hold writes. Two masters may hold the same one, because it takes effect only once.
+    state       event                                  next state
+    RESTING     a caller writes, or waits for room     *
+    WAITING     a link takes writes                    SENDING
+    WAITING     the last caller gives up               RESTING
+    SENDING     a better link is ready                 DRAINING
+    SENDING,    all writes in flight are answered,     *
+    DRAINING    an answer is GAP, or the stream ends
+
+    * `_start`: RESTING if no caller waits, SENDING if a link takes writes, and otherwise WAITING
 """
 
 import asyncio
-import math
 from collections import deque
+from enum import Enum, auto
 
 from tinysns.client import results
-from tinysns.client._links import timing
 from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Tries, too_old
+from tinysns.client._links.retrying import too_old
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.write_stream import WriteStream
 from tinysns.client._writes.outbox import Item, Outbox
@@ -29,133 +36,151 @@ from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import sns_pb2
 
 
+class State(Enum):
+    RESTING = auto()
+    """No caller waits. Writes that have failed for their callers stay in flight, and go out before the next one."""
+    WAITING = auto()
+    """No link takes writes. Only this state has a task."""
+    SENDING = auto()
+    """The stream takes each write as it comes."""
+    DRAINING = auto()
+    """New writes wait for the answers to earlier ones. On the better link, they could overtake those."""
+    CLOSED = auto()
+    """The session has ended."""
+
+
+_ON_A_STREAM = State.SENDING, State.DRAINING
+
+
 class Sender:
-    """Implements write_stream.Writer for one outbox. `try_seconds`: the longest silence while writes are in flight."""
+    """Implements write_stream.Writer for one outbox."""
 
     def __init__(
-        self,
-        masters: Masters,
-        tasks: Tasks,
-        outbox: Outbox,
-        waiting: Waiting,
-        try_seconds: float,
-        token: str,
-        *,
-        is_one_of_many: bool,
+        self, masters: Masters, tasks: Tasks, outbox: Outbox, waiting: Waiting, token: str, *, is_one_of_many: bool
     ) -> None:
-        self.token, self.is_one_of_many, self.attempt = token, is_one_of_many, 0
+        self.state = State.RESTING
+        self.token = token
+        self.is_one_of_many = is_one_of_many
+        self.attempt = 0
         self.link: Link | None = None
-        self.finding: asyncio.Task[None] | None = None
+        """That of the last attempt, unless it has failed."""
+        self.task: asyncio.Task[None] | None = None
         self.progress = asyncio.Event()
         """It is set when a write leaves the outbox."""
-        self._masters, self._tasks, self._outbox, self._waiting = masters, tasks, outbox, waiting
-        self._try_seconds = try_seconds
-        self._tries = Tries(masters, waiting)
-        self._stream: WriteStream | None = None
-        self._again = deque[Item]()  # in flight, but not sent in this attempt
-        self._may_have_applied = False  # whether an earlier attempt may have carried the writes in flight
-        self._failed_leader = 0, -math.inf  # its term, and when it has failed this session
+        self.queued = 0
+        """How many callers wait for room in the outbox. The session counts them."""
+        self._masters = masters
+        self._tasks = tasks
+        self._outbox = outbox
+        self._waiting = waiting
+        self._stream: WriteStream | None = None  # of the last attempt
+        self._again = deque[Item]()  # in flight, but not yet sent in this attempt
+        self._may_have_applied = False  # whether an earlier stream may have carried the writes in flight
+
+    # -- called by the session -----------------------------------------------------------------------------------------
 
     def wake(self) -> None:
-        """Send the waiting writes."""
-        if self.finding is not None:
-            return
-        if self._outbox.on_the_way:
+        """Send the writes of the outbox, because a caller waits."""
+        if self.state is State.RESTING:
+            self._start()
+        elif self.state is State.SENDING:
             assert self._stream is not None
             self._stream.wake(self)
-            return
-        if leader := self._new_leader():
-            self._tries.avoid.clear()
-            self.link = leader
-        if self.link is not None and self.link.ready:
-            self._stream = self.link.writes(self.token)
-            self._stream.wake(self)
-        else:
-            self._find(None)
+
+    def note_caller_gone(self) -> None:
+        if self.state is State.WAITING and not self._has_callers:
+            self._become(State.RESTING)
 
     def close(self) -> None:
-        self.attempt += 1
-        self.link = self._stream = None
-        self._again.clear()
-        if self.finding is not None:
-            self.finding.cancel()
+        self._become(State.CLOSED)
+        self.link = None
 
     # -- called by the stream ------------------------------------------------------------------------------------------
 
-    @property
-    def try_seconds(self) -> float:
-        return self._try_seconds * self._tries.backoff.timeout_factor
-
     def next_command(self, stream: WriteStream) -> sns_pb2.Command | None:
-        outbox = self._outbox
-        if stream is not self._stream:
+        if self.state is not State.SENDING or stream is not self._stream:
             return None
-        if self._again:
-            item = self._again.popleft()
-        elif not outbox.has_waiting or (outbox.on_the_way and self._new_leader()):
+        item = self._again.popleft() if self._again else self._next_new_write()
+        if item is None:
             return None
-        elif (first := next(outbox.first_time(), None)) is not None:
-            item = first
-        else:
-            self.progress.set()  # their callers may have given up
-            return None
-        return command_to_wire(Command(outbox.session, item.number, item.write, item.since))
+        return command_to_wire(Command(self._outbox.session, item.number, item.write, item.since))
 
     def on_answer(self, answer: sns_pb2.Answer) -> None:
         outbox = self._outbox
-        self._tries.backoff.succeeded()
         self._masters.note_log_index(entry_of(answer.position))
-        if outbox.answered(answer.number, results.decode_answer(answer), answer.detail):
-            self._start_again()
-        elif outbox.awaited:
-            self._waiting.begin()
-        self._may_have_applied &= outbox.on_the_way > 0
+        must_send_again = outbox.answered(answer.number, results.decode_answer(answer), answer.detail)
         self.progress.set()
-        if self._again or outbox.has_waiting:
-            self.wake()
+        if not outbox.on_the_way:
+            self._may_have_applied = False
+        if not must_send_again and outbox.awaited:
+            self._waiting.begin()
+        if must_send_again or not outbox.on_the_way:
+            self._start()
 
     def on_end(self, stream: WriteStream, error: Failure | OpenAgain) -> None:
-        if stream is not self._stream:
+        if self.state not in _ON_A_STREAM or stream is not self._stream:
             return
-        self._stream = None
-        if not isinstance(error, OpenAgain) and (refusal := too_old(error)) and not self._may_have_applied:
-            self._outbox.refuse(refusal)
-            self.progress.set()
+        if not isinstance(error, OpenAgain):
+            self._note_failure(error)
         self._may_have_applied = self._outbox.on_the_way > 0
-        if len(self._outbox):
-            self._find(error)
+        self._start()
 
-    # -- finding a link ------------------------------------------------------------------------------------------------
+    # -- transitions ---------------------------------------------------------------------------------------------------
 
-    def _new_leader(self) -> Link | None:
-        """Return the link to the leader, if the session should move there."""
-        if (leader := self._masters.leader) is None or leader is self.link or self.link is None:
-            return None
-        term, failed_at = self._failed_leader
-        is_avoided = term == self._masters.route.term and _now() < failed_at + timing.AVOID_LEADER_SECONDS
-        return None if is_avoided else leader
+    def _start(self) -> None:
+        if not self._has_callers:
+            self._become(State.RESTING)
+        elif link := self._masters.link_for_writes(self.link):
+            self._become_sending(link)
+        else:
+            self._become(State.WAITING)
+            self.link = None
+            self.task = self._tasks.start("wait for a link", self._wait_for_link())
 
-    def _start_again(self) -> None:
-        self.attempt += 1
-        self._again = deque(self._outbox.again())
+    async def _wait_for_link(self) -> None:
+        link = await self._masters.pick_for_writes(self._waiting)
+        if self.task is asyncio.current_task() and self.state is State.WAITING:  # a timeout can hide a cancellation
+            self.task = None
+            self._become_sending(link)
 
-    def _find(self, error: Failure | OpenAgain | None) -> None:
-        link, self.link, self._stream = self.link, None, None
-        self.finding = self._tasks.start("find a master for a session", self._continue(link, error))
-
-    async def _continue(self, link: Link | None, error: Failure | OpenAgain | None) -> None:
-        if link is not None and error is not None and not isinstance(error, OpenAgain):
-            if link is self._masters.leader:
-                self._failed_leader = self._masters.route.term, _now()
-            await self._tries.failed(link, error)
-            link = None
-        if link is None or not link.ready:
-            link = await self._masters.pick(self._tries.avoid)
-        self.link, self.finding = link, None
-        self._start_again()
+    def _become_sending(self, link: Link) -> None:
+        self._become(State.SENDING)
+        self._again.extend(self._outbox.again())
+        self.link = link
         self._stream = link.writes(self.token)
         self._stream.wake(self)
 
+    def _become(self, state: State) -> None:
+        """End the attempt or the wait. The stream drops the answers to an attempt that has ended."""
+        if self.state is State.WAITING and self.task is not None:
+            self.task.cancel()
+        self.state = state
+        self.attempt += 1
+        self._again.clear()
 
-def _now() -> float:
-    return asyncio.get_running_loop().time()
+    @property
+    def _has_callers(self) -> bool:
+        return self._outbox.awaited or (self.queued > 0 and len(self._outbox) > 0)
+
+    def _next_new_write(self) -> Item | None:
+        outbox = self._outbox
+        if outbox.on_the_way:
+            if not outbox.has_waiting:
+                return None
+            if self._masters.link_for_writes(self.link) not in (self.link, None):
+                self.state = State.DRAINING  # the attempt goes on
+                return None
+        item = next(outbox.first_time(), None)
+        if item is None:  # the callers of the waiting writes may have given up
+            self.progress.set()
+            if not outbox.on_the_way:
+                self._become(State.RESTING)
+        return item
+
+    def _note_failure(self, error: Failure) -> None:
+        assert self.link is not None
+        self._waiting.reason = self.link.describe(error)
+        self.link = None
+        if (refusal := too_old(error)) and not self._may_have_applied:
+            self._outbox.refuse(refusal)
+            self.progress.set()

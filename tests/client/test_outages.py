@@ -1,0 +1,149 @@
+"""The link waits, and not its users: it probes once for all, and all work leaves a master together."""
+
+import asyncio
+import gc
+from contextlib import AsyncExitStack
+
+import pytest
+
+from tests.client.conftest import patient
+from tests.client.double import Cluster
+from tests.waiting import until
+from tinysns.client import Client, Indefinite, Session
+from tinysns.client._links import timing
+from tinysns.client._links.link import State
+from tinysns.domain.writes import Follow, Login, Post
+
+MANY = 30
+
+
+def refuse(cluster: Cluster, sentence: str = "no contact with a leader") -> None:
+    for master in cluster.masters:
+        master.refusing = sentence
+
+
+async def all_links_fail(client: Client) -> None:
+    await until(lambda: [link.state for link in client._masters.connected()] == [State.FAILING] * 3)
+
+
+async def some_probes(cluster: Cluster) -> None:
+    before = cluster.leader.probes
+    await until(lambda: cluster.leader.probes >= before + 3)
+
+
+async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Session]) -> None:
+    """Let a post of each session fail in an outage, and end the outage."""
+    refuse(cluster)
+    answers = [session.submit(Post("ada", ("failed",))) for session in sessions]
+    await all_links_fail(client)
+    for session, answer in zip(sessions, answers, strict=True):
+        session._expire(*session._outbox._on_the_way.values())
+        assert isinstance(answer.exception(), Indefinite)
+    await some_probes(cluster)
+    refuse(cluster, "")
+    await client.list("ada")
+
+
+@patient
+async def test_failed_writes_cause_no_work_and_keep_no_session(cluster: Cluster, client: Client) -> None:
+    await client.session().login("ada")
+    await fail_after_sending(cluster, client, [client.session() for _ in range(MANY)])
+    await until(lambda: gc.collect() >= 0 and not len(client._sessions))
+    await client.session().post("ada", "other")
+    assert cluster.posted == ["other"]
+
+
+@patient
+@pytest.mark.parametrize("window", [1, 2])
+async def test_a_failed_write_goes_out_before_the_next_one(cluster: Cluster, client: Client, window: int) -> None:
+    session = client.session(window)
+    await session.login("ada")
+    await fail_after_sending(cluster, client, [session])
+    assert cluster.posted == []
+    await session.post("ada", "next")
+    assert cluster.posted == ["failed", "next"]
+
+
+@patient
+async def test_only_probes_reach_masters_that_refuse(cluster: Cluster, client: Client, session: Session) -> None:
+    refuse(cluster)
+    calls = [asyncio.ensure_future(client.list("ada"))]
+    await all_links_fail(client)
+    before = [(master.streams, master.lists, master.timelines) for master in cluster.masters]
+    for n in range(MANY):
+        calls += map(asyncio.ensure_future, (client.history("ada"), client.list("ada"), client.user(f"u{n}").login()))
+    await some_probes(cluster)
+    assert [(master.streams, master.lists, master.timelines) for master in cluster.masters] == before
+    refuse(cluster, "")
+    await asyncio.gather(*calls)
+
+
+@patient
+async def test_a_new_call_does_not_wait_for_the_long_pause_of_a_crowd(
+    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "CALL_PAUSES_SECONDS", (3600.0, 3600.0))
+    refuse(cluster)
+    first = asyncio.ensure_future(client.list("ada"))
+    await until(lambda: len(client.connected) == 3 and all(link.problem for link in client._masters.connected()))
+    cluster.elect()
+    await all_links_fail(client)
+    first.cancel()
+    await asyncio.wait((first,))
+    refuse(cluster, "")
+    await client.list("ada")
+
+
+@pytest.mark.parametrize("sign", ["a late write", "a late read", "a late opening", "a new leader"])
+async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
+    cluster: Cluster, client: Client, sign: str
+) -> None:
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+    async with AsyncExitStack() as stack:
+        timeline = await stack.enter_async_context(client.timeline("bob"))
+        cluster.leader.has_quorum.clear()
+        cluster.write(Post("ada", ("during the cut",)))
+        if sign == "a late write":
+            await client.session().login("ada")
+        elif sign == "a late read":
+            await client.list("ada")
+        elif sign == "a late opening":
+            await client.history("ada")
+        else:
+            cluster.elect()
+        assert (await timeline.get(60)).text == "during the cut"
+
+
+async def test_nothing_moves_while_no_master_answers(
+    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 3600.0)
+    cluster.write(Login("ada"))
+    for master in cluster.masters:
+        master.has_quorum.clear()
+    reading = asyncio.ensure_future(client.list("ada"))
+    await all_links_fail(client)
+    assert [len(link.calls) for link in client._masters.connected()] == [1, 0, 0]
+    cluster.masters[2].has_quorum.set()
+    await reading
+
+
+async def test_a_connection_that_stays_silent_is_replaced(
+    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)
+    link = client._masters.connected()[0]
+    cluster.leader.hang()
+    link.probe()
+    await until(lambda: not link.ready and cluster.leader.address in client.connected)
+
+
+@patient
+async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    async with client.timeline("ada"):
+        cluster.leader.full = True
+        await client.history("ada")
+        await session.login("ada")
+        assert (session.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)
