@@ -67,13 +67,17 @@ async def test_a_lookout_whose_host_is_lost_is_replaced(routers: list[Router]) -
         await until(lambda: watched(routers) == [first, *others])
 
 
-async def test_a_few_clients_need_no_lookout(routers: list[Router], monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_few_clients_need_a_lookout_only_while_their_routers_host_leads(
+    routers: list[Router], monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with Client(routers[0].address, limits=PATIENT) as client:
         await client.session().login("ada")
         await until(lambda: len(watched(routers)) == 2)
         monkeypatch.setattr(Routing, "clients", pace.FEW_CLIENTS)
-        report(routers[0].routing, 1, term=2)
+        report(routers[0].routing, 2, leader=2, term=2)
         await until(lambda: watched(routers) == routers[:1])
+        report(routers[0].routing, 1, leader=1, term=3)
+        await until(lambda: len(watched(routers)) == 2)
 
 
 async def test_a_lookout_sends_no_other_changes(cluster: Cluster, routers: list[Router]) -> None:

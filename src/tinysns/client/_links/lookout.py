@@ -3,6 +3,8 @@
 A crowd has rare heartbeats, and learns of a lost host from its router (domain/pace.py). No router can report the loss
 of its own host. So a client with a link to the master there also keeps one call open at another router, the *lookout*.
 
+A few clients need a lookout only while that master leads: if its host is cut off, it still sends them heartbeats.
+
 That call is silent until the master hangs, so it adds nothing to idle traffic or to other failovers. It needs no
 heartbeats: the first router reports the loss of the lookout's host.
 
@@ -51,7 +53,7 @@ class Lookout:
         if not route.local_master:  # it names no master, or is of release 0.4.0
             return
         self._route = route
-        is_needed = route.clients > pace.FEW_CLIENTS and len(route.routers) > 1
+        is_needed = (route.clients > pace.FEW_CLIENTS or route.leader == route.local_master) and len(route.routers) > 1
         if not is_needed or self._second_master in route.dead:
             self.close()
         if is_needed and self._task is None:

@@ -4,7 +4,7 @@ A client needs routers only to connect. If all of them are lost, it continues wi
 
     connect         ask one router; if it fails or does not answer at once, ask the next one as well
     follow          watch one router, which repeats the route as its heartbeat; if it is lost, watch another one
-    lost host       in a crowd, a second router reports the loss of the first one's host (lookout.py); watch that one
+    lost host       a second router reports the loss of the first one's host (lookout.py); watch that one
     lower terms     the router's route is outdated, so watch another router; if only lower terms arrive for 3 s, accept
                     them: it is a new cluster
     no leader       if that lasts for 5 s, the masters may have stopped reporting to this router, so watch another one
