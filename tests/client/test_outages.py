@@ -117,14 +117,17 @@ async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
 async def test_nothing_moves_while_no_master_answers(
     cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 3600.0)
+    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)  # a long list may be on its way, so its link stays
+    monkeypatch.setattr(timing, "PACKET_SECONDS", (0.0, 1.0))
+    monkeypatch.setattr(client._masters.timeout, "transfer_seconds", lambda _: 0.0)  # also on a busy machine
     cluster.write(Login("ada"))
     for master in cluster.masters:
         master.has_quorum.clear()
     reading = asyncio.ensure_future(client.list("ada"))
-    await all_links_fail(client)
-    assert [len(link.calls) for link in client._masters.connected()] == [1, 0, 0]
-    cluster.masters[2].has_quorum.set()
+    spare = client._masters.connected()[1]
+    await until(lambda: not spare.ready)
+    assert [master.lists for master in cluster.masters] == [1, 0, 0]
+    cluster.leader.has_quorum.set()
     await reading
 
 

@@ -8,12 +8,13 @@ from functools import partial
 import pytest
 
 from tests.client.conftest import patient
-from tests.client.double import Cluster
+from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import cancel
+from tinysns.wire.v1.sns_pb2 import PostPage
 
 
 @asynccontextmanager
@@ -64,6 +65,18 @@ async def test_long_messages_on_a_slow_line_travel_once_in_each_direction(cluste
         assert len(await client.history("bob")) == 50
     assert sum(master.streams for master in cluster.masters) == 1
     assert sum(master.timelines for master in cluster.masters) == 1
+
+
+async def test_a_long_page_gets_the_time_that_a_slow_line_needs(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def note_timeout(master: Master, *_: object) -> PostPage:
+        found.append(client._masters._links[master.address].timeout_seconds())
+        return PostPage()
+
+    found = list[float]()
+    monkeypatch.setattr(Master, "GetPosts", note_timeout)
+    async with Cluster() as cluster, far_client(cluster, 0.04, 1e7) as client:
+        await client.timeline_page("bob", limit=50)
+    assert found[0] > 8 * 50 * 4000 / 256_000
 
 
 @patient

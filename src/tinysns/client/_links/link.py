@@ -22,8 +22,8 @@ from tinysns.client._links import timing
 from tinysns.client._links.backoff import turn_in_crowd
 from tinysns.client._links.pauses import Pauses, Work
 from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, Failure, LinkLost
-from tinysns.client._links.timeline_stream import OpenTimeline, TimelineStream
-from tinysns.client._links.timeout import Timeout
+from tinysns.client._links.timeline_stream import PAGE_BYTES, OpenTimeline, TimelineStream
+from tinysns.client._links.timeout import Timeout, silent_link_seconds
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._links.write_stream import WriteStream
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
@@ -31,13 +31,14 @@ from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.failures import retry_seconds
 from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import TimelineNews, TimelineRequest, UsersRequest
+from tinysns.wire.v1.sns_pb2 import ListRequest, PostsRequest, TimelineNews, TimelineRequest, UsersRequest
 
 Q = TypeVar("Q")
 A = TypeVar("A")
 Method: TypeAlias = Callable[[grpc.aio.Channel], "grpc.aio.UnaryUnaryMultiCallable[Q, A]"]
 
-_ANSWER_BYTES = 64 * 1024  # the size to expect of a page or a list
+_ANSWER_BYTES = 64 * 1024  # the longest post, or a long page of names
+_LONG_POST_BYTES = 4 * 1024
 _CONNECT_ROUND_TRIPS = 2  # at least: one for TCP, and one for HTTP/2
 
 
@@ -78,7 +79,7 @@ class Link:
         self.timelines = 0  # number of open ones
         self.is_counted = False  # whether its master counts this client; see Masters.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
-        self.calls = set[grpc.aio.UnaryUnaryCall[Any, Any]]()
+        self.calls: dict[grpc.aio.UnaryUnaryCall[Any, Any], int] = {}  # with the bytes to expect of each answer
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
         """when it was opened, or when a call last used it"""
@@ -175,14 +176,14 @@ class Link:
             raise LinkLost("does not answer")
         call, ended = method(self._channel)(request, metadata=bearer(token)), asyncio.Event()
         call.add_done_callback(lambda _: ended.set())
-        self.calls.add(call)
+        self.calls[call] = _answer_bytes(request)
         self._watch_requests()
         began = self._loop.time()
         try:
             await ended.wait()  # not the call itself: it raises CancelledError when the link is lost
         finally:
             call.cancel()
-            self.calls.discard(call)
+            del self.calls[call]
             self._watch_requests()
             self.used_at = self._loop.time()
         if call.cancelled():
@@ -247,12 +248,15 @@ class Link:
             self._watchdog.expect_no_answer()
 
     def _transfer_seconds(self) -> float:
-        size_bytes = _ANSWER_BYTES if self.calls else 0
+        return self._timeout.transfer_seconds(self._awaited_bytes())
+
+    def _awaited_bytes(self) -> int:
+        size_bytes = min(sum(self.calls.values()), PAGE_BYTES)
         for writes in self._writes.values():
             size_bytes += writes.awaited_bytes
         for timelines in self._timelines.values():
             size_bytes += timelines.awaited_bytes
-        return self._timeout.transfer_seconds(size_bytes)
+        return size_bytes
 
     async def _ask(self) -> None:
         """Make a probe, and change the state by its result."""
@@ -277,7 +281,7 @@ class Link:
         if self.state is State.SERVING:
             self._timeout.note_expiry(self.address)
             self._become_failing(LinkLost("does not answer"))
-        elif self._loop.time() - self._silent_since >= timing.SILENT_LINK_SECONDS:
+        elif self._loop.time() - self._silent_since >= silent_link_seconds(self._awaited_bytes()):
             self.has_worked = self._watchdog.answers > 0
             self.lose()
 
@@ -352,3 +356,10 @@ class Link:
             self.has_worked = True
             self._become(State.SERVING)
             await self._channel.wait_for_state_change(state)
+
+
+def _answer_bytes(request: object) -> int:
+    """Return the size of a long answer to this request. Too high a guess keeps a far client with a silent master."""
+    if isinstance(request, PostsRequest):
+        return max(_ANSWER_BYTES, request.limit * _LONG_POST_BYTES)
+    return PAGE_BYTES if isinstance(request, ListRequest) else _ANSWER_BYTES

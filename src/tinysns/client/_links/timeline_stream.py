@@ -17,7 +17,7 @@ from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOr
 # from its cursor. A single message may be longer.
 MAX_UNREAD_BYTES = 256 * 1024
 # The longest usual message with stored posts, which masters of release 0.4.0 send.
-_PAGE_BYTES = 256 * 1024
+PAGE_BYTES = 256 * 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
@@ -57,7 +57,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         """The size to expect of the next message."""
         if not self._open:
             return 0
-        return max(self._posts_bytes, _PAGE_BYTES if self.behind else 0)
+        return max(self._posts_bytes, PAGE_BYTES if self.behind else 0)
 
     def open(self, request: TimelineRequest, *, is_counted: bool, is_pinned: bool) -> "OpenTimeline":
         self._last += 1

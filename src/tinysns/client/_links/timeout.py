@@ -91,6 +91,11 @@ def _need(master: str, seconds: float, now: float) -> _Need:
     return _Need(master, seconds, now + 2 * seconds + timing.LEARNED_SECONDS)
 
 
+def silent_link_seconds(size_bytes: int) -> float:
+    """Return how long to keep a silent connection. Any work on it has no other master, so allow the slowest line."""
+    return timing.SILENT_LINK_SECONDS + size_bytes // _PACKET_BYTES * timing.PACKET_SECONDS[1]
+
+
 def in_crowd(usual_seconds: float, crowd_seconds: float) -> float:
     """Return how long to wait for a server. A crowd waits longer, because it would only overload the next one."""
     return max(usual_seconds, min(crowd_seconds, timing.MAX_ANSWER_SECONDS))

@@ -12,7 +12,7 @@ MOVE_PAUSES_SECONDS = 0.1, 30.0  # before timelines move to their home; it grows
 MAX_ANSWER_SECONDS = 5.0  # neither slow masters nor a crowd raise the timeout further
 LEARNED_SECONDS = 3.0  # a raised timeout falls back if no answer has needed it for so long, plus twice its length
 PROCESSING_SECONDS = 0.005  # the part of a round trip that the two processes may need, and not the line
-PACKET_SECONDS = 0.0002, 0.04  # the shortest and the longest time for 1 KiB: 40 Mbit/s and 200 kbit/s
+PACKET_SECONDS = 0.0002, 0.034  # the shortest and the longest time for 1 KiB: 40 Mbit/s and 240 kbit/s
 PROMPT_BATCH_SECONDS = 1.0  # `post_all` puts more bytes in flight while its batches are answered within this time
 
 # -- masters -----------------------------------------------------------------------------------------------------------
