@@ -1,6 +1,7 @@
 """A client on a far or slow line keeps its master, and sends and receives everything once."""
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from functools import partial
@@ -11,6 +12,8 @@ from tests.client.conftest import patient
 from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
+from tinysns.client._links import timing
+from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import cancel
@@ -90,3 +93,12 @@ async def test_post_all_starts_with_no_more_than_a_slow_line_carries_in_time(
     assert 8 * 4000 * sum(len(post.texts) for post in posts) / 256_000 < Limits().deadline_seconds / 2
     cluster.leader.takes_writes.set()
     assert await posting == 200
+
+
+async def test_the_batches_of_post_all_grow_on_a_fast_line(
+    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timing, "PROMPT_BATCH_SECONDS", 3600.0)
+    await session.post_all("ada", ["x" * 4000] * 400)
+    sizes = list(Counter(entry_of(post.position) for post in cluster.model.posts).values())
+    assert (sizes[0], max(sizes)) == (4, 16)

@@ -13,7 +13,7 @@ import click
 
 from tinysns.cli.lines import Line
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
-from tinysns.client._writes.pipeline import PostPipeline, packed
+from tinysns.client._writes.pipeline import PostPipeline
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
@@ -23,7 +23,7 @@ async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]
         async for some in lines:
             texts, problem = _texts(some)
             numbers = iter(texts)
-            for batch in packed(texts.values()):
+            for batch in pipeline.packed(texts.values()):
                 sent.settle(pipeline.posted)
                 sent.in_flight.extend(islice(numbers, len(batch)))
                 await pipeline.add(batch)

@@ -9,7 +9,7 @@ from hashlib import sha256
 
 from tinysns.client._links.masters import Masters
 from tinysns.client._writes.outbox import Item, Outbox
-from tinysns.client._writes.pipeline import PostPipeline, each_text, packed
+from tinysns.client._writes.pipeline import PostPipeline, each_text
 from tinysns.client._writes.sender import Sender
 from tinysns.client.errors import Definite, Indefinite, Reason, Refusal, Unreachable, definite, refusal, require
 from tinysns.client.limits import Limits
@@ -130,7 +130,7 @@ class Session:
         Definite only if all others certainly had no effect.
         """
         flow = PostPipeline(self, author)
-        for batch in packed(texts):
+        for batch in flow.packed(texts):
             await flow.add(batch)
         return await flow.finish()
 

@@ -15,9 +15,10 @@ from tinysns.client._links import timing
 from tinysns.client.errors import Indefinite, Reason, SnsError, definite, refusal
 from tinysns.domain.writes import Answer, Post, Write
 
-# Larger batches are not faster. All batches in flight are sent again when a master dies: 1 MiB with a full window.
+# Larger batches are not faster. All batches in flight are sent again when a master dies: 4 MiB with a full window.
 _BATCH_POSTS = 64
-_BATCH_BYTES = 16 * 1024
+_BATCH_BYTES = 64 * 1024
+_FIRST_BATCH_BYTES = 16 * 1024  # for a slow line; on a fast one, long posts would take twice the time
 # The bytes in flight until batches are answered promptly: 4 s at 256 kbit/s. On a slow line, the last batches of a full
 # window would miss their deadlines.
 _FIRST_FLIGHT_BYTES = 128 * 1024
@@ -40,6 +41,20 @@ class PostPipeline:
         self._flying = deque[tuple[int, asyncio.Future[Answer]]]()  # for each batch: its number of posts, and answer
         self._posted = 0
         self._free_bytes = _FIRST_FLIGHT_BYTES
+        self._batch_bytes = _FIRST_BATCH_BYTES
+
+    def packed(self, texts: str | Iterable[str]) -> Iterator[tuple[str, ...]]:
+        """Group texts into batches of limited size."""
+        batch, size_bytes = list[str](), 0
+        for text in each_text(texts):
+            text_bytes = len(str(text).encode(errors="surrogatepass"))  # `add` rejects all but valid text
+            if batch and (len(batch) == _BATCH_POSTS or size_bytes + text_bytes > self._batch_bytes):
+                yield tuple(batch)
+                batch, size_bytes = [], 0
+            batch.append(text)
+            size_bytes += text_bytes
+        if batch:
+            yield tuple(batch)
 
     async def add(self, texts: Sequence[str]) -> None:
         """Send one batch when the window has room. Raise SnsError if it or an earlier one failed: see `finish`."""
@@ -77,8 +92,11 @@ class PostPipeline:
         return self._posted
 
     def _on_done(self, size_bytes: int, sent_at: float, answer: asyncio.Future[Answer]) -> None:
-        is_prompt = answer.get_loop().time() - sent_at < timing.PROMPT_BATCH_SECONDS
-        self._free_bytes += 2 * size_bytes if is_prompt else size_bytes
+        self._free_bytes += size_bytes
+        if answer.get_loop().time() - sent_at < timing.PROMPT_BATCH_SECONDS:  # the flight and its batches grow alike
+            self._free_bytes += size_bytes
+            more_bytes = size_bytes * _FIRST_BATCH_BYTES // _FIRST_FLIGHT_BYTES
+            self._batch_bytes = min(self._batch_bytes + more_bytes, _BATCH_BYTES)
         if not answer.cancelled():
             answer.exception()  # otherwise, asyncio logs the error if the caller abandons the flow
 
@@ -110,7 +128,7 @@ class PostPipeline:
 def post_from_thread(wait: Run, window: Window, author: str, texts: str | Iterable[str]) -> int:
     """Do what `Session.post_all` does, but read `texts` in the calling thread, because that may block."""
     pipeline = PostPipeline(window, author)
-    for batch in packed(texts):
+    for batch in pipeline.packed(texts):
         wait(pipeline.add(batch))
     return wait(pipeline.finish())
 
@@ -120,17 +138,3 @@ def each_text(texts: str | Iterable[str]) -> Iterable[str]:
     if isinstance(texts, Mapping | bytes | bytearray) or not isinstance(texts, Iterable):
         raise definite(Reason.INVALID, f"pass a str or a list of them as the post, not {type(texts).__name__}")
     return (texts,) if isinstance(texts, str) else texts
-
-
-def packed(texts: str | Iterable[str]) -> Iterator[tuple[str, ...]]:
-    """Group texts into batches of limited size."""
-    batch, size_bytes = list[str](), 0
-    for text in each_text(texts):
-        text_bytes = len(str(text).encode(errors="surrogatepass"))  # `add` rejects all but valid text
-        if batch and (len(batch) == _BATCH_POSTS or size_bytes + text_bytes > _BATCH_BYTES):
-            yield tuple(batch)
-            batch, size_bytes = [], 0
-        batch.append(text)
-        size_bytes += text_bytes
-    if batch:
-        yield tuple(batch)
