@@ -21,6 +21,8 @@ pub type Ticket = u64;
 pub struct Now {
     /// A monotonic clock. Only differences have a meaning.
     pub monotonic: Duration,
+    /// The monotonic clock without the time in which the driver could not run (`AwakeTime`).
+    pub awake: Duration,
     /// The wall clock, in Unix nanoseconds. The leader stamps it on entries, for display only.
     pub unix_ns: u64,
     /// How long Python takes to react when it is woken, on average. Long on a busy machine.
@@ -138,8 +140,8 @@ pub enum Event {
     LinkUp { peer: NodeId, incarnation: u64, start: Option<DiskPosition> },
     /// The link to this peer has ended, or the peer is silent. The peer may still run (ARCHITECTURE.md, rule 11).
     LinkLost { peer: NodeId },
-    /// This leader has sent nothing for `Timing::suspect` or longer. Its link is open, and it may still run.
-    Silent { peer: NodeId },
+    /// Bytes have arrived from this peer, perhaps only an empty frame or a part of a large one. `Frame` implies this.
+    Pulse { from: NodeId },
     /// A frame has arrived from this peer.
     Frame { from: NodeId, frame: Frame },
     /// A client writes. Once the command is committed, its ticket returns in `Committed::own`. The driver proposes no
@@ -259,6 +261,8 @@ pub enum Action {
     Decided(Option<Objection>),
     /// The role, the leader or the term has changed.
     View(View),
+    /// True: this leader is silent, although its link is open (suspicion.rs). False: it has continued.
+    Suspect { peer: NodeId, is_silent: bool },
     /// The logs of the others begin after the end of this one. Copy a snapshot from another member, at `index` or
     /// later, make it durable, and report `Event::Installed`. Until then, the member neither votes nor follows.
     FetchState { index: u64 },

@@ -7,6 +7,7 @@
 //!       |  Event
 //!       v
 //!   member.rs                                 takes events in
+//!     suspicion.rs, awake.rs                  a leader that is silent
 //!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
 //!     handover.rs                             a leader that hands over
 //!     lag.rs, probes.rs                       members that stay behind the quorum
@@ -37,6 +38,7 @@
 //! - Python libraries: those tested do not fsync, or lose agreement when a process is killed
 //! - an implementation of our own
 
+mod awake;
 mod backlog;
 mod changes;
 mod copies;
@@ -57,9 +59,11 @@ mod rollback;
 mod snapshots;
 mod store;
 mod succession;
+mod suspicion;
 mod timing;
 mod turn;
 
+pub use awake::AwakeTime;
 pub use changes::Objection;
 pub use event::{
     Action, Aside, Change, Committed, Compaction, Disk, Event, Frame, Item, Lag, LogEnd, NodeId, Now, Probe, Role,

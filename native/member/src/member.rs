@@ -21,6 +21,7 @@ use crate::reads::Reads;
 use crate::rollback::{DiskPosition, PeerProofs, Proofs};
 use crate::snapshots::{state_index, Fetching};
 use crate::store::{Archive, Records, Store, Unusable};
+use crate::suspicion::Suspicion;
 use crate::timing::Timing;
 use crate::turn::LAZY;
 
@@ -61,6 +62,10 @@ pub(crate) struct Link {
     pub lazy: bool,
     /// The commit index that this member has sent to it as leader.
     pub announced: u64,
+    /// When its last bytes arrived.
+    pub bytes_at: Now,
+    /// It was silent as leader, and has sent nothing since.
+    pub is_suspected: bool,
     /// When its last raft message arrived.
     pub received_at: Option<Duration>,
     /// The shortest recent time from a probe to its answer (probes.rs).
@@ -108,6 +113,7 @@ pub struct Member {
     pub(crate) gather_until: Option<Duration>,
     pub(crate) last_round: Duration,
     pub(crate) reads: Reads,
+    pub(crate) suspicion: Suspicion,
     pub(crate) failover: Failover,
     pub(crate) handover: Handover,
     pub(crate) probes: Probes,
@@ -157,6 +163,7 @@ impl Member {
         raft.skip_bcast_commit(true); // see `announce`
         let mut member = Member {
             me,
+            suspicion: Suspicion::new(&timing),
             failover: Failover::new(me),
             handover: Handover::new(),
             probes: Probes::default(),
@@ -212,9 +219,11 @@ impl Member {
             return vec![diverged.clone()];
         }
         let ticks = now.monotonic >= self.next_tick;
+        self.suspect_if_due();
         self.pass_time();
         self.turn();
         self.note_progress();
+        self.watch_leader();
         self.remember_proofs(ticks);
         std::mem::take(&mut self.out)
     }
@@ -241,7 +250,7 @@ impl Member {
             deadlines.push(self.gather_until.filter(|_| self.has_to_propose()));
             deadlines.push(self.reads.deadline().filter(|_| self.can_request_reads()));
         }
-        deadlines.into_iter().flatten().fold(tick_at, Duration::min)
+        deadlines.into_iter().flatten().chain(self.suspect_at()).fold(tick_at, Duration::min)
     }
 
     /// How many bytes of proposals (`Item::bytes`) this member accepts. The driver refuses more.
@@ -286,8 +295,11 @@ impl Member {
         match event {
             Event::LinkUp { peer, incarnation, start } => self.link_up(peer, incarnation, start),
             Event::LinkLost { peer } => self.link_lost(peer),
-            Event::Silent { peer } => self.on_leader_lost(peer, "it was silent"),
-            Event::Frame { from, frame } => self.receive(from, frame),
+            Event::Pulse { from } => self.on_bytes(from),
+            Event::Frame { from, frame } => {
+                self.on_bytes(from);
+                self.receive(from, frame);
+            }
             Event::Propose { ticket, command } => {
                 *(if self.view.leads() { &mut self.local } else { &mut self.forwarded }) += 1;
                 self.pending.add(Item { origin: self.me, ticket, command });
@@ -321,7 +333,8 @@ impl Member {
         if start.is_some_and(|start| self.peer_proofs.has_lost_data(peer, incarnation, start)) {
             return self.out.push(Action::Refuse { peer });
         }
-        self.links.insert(peer, Link { incarnation, takes_early_commands: start.is_some(), ..Link::default() });
+        let link = Link { incarnation, takes_early_commands: start.is_some(), bytes_at: self.now, ..Link::default() };
+        self.links.insert(peer, link);
         self.probe_again(peer);
         self.request_vote_again(peer);
         self.let_others_campaign_first(peer);

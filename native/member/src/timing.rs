@@ -22,7 +22,7 @@ pub struct Timing {
     pub election: Duration,
     pub election_per_rank: Duration,
     /// A voter treats a leader that is silent for so long like one whose link has ended. The time grows up to
-    /// `election` where leaders are often late (node/src/link/suspicion.rs).
+    /// `election` where leaders are often late (suspicion.rs).
     pub suspect: Duration,
     /// The longest time between two frames on a link.
     pub pulse: Duration,
@@ -182,6 +182,11 @@ impl Timing {
     /// A member that is aside returns after so long without lag.
     pub fn lag_rest(&self) -> Duration {
         self.election.max(ms(5000))
+    }
+
+    /// The longest time between two frames to one of `Member::watchers`.
+    pub fn watched_pulse(&self) -> Duration {
+        self.pulse.min(self.suspect / 4)
     }
 
     /// A duration in ticks, at least one.

@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mio::{Events, Poll, Token};
-use tinysns_member::{Action, Event, Member, NodeId, Now, Proofs, Write};
+use tinysns_member::{Action, AwakeTime, Event, Member, NodeId, Now, Proofs, Write};
 
-use crate::clock::{self, AwakeTime};
+use crate::clock;
 use crate::disk::fail_stop;
 use crate::disk::log::Log;
 use crate::disk::log_thread::Job;
@@ -84,9 +84,10 @@ impl Running {
     /// Runs one turn. Returns false after the last one.
     fn turn(&mut self, events: &mut Events) -> bool {
         self.sleep(events);
-        let now = clock::now(self.this.outbox.owner_late());
+        let mut now = clock::now(self.this.outbox.owner_late());
         self.awake.turn(now.monotonic);
-        (self.turn.now, self.turn.awake) = (now.monotonic, self.awake.now());
+        now.awake = self.awake.now();
+        (self.turn.now, self.turn.awake) = (now.monotonic, now.awake);
         self.read_sockets(events);
         if self.take_inbox() {
             return false;
@@ -117,7 +118,7 @@ impl Running {
     /// When the next turn begins at the latest, on the monotonic clock.
     fn deadline(&self) -> Duration {
         let EventLoop { member, links, .. } = &self.this;
-        let awake = links.deadline(self.turn.awake).into_iter().map(|deadline| self.awake.on_the_clock(deadline));
+        let awake = links.deadline().into_iter().map(|deadline| self.awake.on_the_clock(deadline));
         awake.chain(self.wake.deadline()).fold(member.idle_deadline(), Duration::min)
     }
 
@@ -177,6 +178,9 @@ impl Running {
             }
             Action::Read { tickets, index } => Made::Output(Output::Reads { tickets, index }),
             Action::View(view) => Made::Output(Output::View(view)),
+            Action::Suspect { peer, is_silent } => {
+                return self.this.links.report_silence(peer, is_silent, &mut self.turn)
+            }
             Action::FetchState { index } => Made::Output(Output::StateWanted { index }),
             Action::Decided(objection) => Made::Output(Output::Decided(objection)),
             Action::Compacted => return self.job(Job::Purge),
@@ -234,7 +238,7 @@ impl Running {
             links.admit(member.members());
         }
         links.spare(member.spared_peers());
-        links.set_leader(member.status().view.leader, self.turn.awake);
+        links.set_watchers(member.watchers());
         inbox.set_room(member.room());
         let mut made = std::mem::take(&mut self.turn.made);
         made.extend(self.turn.journal.take());

@@ -36,8 +36,10 @@ impl World {
         let now = self.now;
         events.iter().for_each(|event| self.trace.line(now, || trace::event(node, event)));
         let host = self.hosts.get_mut(&node).expect("the host exists");
-        let local = host.clock.now(now, &self.plan);
+        let mut local = host.clock.now(now, &self.plan);
         let process = host.process.as_mut().expect("the member runs");
+        process.awake.turn(local.monotonic);
+        local.awake = process.awake.now();
         let idle = events.is_empty();
         let received: usize = events.iter().map(received_bytes).sum();
         self.checker.takes_in(node, &events);
@@ -62,17 +64,15 @@ impl World {
         if self.hosts[&node].process.is_none() {
             return; // it has diverged
         }
-        if takes > self.plan.timing.suspect {
-            self.running().into_iter().for_each(|other| self.notify(other, Event::Silent { peer: node }));
-        }
         if dies_after.is_some() {
             let down = self.rng.about(self.plan.fault_lasts);
             return self.kill(node, Some(down));
         }
-        self.schedule_turn(node);
+        let pulse_at = self.pulse(node);
+        self.schedule_turn(node, pulse_at);
     }
 
-    fn schedule_turn(&mut self, node: NodeId) {
+    fn schedule_turn(&mut self, node: NodeId, pulse_at: Option<Duration>) {
         let now = self.now;
         let host = self.hosts.get_mut(&node).expect("the host exists");
         let late = if host.rng.chance(0.95) {
@@ -80,8 +80,10 @@ impl World {
         } else {
             host.rng.about(Duration::from_millis(3))
         };
-        let process = host.process.as_ref().expect("the member runs");
-        let deadline = host.clock.when(process.member.deadline()).max(now + Duration::from_micros(5)) + late;
+        let process = host.process.as_mut().expect("the member runs");
+        let planned = host.clock.when(process.member.deadline()).min(pulse_at.unwrap_or(Duration::MAX));
+        process.awake.sleep_until(host.clock.now(planned, &self.plan).monotonic);
+        let deadline = planned.max(now + Duration::from_micros(5)) + late;
         let at = if process.inbox.is_empty() { deadline } else { now + Duration::from_micros(20) };
         let pid = process.pid;
         self.wake(node, pid, at);

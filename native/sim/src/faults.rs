@@ -59,10 +59,11 @@ impl World {
                 }
             }
             Fault::Suspect => {
-                let peer = process.view.leader;
+                let leader = process.view.leader;
+                let until = self.now + self.rng.span(self.plan.timing.suspect, self.plan.timing.election);
                 for voter in self.running() {
                     if voter == node || self.rng.chance(0.6) {
-                        self.notify(voter, Event::Silent { peer });
+                        self.network.hold_up(leader, voter, until);
                     }
                 }
             }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tinysns_member::{
-    Aside, Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Objection, Opening, Proofs, Ticket, Unusable,
-    View, Write,
+    Aside, AwakeTime, Committed, Disk as DiskHealth, Event, Member, NodeId, Now, Objection, Opening, Proofs, Ticket,
+    Unusable, View, Write,
 };
 
 use crate::agenda::Pid;
@@ -86,6 +86,7 @@ pub enum Todo {
 pub struct Process {
     pub pid: Pid,
     pub member: Member,
+    pub awake: AwakeTime,
     pub inbox: VecDeque<Event>,
     /// When the event loop runs next, and when it ran last.
     pub turn_at: Option<Duration>,
@@ -173,6 +174,7 @@ impl Host {
         self.process = Some(Process {
             pid: self.pids,
             member,
+            awake: AwakeTime::starting(self.clock.now(now, plan).monotonic),
             inbox: VecDeque::from([Event::Lazy(plan.lazy_members.contains(&self.node))]),
             turn_at: None,
             last_turn: now,
@@ -267,8 +269,10 @@ impl Clock {
         Clock { rate, start: rng.span(Duration::from_secs(1), Duration::from_secs(1_000_000)) }
     }
 
+    /// The clocks of a process that could always run.
     pub fn now(&self, world: Duration, plan: &Plan) -> Now {
-        Now { monotonic: self.start + world.mul_f64(self.rate), unix_ns: 0, owner_late: plan.owner_late }
+        let monotonic = self.start + world.mul_f64(self.rate);
+        Now { monotonic, awake: monotonic, unix_ns: 0, owner_late: plan.owner_late }
     }
 
     /// When this clock will have reached `local`. Rounded up.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tinysns_member::{Event, NodeId};
 
 use crate::agenda::{Happening, Pid};
-use crate::network::{ConnId, End};
+use crate::network::{ConnId, End, Network};
 use crate::world::World;
 
 /// Time between two looks at the links.
@@ -16,8 +16,25 @@ impl World {
     pub(crate) fn arrive(&mut self, conn: ConnId, end: End) {
         let Some((here, frame)) = self.network.arrive(conn, end) else { return };
         if self.alive(here.me, here.pid).is_some() {
-            self.notify(here.me, Event::Frame { from: here.peer, frame });
+            let from = here.peer;
+            self.notify(here.me, frame.map_or(Event::Pulse { from }, |frame| Event::Frame { from, frame }));
         }
+    }
+
+    /// Ends a turn: sends the pulses to `Member::watchers`, together if one is due. Returns when the next one is due.
+    pub(crate) fn pulse(&mut self, node: NodeId) -> Option<Duration> {
+        let interval = self.plan.timing.watched_pulse();
+        let process = self.hosts[&node].process.as_ref().expect("the member runs");
+        let due_at = |network: &Network| {
+            let sent_at = process.member.watchers().filter_map(|peer| network.sent_at(node, peer));
+            sent_at.min().map(|at| at + interval)
+        };
+        if due_at(&self.network)? <= self.now {
+            for peer in process.member.watchers() {
+                self.network.pulse(node, peer, process.busy_until, &mut self.agenda);
+            }
+        }
+        due_at(&self.network)
     }
 
     /// The handshake of a connection is complete at this end, unless its process has ended.

@@ -13,6 +13,9 @@ use tinysns_member::{Frame, Item, NodeId};
 use crate::agenda::{Agenda, Happening, Pid};
 use crate::rng::Rng;
 
+/// A larger frame arrives in parts, each of which ends a silence.
+const PART_BYTES: usize = 64 << 10;
+
 /// Names a connection; never used again.
 pub type ConnId = u64;
 /// 0: the end that dialed. 1: the end that accepted.
@@ -28,7 +31,10 @@ enum Side {
 /// One direction of a connection.
 #[derive(Default)]
 struct Pipe {
-    frames: VecDeque<Frame>,
+    /// None: a pulse, or a part of the next frame.
+    frames: VecDeque<Option<Frame>>,
+    /// When the sender has added the last frame.
+    sent_at: Duration,
     /// When the last frame has left the sender, and when it arrives.
     last_departure: Duration,
     last_arrival: Duration,
@@ -114,10 +120,46 @@ impl Network {
 
     /// Sends a frame over the current link. Without one it is lost.
     pub fn send(&mut self, from: NodeId, to: NodeId, frame: Frame, now: Duration, agenda: &mut Agenda) {
-        let Some((id, end)) = self.link(from, to) else { return };
+        let Some(link) = self.link(from, to) else { return };
+        let bytes = frame_bytes(&frame);
+        for _ in 0..bytes / PART_BYTES {
+            self.transmit(link, None, PART_BYTES, now, agenda);
+        }
+        self.transmit(link, Some(frame), bytes % PART_BYTES, now, agenda);
+    }
+
+    /// Sends an empty frame.
+    pub fn pulse(&mut self, from: NodeId, to: NodeId, now: Duration, agenda: &mut Agenda) {
+        if let Some(link) = self.link(from, to) {
+            self.transmit(link, None, 0, now, agenda);
+        }
+    }
+
+    /// When the last frame was sent over this link.
+    pub fn sent_at(&self, from: NodeId, to: NodeId) -> Option<Duration> {
+        self.link(from, to).map(|(id, end)| self.conns[&id].pipes[end].sent_at)
+    }
+
+    /// The next frames of this link arrive no sooner than this, as after a lost packet.
+    pub fn hold_up(&mut self, from: NodeId, to: NodeId, until: Duration) {
+        if let Some((id, end)) = self.link(from, to) {
+            let pipe = &mut self.conns.get_mut(&id).expect("a link is a connection").pipes[end];
+            pipe.last_arrival = pipe.last_arrival.max(until);
+        }
+    }
+
+    fn transmit(
+        &mut self,
+        (id, end): (ConnId, End),
+        frame: Option<Frame>,
+        bytes: usize,
+        now: Duration,
+        agenda: &mut Agenda,
+    ) {
         let delay = self.delay();
         let pipe = &mut self.conns.get_mut(&id).expect("a link is a connection").pipes[end];
-        let takes = Duration::from_nanos(frame_bytes(&frame) as u64 * 1_000_000_000 / self.bytes_per_second);
+        let takes = Duration::from_nanos(bytes as u64 * 1_000_000_000 / self.bytes_per_second);
+        pipe.sent_at = now;
         pipe.last_departure = pipe.last_departure.max(now) + takes;
         pipe.last_arrival = pipe.last_arrival.max(pipe.last_departure + delay);
         pipe.frames.push_back(frame);
@@ -126,11 +168,11 @@ impl Network {
 
     /// The frames that one member has sent and the other has not received.
     pub fn in_flight(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = &Frame> {
-        self.link(from, to).into_iter().flat_map(|(id, end)| &self.conns[&id].pipes[end].frames)
+        self.link(from, to).into_iter().flat_map(|(id, end)| &self.conns[&id].pipes[end].frames).flatten()
     }
 
     /// The next frame for this end, unless the network is cut or the end is closed.
-    pub fn arrive(&mut self, id: ConnId, end: End) -> Option<(Attached, Frame)> {
+    pub fn arrive(&mut self, id: ConnId, end: End) -> Option<(Attached, Option<Frame>)> {
         let conn = self.conns.get_mut(&id)?;
         if !self.cut.is_empty() && self.cut.contains(&(conn.nodes[1 - end], conn.nodes[end])) {
             conn.pipes[1 - end].held_up += 1;
@@ -219,7 +261,7 @@ impl Network {
         Some((*id, end_of(&self.conns[id], me)))
     }
 
-    /// The ends that have received nothing for `silence`. Members send pulses, which are not simulated one by one: an
+    /// The ends that have received nothing for `silence`. Only the pulses to watchers are simulated one by one: an
     /// open end receives them while the process at the other one is `active`.
     pub fn silent(
         &mut self,

@@ -41,7 +41,7 @@ pub enum Fault {
     Partition,
     /// A connection is reset.
     Reset,
-    /// Some voters suspect their leader, which may be healthy.
+    /// The frames of a leader reach some voters so late that they may suspect it.
     Suspect,
     /// Messages take long.
     Latency,

@@ -53,8 +53,6 @@ pub struct Connection {
     pub sent_at: Duration,
     /// Bytes are left to read, and epoll will not report them again.
     pub unread: bool,
-    /// The peer was silent as leader, and has sent nothing since (suspicion.rs).
-    pub suspected: bool,
 }
 
 impl Connection {
@@ -70,7 +68,6 @@ impl Connection {
             received_at: awake,
             sent_at: awake,
             unread: false,
-            suspected: false,
         }
     }
 

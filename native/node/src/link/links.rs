@@ -15,7 +15,6 @@ use tinysns_wire::LinkHello;
 use super::connection::{Connection, Reading, Stage};
 use super::frame::{self, Garbled, Received};
 use super::greeting::{Identity, Peer, Refusal};
-use super::suspicion::Suspicion;
 use super::tls::Tls;
 use crate::outbox::{Contact, Made, Output};
 use crate::turn::Turn;
@@ -36,10 +35,8 @@ pub struct Links {
     moved: BTreeSet<NodeId>,
     /// Peers to which this member needs no link (`Member::spared_peers`).
     pub(super) spared: Vec<NodeId>,
-    pub(super) voters: Vec<NodeId>,
-    /// The leader that this member knows, or 0.
-    pub(super) leader: NodeId,
-    pub(super) suspicion: Suspicion,
+    /// Peers that get frames more often (`Member::watchers`).
+    pub(super) watchers: Vec<NodeId>,
     registry: Registry,
     listener: TcpListener,
     tls: Option<Tls>,
@@ -73,9 +70,7 @@ impl Links {
             announced: BTreeMap::new(),
             moved: BTreeSet::new(),
             spared: Vec::new(),
-            voters: Vec::new(),
-            leader: 0,
-            suspicion: Suspicion::new(&timing),
+            watchers: Vec::new(),
             registry,
             listener,
             tls,
@@ -92,18 +87,20 @@ impl Links {
 
     /// `Member::members` has changed. It includes members that joined after the settings were written.
     pub fn admit(&mut self, (voters, learners): (Vec<NodeId>, Vec<NodeId>)) {
-        self.identity.admitted = [voters.as_slice(), &learners].concat();
-        self.voters = voters;
+        self.identity.admitted = [voters, learners].concat();
         self.choose_whom_to_dial();
     }
 
-    /// Sets the leader that this member knows, or 0. A voter watches the leader for silence, so the leader sends to
-    /// voters more often.
-    pub fn set_leader(&mut self, leader: NodeId, awake: Duration) {
-        self.leader = leader;
-        let me = self.identity.node;
-        let watches = ![0, me].contains(&leader) && self.voters.contains(&me);
-        self.suspicion.watch(watches.then_some(leader), awake);
+    pub fn set_watchers(&mut self, watchers: impl IntoIterator<Item = NodeId>) {
+        self.watchers.clear();
+        self.watchers.extend(watchers);
+    }
+
+    /// Reports `Action::Suspect` to Python, unless the link has ended.
+    pub fn report_silence(&self, peer: NodeId, is_silent: bool, turn: &mut Turn) {
+        if let Some(peer) = self.linked.get(&peer).and_then(|token| self.connections[token].peer()) {
+            turn.made.push(contact(peer, if is_silent { Contact::Silent } else { Contact::Up }));
+        }
     }
 
     /// Sets the peers to which this member needs no link. The side that dials closes such a link.
@@ -212,12 +209,7 @@ impl Links {
         let silent_since = connection.received_at;
         let reading = connection.read(&mut self.scratch, closed, turn.awake);
         if let Some(peer) = connection.peer().filter(|_| connection.received_at > silent_since) {
-            if connection.suspected || self.suspicion.watched() == Some(peer.node) {
-                self.suspicion.note_silence(turn.awake - silent_since, turn.awake);
-            }
-            if std::mem::take(&mut connection.suspected) {
-                turn.made.push(contact(peer, Contact::Up));
-            }
+            turn.events.push(Event::Pulse { from: peer.node });
         }
         // frames that arrived before the end count
         while let Some(connection) = self.connections.get_mut(&token) {
@@ -431,6 +423,6 @@ impl Links {
     }
 }
 
-pub(super) fn contact(peer: Peer, state: Contact) -> Made {
+fn contact(peer: Peer, state: Contact) -> Made {
     Made::Output(Output::Contact { peer: peer.node, state, incarnation: peer.incarnation })
 }

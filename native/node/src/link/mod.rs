@@ -5,7 +5,6 @@ mod connection;
 pub mod frame;
 pub mod greeting;
 pub mod links;
-mod suspicion;
 pub mod tls;
 mod upkeep;
 

@@ -112,10 +112,9 @@ impl Side {
         let text = |event| match event {
             Event::LinkUp { peer, incarnation, .. } => format!("{incarnation} of {peer} is up"),
             Event::LinkLost { peer } => format!("{peer} is lost"),
-            Event::Silent { peer } => format!("{peer} is silent"),
             other => panic!("{other:?}"),
         };
-        self.turn.events.drain(..).map(text).collect()
+        self.turn.events.drain(..).filter(|event| !matches!(event, Event::Pulse { .. })).map(text).collect()
     }
 }
 
@@ -225,8 +224,7 @@ fn the_greater_one_dials_and_both_have_a_link() {
     assert_eq!(one.turn.made, [contact(Contact::Up), contact(Contact::Ended)]);
 }
 
-/// Member 1 leads, and member 2 follows it. Both have waited so long that 2 may suspect 1.
-fn leader_and_follower(voters: &[NodeId]) -> (Side, Side) {
+fn leader_and_follower() -> (Side, Side) {
     let mut leader = Side::new(1, 10, &[]);
     let mut follower = Side::new(2, 20, &[(1, leader.address)]);
     until("linked", || {
@@ -234,8 +232,6 @@ fn leader_and_follower(voters: &[NodeId]) -> (Side, Side) {
         !leader.linked().is_empty() && !follower.linked().is_empty()
     });
     for side in [&mut leader, &mut follower] {
-        side.links.admit((voters.to_vec(), vec![2]));
-        side.links.set_leader(1, side.turn.awake - Timing::default().election);
         side.turn.events.clear();
         side.turn.made.clear();
     }
@@ -243,42 +239,27 @@ fn leader_and_follower(voters: &[NodeId]) -> (Side, Side) {
 }
 
 #[test]
-fn a_leader_without_writes_sends_often_enough_not_to_be_suspected() {
-    let (mut leader, mut follower) = leader_and_follower(&[1, 2, 3]);
-    let pulse = Timing::default().suspect / 4;
+fn only_a_watcher_gets_pulses_more_often() {
+    let (mut leader, mut follower) = leader_and_follower();
+    let timing = Timing::default();
+    assert_eq!(leader.links.deadline(), Some(leader.turn.awake + timing.pulse));
+    leader.links.set_watchers([2]);
     for _ in 0..20 {
-        leader.pass(pulse);
+        leader.pass(timing.watched_pulse());
         follower.wait_for_bytes(1);
-        follower.pass(pulse);
+        follower.pass(timing.watched_pulse());
+        assert!(matches!(std::mem::take(&mut follower.turn.events)[..], [Event::Pulse { from: 1 }]));
     }
-    assert!(follower.events().is_empty());
 }
 
 #[test]
-fn a_silent_leader_is_suspected_once_and_gets_more_time_after_it_continues() {
-    let (mut leader, mut follower) = leader_and_follower(&[1, 2, 3]);
-    let suspect = Timing::default().suspect;
-    follower.pass(suspect);
-    follower.spin();
-    assert_eq!((follower.events(), follower.linked()), (vec!["1 is silent".into()], vec![(1, 10)]));
-    leader.pass(suspect);
-    follower.wait_for_bytes(1);
-    follower.spin();
+fn a_silence_and_its_end_are_reported_with_the_incarnation() {
+    let (_leader, mut follower) = leader_and_follower();
+    for (peer, is_silent) in [(1, true), (3, true), (1, false)] {
+        follower.links.report_silence(peer, is_silent, &mut follower.turn);
+    }
     let contact = |state| Made::Output(Output::Contact { peer: 1, state, incarnation: 10 });
     assert_eq!(follower.turn.made, [contact(Contact::Silent), contact(Contact::Up)]);
-    follower.pass(suspect * 2);
-    assert!(follower.events().is_empty());
-    follower.pass(suspect);
-    assert_eq!(follower.events(), ["1 is silent"]);
-}
-
-#[test]
-fn a_reader_gets_no_extra_frames_and_suspects_no_leader() {
-    let (leader, mut reader) = leader_and_follower(&[1, 3]);
-    let (timing, now) = (Timing::default(), leader.turn.awake);
-    assert_eq!(leader.links.deadline(now), Some(now + timing.pulse));
-    reader.pass(timing.election);
-    assert!(reader.events().is_empty());
 }
 
 #[test]
@@ -345,7 +326,7 @@ fn an_older_copy_of_a_member_hears_that_it_is_one_and_says_nothing_any_more() {
             rolled_back.turn.made == [Made::Output(Output::RolledBack { peer: other, incarnation: 8 })]
         });
         rolled_back.pass(Timing::default().redial);
-        assert_eq!((rolled_back.linked(), rolled_back.links.deadline(rolled_back.turn.awake)), (vec![], None));
+        assert_eq!((rolled_back.linked(), rolled_back.links.deadline()), (vec![], None));
     }
 }
 
@@ -391,9 +372,9 @@ fn who_has_left_is_not_dialed_and_who_came_in_their_place_is_not_taken_for_them(
     assert!(!joined.turn.made.iter().any(|made| matches!(made, Made::Output(Output::RolledBack { .. }))));
     side.links.admit((vec![2, 3], vec![]));
     side.pass(Timing::default().redial);
-    assert_eq!(side.links.deadline(side.turn.awake), None);
+    assert_eq!(side.links.deadline(), None);
     side.links.admit((vec![2, 3], vec![1]));
-    assert!(side.links.deadline(side.turn.awake).is_some());
+    assert!(side.links.deadline().is_some());
 }
 
 #[test]
@@ -546,7 +527,7 @@ fn a_quiet_link_is_kept_alive() {
     let mut side = Side::new(1, 10, &[]);
     let mut raw = Raw::greeted(&mut side, 2, 1);
     until("the hello", || !raw.is_closed() && matches!(raw.connection.input.next(FRAME_BYTES), Ok(Some(_))));
-    assert_eq!(side.links.deadline(side.turn.awake), Some(side.turn.awake + Timing::default().pulse));
+    assert_eq!(side.links.deadline(), Some(side.turn.awake + Timing::default().pulse));
     side.pass(Timing::default().pulse);
     until("a pulse", || {
         assert!(!raw.is_closed());

@@ -1,4 +1,4 @@
-//! Dials peers, keeps quiet links alive, closes silent ones, and reports a silent leader.
+//! Dials peers, keeps quiet links alive, and closes silent ones.
 //!
 //! The member with the greater id dials, so that each pair has one link. A member that starts also connects to the
 //! peers that dial it (`knock`). They take its hello as a reason to dial at once.
@@ -9,13 +9,12 @@ use std::time::Duration;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
-use tinysns_member::{Event, NodeId, Timing};
+use tinysns_member::{NodeId, Timing};
 
 use super::connection::{Connection, Stage};
 use super::frame;
 use super::greeting::Peer;
-use super::links::{contact, Links};
-use crate::outbox::Contact;
+use super::links::Links;
 use crate::turn::Turn;
 
 impl Links {
@@ -42,7 +41,6 @@ impl Links {
             self.dial(turn);
         }
         self.pulse(awake);
-        self.suspect_leader(turn);
     }
 
     fn log_timeout(&mut self, token: usize, turn: &mut Turn) {
@@ -64,22 +62,6 @@ impl Links {
             turn.journal.warn(format!(
                 "no link with member #{peer} at {address}: no {step} within {timeout:?}; check that host and network"
             ));
-        }
-    }
-
-    /// The link of the leader that this member watches and does not suspect yet.
-    fn watched_link(&self) -> Option<usize> {
-        let token = *self.linked.get(&self.suspicion.watched()?)?;
-        (!self.connections[&token].suspected).then_some(token)
-    }
-
-    fn suspect_leader(&mut self, turn: &mut Turn) {
-        let Some(link) = self.watched_link().and_then(|token| self.connections.get_mut(&token)) else { return };
-        let is_due = !link.unread && self.suspicion.due_at(link.received_at).is_some_and(|at| turn.awake >= at);
-        if let Some(leader) = link.peer().filter(|_| is_due) {
-            link.suspected = true;
-            turn.events.push(Event::Silent { peer: leader.node });
-            turn.made.push(contact(leader, Contact::Silent));
         }
     }
 
@@ -127,16 +109,15 @@ impl Links {
 
     /// The longest time between two frames to this peer.
     fn pulse_for(&self, peer: NodeId) -> Duration {
-        let is_watched = self.leader == self.identity.node && self.voters.contains(&peer);
-        if is_watched {
-            self.timing.pulse.min(self.timing.suspect / 4)
+        if self.watchers.contains(&peer) {
+            self.timing.watched_pulse()
         } else {
             self.timing.pulse
         }
     }
 
     /// When to call `clock` again at the latest, in awake time.
-    pub fn deadline(&self, awake: Duration) -> Option<Duration> {
+    pub fn deadline(&self) -> Option<Duration> {
         let of_connection = |connection: &Connection| match connection.stage {
             Stage::Greeted(peer) => {
                 (connection.received_at + self.timing.silence).min(connection.sent_at + self.pulse_for(peer.node))
@@ -147,9 +128,7 @@ impl Links {
             let busy = self.linked.contains_key(peer) || self.connections.values().any(|c| c.dialed() == Some(*peer));
             (!self.isolated && !busy).then_some(*at)
         };
-        let leader =
-            self.watched_link().and_then(|token| self.suspicion.deadline(self.connections[&token].received_at, awake));
-        self.connections.values().map(of_connection).chain(self.dial_at.iter().filter_map(missing)).chain(leader).min()
+        self.connections.values().map(of_connection).chain(self.dial_at.iter().filter_map(missing)).min()
     }
 }
 

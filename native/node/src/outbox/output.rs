@@ -78,7 +78,7 @@ pub enum Made {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contact {
     Up,
-    /// The link is open, but the peer was silent as leader (link/suspicion.rs).
+    /// The link is open, but the peer was silent as leader (member/src/suspicion.rs).
     Silent,
     Ended,
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Event, NodeId, Role, Timing};
+use tinysns_member::{NodeId, Role, Timing};
 use tinysns_sim::agenda::{Happening, Undo};
 use tinysns_sim::network::Latency;
 use tinysns_sim::plan::Fault;
@@ -124,9 +124,7 @@ fn a_leader_that_all_suspect_is_replaced_without_a_timer_in_one_election() {
         let term = group.term();
         group.plan.fault_lasts = ms(30_000);
         group.inject(Fault::Pause, 1);
-        for voter in group.peers_of(1) {
-            group.step(voter, vec![Event::Silent { peer: 1 }]);
-        }
+        group.until(group.plan.timing.suspect + ms(5), |group| group.view(2).leader != 1);
         group.pass(BEFORE_TIMERS);
         assert_eq!((group.view(3).leader, group.term()), (2, term + 1));
     }
@@ -323,7 +321,8 @@ fn a_false_suspicion_of_one_voter_does_not_depose_a_leader() {
         let mut group = World::serving(members, 7);
         let leader = group.led_by();
         for voter in group.peers_of(leader) {
-            group.step(voter, vec![Event::Silent { peer: leader }]);
+            group.network.hold_up(leader, voter, group.now + ms(100));
+            group.until(ms(100), |group| group.view(voter).leader == 0);
             group.keeps_its_leader(ms(500));
             assert_eq!(group.view(voter).leader, leader);
         }

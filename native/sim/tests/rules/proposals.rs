@@ -151,7 +151,11 @@ fn a_deposed_leader_that_has_not_noticed_answers_no_read() {
 fn reads_return_however_long_messages_take() {
     for latency in [ms(20), ms(70), ms(150)] {
         let mut group = World::serving(4, 1);
-        group.network.latency = Latency { least: latency, jitter: ms(2) };
+        for step in 1..=5 {
+            // in one step, the leader would be silent for too long
+            group.network.latency = Latency { least: latency * step / 5, jitter: ms(2) };
+            group.pass(ms(100));
+        }
         group.keeps_its_leader(ms(5000));
         let oldest_read =
             group.processes().flat_map(|(_, process)| process.reads.values()).map(|read| read.began).min();
