@@ -9,6 +9,9 @@
 //!
 //! Before there is a leader, a member sends its proposals to the candidate that it votes for. If that one wins, they
 //! are in its first write, and clients do not wait until the voters know their leader.
+//!
+//! A member that is behind cannot see that its proposals are committed, and each further copy puts it further behind.
+//! So it repeats at most `Limits::forward_bytes`, and then waits until it has a committed entry of the current term.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -30,11 +33,13 @@ pub(crate) struct Pending {
     /// not committed.
     sent: Ticket,
     sent_bytes: usize,
+    /// The size of all that had to be sent again since this member had last caught up.
+    repeated_bytes: usize,
 }
 
 impl Pending {
     pub fn new() -> Pending {
-        Pending { items: BTreeMap::new(), bytes: 0, receiver: (0, 0), sent: 0, sent_bytes: 0 }
+        Pending { items: BTreeMap::new(), bytes: 0, receiver: (0, 0), sent: 0, sent_bytes: 0, repeated_bytes: 0 }
     }
 
     pub fn len(&self) -> usize {
@@ -64,7 +69,17 @@ impl Pending {
 
     /// All proposals have to be sent again.
     pub fn send_again(&mut self) {
+        self.repeated_bytes += self.sent_bytes;
         (self.sent, self.sent_bytes) = (0, 0);
+    }
+
+    pub fn has_repeated(&self) -> bool {
+        self.repeated_bytes > 0
+    }
+
+    /// This member has all that earlier leaders have committed.
+    pub fn on_caught_up(&mut self) {
+        self.repeated_bytes = 0;
     }
 
     /// Proposals on their way to this peer may be lost.
@@ -80,6 +95,9 @@ impl Pending {
             self.send_again();
         }
         let mut next = Vec::new();
+        if self.repeated_bytes > most_bytes {
+            return next;
+        }
         for (ticket, item) in self.items.range((Excluded(self.sent), Unbounded)) {
             if self.sent_bytes > 0 && self.sent_bytes + item.bytes() > most_bytes {
                 break;
@@ -229,6 +247,15 @@ mod tests {
         assert_eq!(tickets(&pending.next((2, 7), 1000)), [2]);
         pending.settle(2);
         assert_eq!((pending.len(), pending.bytes(), pending.sent_bytes), (0, 0, 0));
+    }
+
+    #[test]
+    fn a_member_that_is_behind_repeats_a_full_window_only_once() {
+        let mut pending = Pending::new();
+        pending.add(item(1, 900));
+        assert_eq!([7, 8, 9, 10].map(|term| pending.next((2, term), 1000).len()), [1, 1, 0, 0]);
+        pending.on_caught_up();
+        assert_eq!(tickets(&pending.next((2, 10), 1000)), [1]);
     }
 
     #[test]

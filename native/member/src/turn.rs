@@ -90,6 +90,9 @@ impl Member {
     /// Sends own proposals to the leader, or to the candidate that has this member's vote.
     fn send_pending(&mut self) {
         let (term, most_bytes) = (self.view.term, self.limits.forward_bytes);
+        if self.pending.has_repeated() && self.raft.raft.commit_to_current_term() {
+            self.pending.on_caught_up();
+        }
         if self.view.leads() {
             return self.queue.extend(self.pending.next((self.me, term), most_bytes));
         }

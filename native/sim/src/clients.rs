@@ -107,17 +107,21 @@ impl World {
             let bytes = command.encode(client.rng.between(0, self.plan.command_bytes) as usize);
             let Some(process) = self.hosts.get_mut(&home).and_then(|host| host.process.as_mut()) else { return };
             let size = bytes.len() + Item::BYTES;
-            if process.pid != pid || process.member.room() < process.room_taken + size {
+            // a master merges a repeated write with the pending one (tinysns/replication/replica.py)
+            let is_pending = process.proposed.values().any(|(_, pending)| *pending == command);
+            if process.pid != pid || !is_pending && process.member.room() < process.room_taken + size {
                 return; // refused; the client tries again
             }
-            process.room_taken += size;
-            let ticket = process.ticket();
-            process.proposed.insert(ticket, (number, command));
-            let client = &mut self.clients[number];
             if !client.waits() {
                 client.waits_since = now;
             }
             client.sent += 1;
+            if is_pending {
+                continue;
+            }
+            process.room_taken += size;
+            let ticket = process.ticket();
+            process.proposed.insert(ticket, (number, command));
             self.trace
                 .line(now, || format!("client {} writes {} at n{home}: {ticket:x}", command.session, command.number));
             self.notify(home, Event::Propose { ticket, command: bytes });

@@ -12,6 +12,13 @@ fn a_rejection_from_before_a_snapshot_causes_no_second_copy() {
 }
 
 #[test]
+fn repeated_writes_do_not_keep_a_group_from_settling() {
+    for seed in [13_556, 14_234, 14_869] {
+        assert_eq!(run(seed, &Options::default(), false).violation, None, "seed {seed}");
+    }
+}
+
+#[test]
 fn some_seeds_hold() {
     for seed in 1_000_000..1_000_200 {
         let report = run(seed, &Options::default(), false);

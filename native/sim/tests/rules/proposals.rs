@@ -189,3 +189,22 @@ fn a_burst_at_all_standbys_reaches_the_leader_and_its_log_in_small_parts() {
         assert!(proposed <= 2 << 20, "{proposed} bytes in one turn");
     }
 }
+
+#[test]
+fn a_reader_that_is_behind_does_not_forward_its_megabytes_to_every_new_leader() {
+    let mut group = World::idle_with(3, |plan| {
+        plan.readers = 1;
+        plan.command_bytes = 100_000;
+        plan.client_timeout = ms(60_000);
+    });
+    let session = group.write(4, 40);
+    let proposals = group.process(4).inbox.drain(..).collect();
+    group.step(4, proposals);
+    let term = group.term();
+    for later in 0..10 {
+        group.step(4, vec![received(MessageType::MsgHeartbeat, 1, 4, term + later)]);
+    }
+    let forwarded: usize = group.network.in_flight(4, 1).map(forwarded_bytes).sum();
+    assert!((3 << 20..=4 << 20).contains(&forwarded), "{forwarded} bytes");
+    group.until(ms(5000), |group| group.checker.executed(session) == 40);
+}
