@@ -59,7 +59,7 @@ pub enum Frame {
         term: u64,
         items: Vec<Item>,
     },
-    /// The sender has lost its leader, and its log ends here (succession.rs).
+    /// The sender has lost its leader, and its log ends here (succession.rs). To that leader: see complaints.rs.
     LogEnd(LogEnd),
     /// The leader asks for the lag of the receiver (probes.rs).
     Probe(Probe),

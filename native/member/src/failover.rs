@@ -30,6 +30,7 @@ use raft::StateRole;
 use crate::event::{Action, Disk, Elected, Frame, LogEnd, Loss, NodeId};
 use crate::member::Member;
 use crate::succession::{Succession, Verdict};
+use crate::suspicion::Suspicion;
 use crate::timing::Timing;
 
 /// An election needs about this many fsyncs in a row.
@@ -175,6 +176,9 @@ impl Member {
     pub(crate) fn on_leader_known(&mut self) {
         // the timeout factor lengthens the ticks, but a new leader must send heartbeats in time
         self.next_tick = self.next_tick.min(self.now.monotonic + self.timing.tick);
+        if self.complaints.on_leader_known(self.view.leader) {
+            self.suspicion = Suspicion::new(&self.timing); // the silences were those of one host
+        }
         self.handover.clear_offers();
         self.failover.succession.end();
         self.failover.reset_back_off();

@@ -88,6 +88,15 @@ impl Standings {
         };
     }
 
+    /// Others have found this member late for long enough (complaints.rs).
+    pub fn reach_limit(&mut self, member: NodeId, stage: Stage, timing: &Timing) {
+        let standing = &mut self.records.entry(member).or_default().standing;
+        *standing = match *standing {
+            Standing::Aside { stage, .. } => Standing::Aside { rested: Duration::ZERO, stage },
+            _ => Standing::Late { total: timing.lag_limit(), stage },
+        };
+    }
+
     /// Ends a round of probes, in which the slowest commit took `commit`. Returns the members that are aside.
     pub fn decide(&mut self, commit: Duration, voters: &[NodeId], timing: &Timing) -> Aside {
         self.commit_peak = self.commit_peak.mul_f64(PEAK_DECAY).max(commit);

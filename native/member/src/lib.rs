@@ -8,6 +8,7 @@
 //!       v
 //!   member.rs                                 takes events in
 //!     suspicion.rs, awake.rs                  a leader that is silent
+//!     complaints.rs                           a leader that alone is late
 //!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
 //!     handover.rs                             a leader that hands over
 //!     lag.rs, probes.rs                       members that stay behind the quorum
@@ -41,6 +42,7 @@
 mod awake;
 mod backlog;
 mod changes;
+mod complaints;
 mod copies;
 mod event;
 mod failover;

@@ -7,6 +7,7 @@ use raft::eraftpb::{Message, MessageType};
 use raft::{Config, Error, RawNode, StateRole};
 
 use crate::changes::RecentCommit;
+use crate::complaints::Complaints;
 use crate::copies::Copies;
 use crate::event::{Action, Event, Frame, Item, NodeId, Now, Role, Status, View};
 use crate::failover::Failover;
@@ -113,6 +114,7 @@ pub struct Member {
     pub(crate) gather_until: Option<Duration>,
     pub(crate) last_round: Duration,
     pub(crate) reads: Reads,
+    pub(crate) complaints: Complaints,
     pub(crate) suspicion: Suspicion,
     pub(crate) failover: Failover,
     pub(crate) handover: Handover,
@@ -163,6 +165,7 @@ impl Member {
         raft.skip_bcast_commit(true); // see `announce`
         let mut member = Member {
             me,
+            complaints: Complaints::default(),
             suspicion: Suspicion::new(&timing),
             failover: Failover::new(me),
             handover: Handover::new(),
@@ -380,6 +383,7 @@ impl Member {
                     self.queue.extend(items);
                 }
             }
+            Frame::LogEnd(end) if end.lost_leader == self.me => self.on_complaint(from, end.lost_term),
             Frame::LogEnd(end) => self.on_log_end(from, &end),
             Frame::Probe(probe) => self.on_probe(from, probe),
             Frame::Lag { sent_at, lag } => self.on_lag(from, sent_at, lag),
@@ -398,6 +402,7 @@ impl Member {
         match message.get_msg_type() {
             MessageType::MsgRequestVote => link.candidate_in = message.term,
             MessageType::MsgAppendResponse => link.lazy = message.priority == LAZY,
+            MessageType::MsgAppend => self.excuse_for_entries(&message),
             _ => {}
         }
         self.check_history(&message)?;

@@ -116,12 +116,9 @@ impl Member {
         self.sample(from, if reported.time > line.time * 2 { reported } else { line });
     }
 
-    /// Treats a member as aside until a leader decides otherwise.
-    #[allow(dead_code)]
-    pub(crate) fn set_aside(&mut self, member: NodeId, stage: Stage) {
-        let mut aside = self.probes.aside.clone();
-        aside.entry(member).or_insert(stage);
-        self.take_decision(aside);
+    /// As leader: steps aside with the next probe, unless too many voters are aside.
+    pub(crate) fn step_aside(&mut self) {
+        self.probes.standings.reach_limit(self.me, Stage::Line, &self.timing);
     }
 
     fn own_lag(&mut self) -> Lag {

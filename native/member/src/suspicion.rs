@@ -6,7 +6,7 @@
 //!
 //! The timeout is at least three times the longest recent silence after which a leader continued. So it grows on a busy
 //! machine or a lossy network, usually before a suspicion is false. That matters, because a needless
-//! election moves clients. All times are those of `Now::awake`.
+//! election moves clients. complaints.rs replaces a leader that alone is late. All times are `Now::awake`.
 //!
 //! Rejected:
 //!
@@ -47,7 +47,7 @@ impl Suspicion {
         }
     }
 
-    pub fn watched(&self) -> Option<NodeId> {
+    fn watched(&self) -> Option<NodeId> {
         self.watched.map(|(leader, _)| leader)
     }
 
@@ -79,8 +79,13 @@ impl Suspicion {
 impl Member {
     /// The peers that measure the silences of this member. The driver sends each a frame in `Timing::watched_pulse`.
     pub fn watchers(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let is_watched = self.view.leads();
-        self.memberships.latest().voters.iter().copied().filter(move |voter| is_watched && *voter != self.me)
+        let is_watched = self.view.leads() || self.complaints.compares(self.now.monotonic);
+        self.memberships
+            .latest()
+            .voters
+            .iter()
+            .copied()
+            .filter(move |voter| is_watched && ![self.me, self.view.leader].contains(voter))
     }
 
     /// Call this after each turn. Only voters watch their leader.
@@ -100,6 +105,7 @@ impl Member {
         if was_suspected || self.suspicion.watched() == Some(peer) {
             self.suspicion.note_silence(self.now.awake - since.awake, self.now.awake);
         }
+        self.count_missed_pulses(peer, since);
     }
 
     /// Call this after the events of a turn, because a leader whose bytes are among them is not silent.

@@ -92,6 +92,10 @@ impl Timing {
     /// How long the log is kept for a follower that copies a snapshot, and has no link (copies.rs). A broken transfer
     /// can be resumed for half as long (tinysns/master/snapshot_sender.py).
     pub const KEPT_WITHOUT_LINK: Duration = ms(60_000);
+    /// How long voters compare each other with a leader after it was late (complaints.rs).
+    pub const COMPARISON: Duration = ms(30_000);
+    /// A watched member sends so many frames in `suspect`.
+    pub const PULSES_IN_SUSPECT: u32 = 4;
     /// The shortest time between two equal log lines that a peer can cause.
     pub const TOLD_AGAIN: Duration = ms(10_000);
 }
@@ -186,7 +190,7 @@ impl Timing {
 
     /// The longest time between two frames to one of `Member::watchers`.
     pub fn watched_pulse(&self) -> Duration {
-        self.pulse.min(self.suspect / 4)
+        self.pulse.min(self.suspect / Timing::PULSES_IN_SUSPECT)
     }
 
     /// A duration in ticks, at least one.

@@ -62,6 +62,7 @@ pub enum Undo {
     Scarce(NodeId),
     SlowApplier(NodeId),
     Latency,
+    Late(NodeId),
 }
 
 /// Ordered by time, then by the order of insertion.

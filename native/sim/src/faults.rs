@@ -5,6 +5,7 @@ use std::time::Duration;
 use tinysns_member::{Event, NodeId};
 
 use crate::agenda::{Happening, Undo};
+use crate::host::Quota;
 use crate::network::Latency;
 use crate::plan::Fault;
 use crate::world::World;
@@ -66,6 +67,14 @@ impl World {
                         self.network.hold_up(leader, voter, until);
                     }
                 }
+            }
+            Fault::Late => {
+                if self.rng.chance(0.5) {
+                    host.quota = Some(Quota { runs: ms(6), period: self.rng.span(ms(40), ms(120)) });
+                } else {
+                    self.network.set_loss(node, 0.1);
+                }
+                self.agenda.at(after + ms(1500), Happening::Undo(Undo::Late(node)));
             }
             Fault::Latency => {
                 self.network.latency = Latency { least: ms(5), jitter: *self.rng.pick(&[ms(10), ms(60)]) };
@@ -170,6 +179,10 @@ impl World {
                 let health = host.disk_health();
                 self.notify(node, Event::Disk(health));
             }
+            Undo::Late(node) => {
+                self.hosts.entry(node).and_modify(|host| host.quota = None);
+                self.network.set_loss(node, 0.0);
+            }
             Undo::Latency => self.network.latency = self.plan.latency,
         }
     }
@@ -182,6 +195,7 @@ impl World {
         self.undo(Undo::Latency);
         let nodes: Vec<NodeId> = self.hosts.keys().copied().collect();
         for node in nodes {
+            self.undo(Undo::Late(node));
             self.undo(Undo::SlowDisk(node));
             self.undo(Undo::SlowApplier(node));
             if self.hosts[&node].scarce {

@@ -41,8 +41,17 @@ pub struct Host {
     pub scarce: bool,
     /// The mean delay of the applier, if it is not that of the plan.
     pub slow_apply: Option<Duration>,
+    /// The event loop runs only for a part of the time.
+    pub quota: Option<Quota>,
     pub process: Option<Process>,
     pub rng: Rng,
+}
+
+/// A limit of processor time: a process `runs` at the beginning of each `period` of its host's clock.
+#[derive(Clone, Copy, Debug)]
+pub struct Quota {
+    pub runs: Duration,
+    pub period: Duration,
 }
 
 /// All data of a host, as a snapshot of its virtual machine or file system has it.
@@ -143,6 +152,7 @@ impl Host {
             stall: None,
             scarce: false,
             slow_apply: None,
+            quota: None,
             process: None,
             rng,
         }
@@ -200,6 +210,17 @@ impl Host {
             reads: BTreeMap::new(),
         });
         Ok(())
+    }
+
+    /// The first moment from `at` on in which the quota lets the process run.
+    pub fn runs_at(&self, at: Duration) -> Duration {
+        let Some(Quota { runs, period }) = self.quota else { return at };
+        let phase = Duration::from_nanos(((self.clock.start + at).as_nanos() % period.as_nanos()) as u64);
+        if phase < runs {
+            at
+        } else {
+            at + period - phase
+        }
     }
 
     pub fn copy_disk(&self) -> DiskCopy {

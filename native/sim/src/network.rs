@@ -16,6 +16,11 @@ use crate::rng::Rng;
 /// A larger frame arrives in parts, each of which ends a silence.
 const PART_BYTES: usize = 64 << 10;
 
+/// TCP repeats a lost packet once the next pulse shows the gap. For a share of them, it needs its timeout (measured).
+const QUICK_REPEAT: Duration = Duration::from_millis(22);
+const SLOW_REPEAT: Duration = Duration::from_millis(205);
+const SLOW_REPEAT_SHARE: f64 = 0.1;
+
 /// Names a connection; never used again.
 pub type ConnId = u64;
 /// 0: the end that dialed. 1: the end that accepted.
@@ -70,6 +75,8 @@ pub struct Network {
     conns: BTreeMap<ConnId, Conn>,
     links: BTreeMap<(NodeId, NodeId), ConnId>,
     cut: BTreeSet<(NodeId, NodeId)>,
+    /// The share of the packets from and to a host that are lost.
+    losses: BTreeMap<NodeId, f64>,
     last_conn: ConnId,
     rng: Rng,
     pub latency: Latency,
@@ -79,11 +86,27 @@ pub struct Network {
 impl Network {
     pub fn new(latency: Latency, bytes_per_second: u64, rng: Rng) -> Network {
         let (conns, links, cut) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        Network { conns, links, cut, last_conn: 0, rng, latency, bytes_per_second }
+        Network { conns, links, cut, losses: BTreeMap::new(), last_conn: 0, rng, latency, bytes_per_second }
     }
 
     fn delay(&mut self) -> Duration {
         self.latency.least + self.rng.about(self.latency.jitter)
+    }
+
+    pub fn set_loss(&mut self, node: NodeId, share: f64) {
+        self.losses.insert(node, share);
+    }
+
+    /// How much later the next frame of this connection arrives because of a lost packet.
+    fn delay_of_loss(&mut self, id: ConnId) -> Duration {
+        let share: f64 = self.conns[&id].nodes.iter().filter_map(|node| self.losses.get(node)).sum();
+        if share == 0.0 || !self.rng.chance(share) {
+            Duration::ZERO
+        } else if self.rng.chance(SLOW_REPEAT_SHARE) {
+            SLOW_REPEAT
+        } else {
+            QUICK_REPEAT
+        }
     }
 
     /// Whether the network carries messages in this direction.
@@ -156,7 +179,7 @@ impl Network {
         now: Duration,
         agenda: &mut Agenda,
     ) {
-        let delay = self.delay();
+        let delay = self.delay() + self.delay_of_loss(id);
         let pipe = &mut self.conns.get_mut(&id).expect("a link is a connection").pipes[end];
         let takes = Duration::from_nanos(bytes as u64 * 1_000_000_000 / self.bytes_per_second);
         pipe.sent_at = now;

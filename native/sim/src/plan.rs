@@ -43,6 +43,8 @@ pub enum Fault {
     Reset,
     /// The frames of a leader reach some voters so late that they may suspect it.
     Suspect,
+    /// A host gets little processor time, or loses packets, for seconds.
+    Late,
     /// Messages take long.
     Latency,
     /// Fsyncs of one host take long.
@@ -65,7 +67,7 @@ pub enum Fault {
     Change,
 }
 
-/// The faults from which a run draws its own. `Plan::swarm` adds `Change` separately.
+/// The faults from which a run draws its own. `Plan::swarm` adds `Change` and `Late` separately.
 pub const FAULTS: [Fault; 20] = [
     Fault::Kill,
     Fault::KillWithinTurn,
@@ -147,7 +149,7 @@ impl Plan {
         }
         let limits = limits(rng);
         let copy_state = *rng.pick(&[QUICK_COPY, QUICK_COPY, ms(300), ms(1000)]);
-        let plan = Plan {
+        let mut plan = Plan {
             members: *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 6, 7]),
             readers: *rng.pick(&[0, 0, 0, 1, 2, 4]),
             faults,
@@ -181,10 +183,12 @@ impl Plan {
             lazy_members: (1..=20).filter(|_| rng.chance(0.5)).collect(),
         };
         if rng.chance(0.1) {
-            plan.with_many_copies()
-        } else {
-            plan
+            plan = plan.with_many_copies();
         }
+        if rng.chance(share / 2.0) {
+            plan.faults.push(Fault::Late);
+        }
+        plan
     }
 
     /// Outages overlap and the logs are short, so that the quorum often needs a voter that copies a snapshot.

@@ -183,6 +183,8 @@ impl World {
     pub fn wake(&mut self, node: NodeId, pid: Pid, at: Duration) {
         let Some(process) = self.alive(node, pid) else { return };
         let at = at.max(process.busy_until);
+        let at = self.hosts[&node].runs_at(at);
+        let process = self.process(node);
         if !process.paused && process.turn_at.is_none_or(|turn_at| at < turn_at) {
             process.turn_at = Some(at);
             self.agenda.at(at, Happening::Turn { node, pid });

@@ -16,7 +16,7 @@
 //! | 6 and 14, lost data | `lost_data`, `old_copy.rs`; bugs `LostTail`, `PageCacheTrusted`, `ProofsForgotten` |
 //! | 10, reads | `check/mod.rs`; bugs `ReadWithoutQuorum`, `StaleLeaderReads` |
 //! | 11, elections | `elections` |
-//! | 12, slow members | `lag`, `disks` |
+//! | 12, slow members | `lag`, `late_leaders`, `disks` |
 //! | 15, membership | `members`, `check/members.rs`; bug `ChangesForgotten` |
 
 mod backlogs;
@@ -24,6 +24,7 @@ mod copies;
 mod disks;
 mod elections;
 mod lag;
+mod late_leaders;
 mod lost_data;
 mod members;
 mod proposals;
