@@ -137,11 +137,15 @@ impl Member {
             return;
         }
         self.complaints.pass_time(now, &self.timing);
+        let waited = now - since.monotonic;
         if peer == self.complaints.leader {
             self.complaints.count_for_leader(missed_in(self.now.awake - since.awake, &self.timing), now);
             self.complain_if_due();
+            if missed_in(waited, &self.timing) > 0.0 {
+                self.on_pulse_missed(waited);
+            }
         } else if self.complaints.compares(now) && !self.view.leads() {
-            self.complaints.count_for_voter(peer, missed_in(now - since.monotonic, &self.timing));
+            self.complaints.count_for_voter(peer, missed_in(waited, &self.timing));
         }
     }
 

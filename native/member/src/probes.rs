@@ -30,6 +30,8 @@ pub(crate) struct Probes {
     log: Stopwatch,
     /// As leader: from the proposal of an entry until its commit.
     commit: Stopwatch,
+    /// While this member is aside for its line: the sum of its waits for missed pulses. Each probe halves it.
+    pulse_waits: Duration,
     standings: Standings,
     /// The term in which the last probe of a leader arrived, or this member sent one.
     term: u64,
@@ -113,7 +115,8 @@ impl Member {
         link.round_trip = Some(shortest);
         let line = Lag { time: round_trip - shortest, stage: Stage::Line };
         // a process that does not run also writes late, which is no fault of its disk
-        self.sample(from, if reported.time > line.time * 2 { reported } else { line });
+        let factor = if reported.stage == Stage::Line { 1 } else { 2 };
+        self.sample(from, if reported.time > line.time * factor { reported } else { line });
     }
 
     /// As leader: steps aside with the next probe, unless too many voters are aside.
@@ -121,9 +124,19 @@ impl Member {
         self.probes.standings.reach_limit(self.me, Stage::Line, &self.timing);
     }
 
+    /// This member has missed a pulse of its leader. That keeps it aside, because probes alone are too rare: they miss
+    /// most lost packets, and can keep in step with a CPU quota.
+    pub(crate) fn on_pulse_missed(&mut self, waited: Duration) {
+        if self.probes.aside.get(&self.me) == Some(&Stage::Line) {
+            self.probes.pulse_waits += waited;
+        }
+    }
+
     fn own_lag(&mut self) -> Lag {
         let log = Lag { time: self.probes.log.take(self.now.monotonic), stage: Stage::Log };
-        log.max(Lag { time: self.probes.state_lag, stage: Stage::State })
+        let line = Lag { time: self.probes.pulse_waits, stage: Stage::Line };
+        self.probes.pulse_waits /= 2;
+        log.max(line).max(Lag { time: self.probes.state_lag, stage: Stage::State })
     }
 
     fn sample(&mut self, member: NodeId, lag: Lag) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tinysns_member::NodeId;
+use tinysns_sim::agenda::Undo;
 use tinysns_sim::host::Quota;
 use tinysns_sim::plan::{Fault, Plan};
 use tinysns_sim::world::World;
@@ -58,6 +59,26 @@ fn a_leader_that_alone_is_late_is_replaced_in_one_election() {
             group.keeps_its_leader(ms(10_000));
             assert_eq!(group.term(), term + 1, "{slowness:?}, seed {seed}");
         }
+    }
+}
+
+#[test]
+fn a_replaced_leader_stays_aside_while_it_is_late_and_does_not_win_the_next_election() {
+    for slowness in [Starved(50), Starved(100), Lossy(0.1)] {
+        let mut group = tolerant_group(5, 1);
+        group.clients_active = false;
+        slow_down(&mut group, 1, slowness);
+        group.until_another_leads(1, ms(15_000));
+        for _ in 0..100 {
+            group.pass(ms(200));
+            assert!(group.process(5).aside.keys().eq(&[1]), "{slowness:?}");
+        }
+        group.kill(group.led_by(), None);
+        group.until(ms(1000), |group| group.leader().is_some());
+        assert_ne!(group.led_by(), 1, "{slowness:?}");
+        group.undo(Undo::Late(1));
+        group.pass(ms(7000));
+        assert!(group.process(5).aside.is_empty(), "{slowness:?}");
     }
 }
 
