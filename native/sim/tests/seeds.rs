@@ -7,11 +7,6 @@ use tinysns_sim::planted::Bug;
 use tinysns_sim::run::{run, Options, Report};
 
 #[test]
-fn a_rejection_from_before_a_snapshot_causes_no_second_copy() {
-    assert_eq!(run(11_497, &Options::default(), false).violation, None);
-}
-
-#[test]
 fn repeated_writes_do_not_keep_a_group_from_settling() {
     for seed in [13_556, 14_234, 14_869] {
         assert_eq!(run(seed, &Options::default(), false).violation, None, "seed {seed}");

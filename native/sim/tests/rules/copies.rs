@@ -1,6 +1,7 @@
 //! A member that copies a snapshot, while the others write, compact, lose links and elect leaders.
 
-use tinysns_member::{Frame, NodeId};
+use raft::eraftpb::{Message, MessageType};
+use tinysns_member::{Event, Frame, NodeId};
 use tinysns_sim::agenda::Happening;
 use tinysns_sim::world::World;
 
@@ -119,4 +120,30 @@ fn a_member_that_loses_the_only_source_of_its_copy_does_not_block_the_election()
     assert!(group.status(2).commit < group.checker.last_committed());
     let session = group.write(2, 1);
     group.until(ms(20_000), |group| group.checker.executed(session) == 1);
+}
+
+fn in_flight(group: &World, from: NodeId, to: NodeId, kind: MessageType) -> Option<Message> {
+    group.network.in_flight(from, to).find_map(|frame| match frame {
+        Frame::Raft(message) if message.get_msg_type() == kind => Some(message.clone()),
+        _ => None,
+    })
+}
+
+/// After a lost link, the leader would take it for the answer to its probe, and send another snapshot.
+#[test]
+fn a_rejection_from_before_a_snapshot_is_not_sent_after_it() {
+    let mut group = World::idle(5);
+    group.cut_off(5);
+    write_and_compact(&mut group);
+    group.reconnect();
+    group.until(ms(3000), |group| in_flight(group, 1, 5, MessageType::MsgSnapshot).is_some());
+    let snapshot = in_flight(&group, 1, 5, MessageType::MsgSnapshot).expect("it is sent");
+    let term = group.term();
+    let mut append =
+        Message { from: 1, to: 5, term, log_term: term, index: group.status(1).last, ..Message::default() };
+    append.set_msg_type(MessageType::MsgAppend);
+    group.step(5, [append, snapshot].map(|message| Event::Frame { from: 1, frame: Frame::Raft(message) }).into());
+    let response = |group: &World| in_flight(group, 5, 1, MessageType::MsgAppendResponse);
+    group.until(ms(3000), |group| !group.status(5).fetching && response(group).is_some());
+    assert!(!response(&group).expect("it is sent").reject);
 }
