@@ -29,6 +29,8 @@ async def everybody_names(service: LocalCluster, routers: Iterable[str], leader:
 async def test_all_routers_give_the_same_route_and_know_each_other(service: LocalCluster) -> None:
     async def agreed() -> bool:
         routes = [await service.route(router) for router in service.routers]
+        for route in filter(None, routes):
+            route.ClearField("local_master")  # each router names the master on its own host
         return all(r is not None and r == routes[0] and tuple(r.routers) == service.routers for r in routes)
 
     await until(agreed, "every router has heard the same")  # one hears news at once, the others a moment later

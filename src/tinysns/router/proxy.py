@@ -37,7 +37,7 @@ from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
 
-# Further reads wait here. At a master, thousands would all be late, and their answers would delay its health checks.
+# Further reads wait here. At a master, thousands would all be late, and their answers would delay the probes.
 MAX_RUNNING_READS = 32
 
 
