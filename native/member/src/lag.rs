@@ -99,14 +99,14 @@ impl Standings {
 
     /// Ends a round of probes, in which the slowest commit took `commit`. Returns the members that are aside.
     pub fn decide(&mut self, commit: Duration, voters: &[NodeId], timing: &Timing) -> Aside {
-        self.commit_peak = self.commit_peak.mul_f64(PEAK_DECAY).max(commit);
+        self.commit_peak = decayed(self.commit_peak, timing).max(commit);
         let mut records: Vec<_> = self.records.iter_mut().collect();
         records.sort_by_key(|(_, record)| !matches!(record.standing, Standing::Aside { .. })); // they keep their places
         let mut aside = Aside::new();
         for (member, record) in records {
             let voters_aside = voters.iter().filter(|voter| aside.contains_key(voter)).count();
             let has_place = !voters.contains(member) || voters_aside < voters.len() / 2;
-            record.peak = record.peak.mul_f64(PEAK_DECAY);
+            record.peak = decayed(record.peak, timing);
             record.standing = match record.standing {
                 // the samples of a member that pauses arrive together, and the last of them is on time
                 Standing::Late { total, stage } if has_place && total + timing.heartbeat / 2 >= timing.lag_limit() => {
@@ -132,4 +132,9 @@ impl Standings {
         peaks.sort_unstable();
         peaks.get(peaks.len() / 2).map_or(Duration::MAX, |median| self.commit_peak.max(*median))
     }
+}
+
+/// A long peak lasts at least twice its own time, because the next slow write needs that long to show.
+fn decayed(peak: Duration, timing: &Timing) -> Duration {
+    peak.mul_f64(PEAK_DECAY).max(peak.saturating_sub(timing.heartbeat / 2))
 }
