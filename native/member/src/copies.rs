@@ -77,6 +77,9 @@ impl Member {
 
     /// As leader: the log is compacted at this index. Followers that have reached it have caught up.
     pub(crate) fn end_copies(&mut self, index: u64) {
+        // an earlier event of this turn may have caused a snapshot, which is not sent yet
+        let unsent: Vec<_> = self.raft.raft.msgs.iter().filter(|message| message.has_snapshot()).cloned().collect();
+        unsent.iter().for_each(|snapshot| self.begin_copy(snapshot));
         self.track_copies();
         let has_reached =
             |peer: NodeId| self.raft.raft.prs().get(peer).is_some_and(|progress| progress.matched >= index);

@@ -147,3 +147,21 @@ fn a_rejection_from_before_a_snapshot_is_not_sent_after_it() {
     group.until(ms(3000), |group| !group.status(5).fetching && response(group).is_some());
     assert!(!response(&group).expect("it is sent").reject);
 }
+
+#[test]
+fn one_copy_is_enough_if_the_log_is_compacted_in_the_turn_that_sends_the_snapshot() {
+    let mut group = World::idle(5);
+    group.cut_off(5);
+    write_and_compact(&mut group);
+    for _ in 0..3 {
+        group.write(1, 1);
+        group.pass(ms(100));
+    }
+    group.reconnect();
+    group.until(ms(3000), |group| in_flight(group, 5, 1, MessageType::MsgHeartbeatResponse).is_some());
+    let response = crate::received(MessageType::MsgHeartbeatResponse, 5, 1, group.term());
+    let index = group.host(1).checkpoint.position;
+    group.step(1, vec![response, Event::Compact { index, keep: 1, is_tight: false }]);
+    let snapshot = in_flight(&group, 1, 5, MessageType::MsgSnapshot).expect("it is sent");
+    assert_eq!(group.status(1).first, snapshot.get_snapshot().get_metadata().index + 1);
+}
