@@ -6,7 +6,7 @@
 //!   links, clock, log thread, Python          the driver calls member.step(now, events) once in each turn
 //!       |  Event
 //!       v
-//!   member.rs                                 takes events in
+//!   member.rs, links.rs                       takes events in
 //!     suspicion.rs, awake.rs                  a leader that is silent
 //!     complaints.rs                           a leader that alone is late
 //!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
@@ -50,6 +50,7 @@ mod handover;
 mod history;
 mod lag;
 mod limits;
+mod links;
 mod log_writes;
 mod member;
 mod memberships;

@@ -19,7 +19,8 @@ use raft::eraftpb::{Message, MessageType};
 use raft::{ProgressState, StateRole};
 
 use crate::event::{Action, Frame, NodeId};
-use crate::member::{Link, Member, MAX_INFLIGHT_APPENDS};
+use crate::links::Link;
+use crate::member::{Member, MAX_INFLIGHT_APPENDS};
 
 #[derive(Default)]
 pub(crate) struct Feeds {
