@@ -134,7 +134,8 @@ impl Standings {
     }
 }
 
-/// A long peak lasts at least twice its own time, because the next slow write needs that long to show.
+/// A long peak lasts at least twice its own time, because the next slow write needs that long to show. That has a limit,
+/// or a long outage would hide the next slow member.
 fn decayed(peak: Duration, timing: &Timing) -> Duration {
-    peak.mul_f64(PEAK_DECAY).max(peak.saturating_sub(timing.heartbeat / 2))
+    peak.mul_f64(PEAK_DECAY).max(peak.min(timing.lag_rest()).saturating_sub(timing.heartbeat / 2))
 }

@@ -62,6 +62,15 @@ fn a_disk_that_slows_down_in_steps_is_not_accepted() {
 }
 
 #[test]
+fn a_long_outage_does_not_hide_the_next_slow_member() {
+    let mut group = World::serving(3, 1);
+    (1..=3).for_each(|node| group.host(node).stall = Some(ms(30_000)));
+    group.pass(ms(45_000));
+    group.host(2).slow_fsync = Some(ms(400));
+    group.until(ms(2000), |group| all_know(group, &[(2, Stage::Log)].into()));
+}
+
+#[test]
 fn single_slow_writes_set_nobody_aside() {
     let mut group = World::serving(4, 1);
     for _ in 0..4 {
