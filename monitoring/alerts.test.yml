@@ -41,7 +41,8 @@ tests:
       - {series: 'tinysns_master_voters{instance="h1"}', values: '5x30'}
       - {series: 'tinysns_master_serving{instance="h1"}', values: '1x30'}
       - {series: 'tinysns_master_serving{instance="h2"}', values: '1x30'}
-      - {series: 'tinysns_master_serving{instance="h3"}', values: '1x30'}
+      - {series: 'tinysns_master_serving{instance="h3"}', values: '0x30'}
+      - {series: 'tinysns_master_aside{instance="h3"}', values: '1x30'}  # it still votes
       - {series: 'tinysns_master_serving{instance="h4"}', values: '1x20 0x9'}
       - {series: 'tinysns_master_serving{instance="h5"}', values: '1x10 stale'}
       - {series: 'tinysns_master_serving{instance="h6"}', values: '1x30'}

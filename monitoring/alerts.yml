@@ -12,7 +12,7 @@ groups:
 
       - alert: TinySNSQuorumAtRisk  # a voter is missing, and the others are just a quorum. Readers do not count
         expr: >-
-          sum(tinysns_master_serving unless tinysns_master_voting == 0)
+          sum((tinysns_master_aside == 1 or tinysns_master_serving) unless tinysns_master_voting == 0)
           < max(tinysns_master_voters and tinysns_master_leading == 1)
           <= floor(max(tinysns_master_voters and tinysns_master_leading == 1) / 2) + 1
         for: 1m

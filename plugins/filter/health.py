@@ -7,7 +7,7 @@ from typing import Any
 DOCUMENTATION = """
 name: health
 short_description: Sum up the answer of C(sns status --json)
-description: A master counts as down unless the answer shows that it serves.
+description: A master counts as down unless the answer shows that it serves, or has only stepped aside.
 positional: voters
 options:
   _input: {description: The registered result of the command. It may have failed or been skipped., type: dict}
@@ -28,9 +28,9 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     answered = result.get("stdout", "").startswith("{")
     status = json.loads(result["stdout"]) if answered else {}
     # While a host changes its address, routers list its master twice. The entry that serves counts.
-    masters = {one["name"]: one for one in sorted(status.get("masters", []), key=lambda one: one["serving"])}
+    masters = {one["name"]: one for one in sorted(status.get("masters", []), key=_is_up)}
     applied = {name: master.get("applied_index", 0) for name, master in masters.items()}
-    serving = sorted((name for name, master in masters.items() if master["serving"]), key=applied.__getitem__)
+    serving = sorted((name for name, master in masters.items() if _is_up(master)), key=applied.__getitem__)
     leader = status.get("leader") or ""
     down = [name for name in voters if name not in serving]
     listed = {one["name"] for one in masters.get(leader, {}).get("listed", [])} | masters.keys()
@@ -48,6 +48,11 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "release_level": min((masters.get(name, {}).get("release_level", 0) for name in listed), default=0),
         "problems": status.get("problems", []),
     }
+
+
+def _is_up(master: Mapping[str, Any]) -> bool:
+    """A master that is aside is a part of the quorum, so it must restart in its turn."""
+    return bool(master["serving"] or master.get("aside"))
 
 
 class FilterModule:

@@ -34,6 +34,12 @@ def test_a_reader_that_is_down_leaves_the_cluster_healthy_and_a_voter_does_not()
     assert list(health(result, "ab")["lag"].items()) == [("b", 5), ("a", 0)]
 
 
+def test_a_voter_that_is_aside_is_not_down_and_so_restarts_only_in_its_turn() -> None:
+    status = {"masters": [{"name": "a", "serving": False, "aside": True}], "voters_healthy": True}
+    found = health({"rc": 3, "stdout": json.dumps(status)}, "a")
+    assert (found["down"], found["serving"], found["healthy"]) == ([], ["a"], True)
+
+
 def test_a_master_that_has_moved_serves_although_its_old_address_does_not() -> None:
     masters = [{"name": "a", "serving": serving} for serving in (False, True, False)]
     assert health({"rc": 3, "stdout": json.dumps({"masters": masters})}, "a")["down"] == []

@@ -128,6 +128,7 @@ EXPECTED = {
             "listed": [{"name": "name", "node": 2, "reader": True}],
             "level": 50,
             "release_level": 51,
+            "aside": True,
             "trouble": "problem",
             "fsync": True,
         }

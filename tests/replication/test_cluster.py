@@ -294,6 +294,7 @@ async def test_a_leader_whose_database_hangs_steps_aside_and_comes_back(tmp_path
             await until(lambda: cluster.leader not in (slow, None), "another member leads")
             assert slow.node in cluster.leader.replica.lost_peers, "routers learn of it, even if its Python hangs"
             assert slow.node in cluster.leader.replica.connected
+            await until(lambda: slow.replica.is_aside, "its status says that it still votes")
         await until(lambda: not slow.replica.problem, "it keeps pace again")
         await cluster.equal()
 

@@ -115,6 +115,8 @@ pub enum Disk {
     Good,
     /// Nearly full. The member follows, but must not lead.
     Scarce,
+    /// A log write has hung for `Timing::disk_stall`. The member must not lead, and keeps no leader in office.
+    Stalled,
 }
 
 /// A change of membership. Members change one at a time (ARCHITECTURE.md, rule 15).

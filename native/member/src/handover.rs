@@ -1,6 +1,6 @@
 //! Hands leadership to another voter: on request (`Event::Transfer`), or because the leader is unfit.
 //!
-//! A member is *unfit* if its disk is nearly full (`Disk::Scarce`), or if it is aside (lag.rs). Raft alone would keep
+//! A member is *unfit* if its disk is nearly full or stalled, or if it is aside (lag.rs). Raft alone would keep
 //! such a leader, because heartbeats need no disk. An *offer* is raft's transfer of leadership to one voter. It needs no
 //! disk at the leader. An unfit leader makes an offer to one voter after the other, until one of them leads.
 
@@ -56,11 +56,11 @@ impl Member {
         }
     }
 
-    /// Makes an offer to a linked voter that has had none. A voter with a nearly full disk ignores it.
+    /// Makes an offer to a linked voter that has had none. A voter with a bad disk ignores it.
     ///
     /// It chooses the voter with the most committed entries, and among equals the first in the succession. Later
     /// entries do not count: they are on their way to all voters, and chance decides which one acknowledges first.
-    /// Voters that are aside come last.
+    /// Voters that are aside come last. A leader that is only aside itself skips them, or they would offer in circles.
     ///
     /// Returns whether it made an offer. If all voters have had one, it makes none, and the next call begins again.
     pub(crate) fn offer_leadership(&mut self) -> bool {
@@ -69,17 +69,18 @@ impl Member {
             return false;
         }
         let members = self.raft.raft.prs();
+        let aside = &self.probes.aside;
+        let skips_aside = aside.contains_key(&self.me) && self.handover.disk == Disk::Good;
         let others = members.iter().filter(|(peer, _)| {
             let is_other_voter = **peer != self.me && members.conf().voters().contains(**peer);
-            is_other_voter && self.links.contains_key(peer) && !self.handover.offered_to.contains(peer)
+            is_other_voter
+                && !(skips_aside && aside.contains_key(peer))
+                && self.links.contains_key(peer)
+                && !self.handover.offered_to.contains(peer)
         });
         let committed = self.raft.raft.raft_log.committed;
         let best = others.min_by_key(|(peer, progress)| {
-            (
-                self.probes.aside.contains_key(peer),
-                committed.saturating_sub(progress.matched),
-                self.failover.rank(**peer),
-            )
+            (aside.contains_key(peer), committed.saturating_sub(progress.matched), self.failover.rank(**peer))
         });
         let Some(peer) = best.map(|(peer, _)| *peer) else {
             self.handover.clear_offers();

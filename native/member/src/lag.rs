@@ -15,11 +15,13 @@
 //! # States of a member
 //!
 //! ```text
-//!            a late sample          late for `Timing::lag_limit` in all
-//!   OnTime ----------------> Late ---------------------------------------> Aside
-//!      ^                      |  20 samples on time for each late one        |  no late sample for `Timing::lag_rest`
-//!      +----------------------+----------------------------------------------+
+//!             a late sample                     late for `LIMIT` in all, unlike most other voters
+//!   OnTime  ------------------------------>  Late  ---------------------------------------------->  Aside
+//!           <------------------------------        <----------------------------------------------
+//!             20 on time for each late one      no late sample for `REST`, and for its longest gap
 //! ```
+//!
+//! A *gap* is the time between two late samples. A slow disk shows only during writes, so a member must outlast its gaps.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,6 +30,9 @@ use crate::event::{Aside, Lag, NodeId, Stage};
 use crate::timing::Timing;
 
 const TIMES_USUAL: u32 = 3;
+const LIMIT: Duration = Duration::from_secs(1);
+pub(crate) const REST: Duration = Duration::from_secs(5);
+const MAX_GAP: Duration = Duration::from_secs(15);
 /// So many samples on time make up for a late one. Every disk has a slow write now and then.
 const SAMPLES_PER_LATE_ONE: u32 = 20;
 /// Each round of probes leaves this share of a peak.
@@ -39,14 +44,51 @@ enum Standing {
     OnTime,
     /// `total`: the time that its late samples stand for. `stage`: where the last one waited.
     Late { total: Duration, stage: Stage },
-    /// `rested`: the time since its last late sample.
-    Aside { rested: Duration, stage: Stage },
+    /// `stage`: the reason for which it stepped aside.
+    Aside { stage: Stage },
 }
 
 #[derive(Default)]
 struct Record {
     peak: Duration,
     standing: Standing,
+    /// The time since its last late sample.
+    gap: Duration,
+    /// Since it was last `OnTime`.
+    longest_gap: Duration,
+}
+
+impl Record {
+    /// `more`: the time that this sample stands for.
+    fn on_late(&mut self, more: Duration, stage: Stage) {
+        let gap = std::mem::take(&mut self.gap);
+        match self.standing {
+            Standing::OnTime => {
+                self.longest_gap = Duration::ZERO;
+                self.standing = Standing::Late { total: more, stage };
+            }
+            Standing::Late { total, .. } => {
+                self.longest_gap = self.longest_gap.max(gap).min(MAX_GAP);
+                // it may exceed the limit: the samples of a member that pauses arrive together, and the last is on time
+                self.standing = Standing::Late { total: total.min(LIMIT) + more, stage };
+            }
+            Standing::Aside { .. } => {}
+        }
+    }
+
+    fn on_time(&mut self, less: Duration) {
+        if let Standing::Late { total, stage } = self.standing {
+            self.standing = total.checked_sub(less).map_or(Standing::OnTime, |total| Standing::Late { total, stage });
+        }
+    }
+
+    fn is_aside(&self) -> bool {
+        matches!(self.standing, Standing::Aside { .. })
+    }
+
+    fn is_often_late(&self) -> bool {
+        self.is_aside() || matches!(self.standing, Standing::Late { total, .. } if total >= LIMIT / 4)
+    }
 }
 
 /// The leader's records of all members, itself included.
@@ -59,8 +101,7 @@ pub(crate) struct Standings {
 impl Standings {
     /// A new leader continues with the decisions of the previous one.
     pub fn inherit(aside: &Aside) -> Standings {
-        let record =
-            |stage| Record { standing: Standing::Aside { rested: Duration::ZERO, stage }, ..Record::default() };
+        let record = |stage| Record { standing: Standing::Aside { stage }, ..Record::default() };
         let records = aside.iter().map(|(member, stage)| (*member, record(*stage))).collect();
         Standings { records, commit_peak: Duration::ZERO }
     }
@@ -68,57 +109,47 @@ impl Standings {
     /// Takes one sample, which stands for one heartbeat interval. `present`: the leader, and its linked voters.
     pub fn on_sample(&mut self, member: NodeId, lag: Lag, present: &[NodeId], timing: &Timing) {
         let excess = lag.time.saturating_sub(self.usual(member, present).saturating_mul(TIMES_USUAL));
-        let is_late = excess > timing.lag_margin();
         let record = self.records.entry(member).or_default();
         record.peak = record.peak.max(lag.time);
-        record.standing = match record.standing {
-            Standing::OnTime if is_late => Standing::Late { total: timing.heartbeat, stage: lag.stage },
-            Standing::Late { total, .. } if is_late => {
-                Standing::Late { total: (total + timing.heartbeat).min(timing.lag_limit()), stage: lag.stage }
-            }
-            Standing::Late { total, stage } => match total.checked_sub(timing.heartbeat / SAMPLES_PER_LATE_ONE) {
-                Some(total) => Standing::Late { total, stage },
-                None => Standing::OnTime,
-            },
-            // with the whole margin, a member at the limit would come and go
-            Standing::Aside { stage, .. } if excess > timing.lag_margin() / 2 => {
-                Standing::Aside { rested: Duration::ZERO, stage }
-            }
-            unchanged => unchanged,
-        };
+        // with one margin for both states, a member near it would come and go
+        let margin = if record.is_aside() { timing.lag_margin() / 2 } else { timing.lag_margin() };
+        if excess > margin {
+            record.on_late(timing.heartbeat.min(LIMIT / 2), lag.stage);
+        } else {
+            record.on_time(timing.heartbeat / SAMPLES_PER_LATE_ONE);
+        }
     }
 
     /// Others have found this member late for long enough (complaints.rs).
     pub fn reach_limit(&mut self, member: NodeId, stage: Stage, timing: &Timing) {
-        let standing = &mut self.records.entry(member).or_default().standing;
-        *standing = match *standing {
-            Standing::Aside { stage, .. } => Standing::Aside { rested: Duration::ZERO, stage },
-            _ => Standing::Late { total: timing.lag_limit(), stage },
-        };
+        // a late leader receives all answers late, which is no fault of their senders
+        self.records.retain(|_, record| !matches!(record.standing, Standing::Late { stage: Stage::Line, .. }));
+        self.records.entry(member).or_default().on_late(LIMIT + timing.heartbeat, stage);
     }
 
     /// Ends a round of probes, in which the slowest commit took `commit`. Returns the members that are aside.
     pub fn decide(&mut self, commit: Duration, voters: &[NodeId], timing: &Timing) -> Aside {
         self.commit_peak = decayed(self.commit_peak, timing).max(commit);
+        let often_late = voters.iter().filter_map(|voter| self.records.get(voter)).filter(|r| r.is_often_late());
+        let most_are_late = often_late.count() > voters.len().div_ceil(2);
         let mut records: Vec<_> = self.records.iter_mut().collect();
-        records.sort_by_key(|(_, record)| !matches!(record.standing, Standing::Aside { .. })); // they keep their places
+        records.sort_by_key(|(_, record)| !record.is_aside()); // they keep their places
         let mut aside = Aside::new();
         for (member, record) in records {
             let voters_aside = voters.iter().filter(|voter| aside.contains_key(voter)).count();
             let has_place = !voters.contains(member) || voters_aside < voters.len() / 2;
-            record.peak = decayed(record.peak, timing);
             record.standing = match record.standing {
-                // the samples of a member that pauses arrive together, and the last of them is on time
-                Standing::Late { total, stage } if has_place && total + timing.heartbeat / 2 >= timing.lag_limit() => {
-                    Standing::Aside { rested: Duration::ZERO, stage }
+                Standing::Late { total, stage } if total >= LIMIT && has_place && !most_are_late => {
+                    Standing::Aside { stage }
                 }
-                Standing::Aside { rested, stage } if has_place && rested < timing.lag_rest() => {
-                    Standing::Aside { rested: rested + timing.heartbeat, stage }
+                Standing::Aside { stage } if !has_place || record.gap >= REST + record.longest_gap => {
+                    Standing::Late { total: LIMIT / 2, stage }
                 }
-                Standing::Aside { .. } => Standing::OnTime,
                 unchanged => unchanged,
             };
-            if let Standing::Aside { stage, .. } = record.standing {
+            record.peak = decayed(record.peak, timing);
+            record.gap += timing.heartbeat;
+            if let Standing::Aside { stage } = record.standing {
                 aside.insert(*member, stage);
             }
         }
@@ -137,5 +168,5 @@ impl Standings {
 /// A long peak lasts at least twice its own time, because the next slow write needs that long to show. That has a limit,
 /// or a long outage would hide the next slow member.
 fn decayed(peak: Duration, timing: &Timing) -> Duration {
-    peak.mul_f64(PEAK_DECAY).max(peak.min(timing.lag_rest()).saturating_sub(timing.heartbeat / 2))
+    peak.mul_f64(PEAK_DECAY).max(peak.min(REST).saturating_sub(timing.heartbeat / 2))
 }

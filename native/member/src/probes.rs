@@ -12,7 +12,7 @@ use std::time::Duration;
 use raft::StateRole;
 
 use crate::event::{Action, Aside, Frame, Lag, NodeId, Probe, Stage};
-use crate::lag::Standings;
+use crate::lag::{Standings, REST};
 use crate::member::Member;
 
 /// The shortest round trip of a link grows by this with each answer, so that a longer route becomes usual in minutes.
@@ -148,7 +148,7 @@ impl Member {
     /// A leader of release 0.4.0 sends no probes, and would never let a member return.
     fn drop_outdated_decision(&mut self) {
         let is_unprobed = self.view.leader != 0 && self.probes.term != self.view.term;
-        if is_unprobed && self.now.monotonic >= self.leader_seen_at + self.timing.lag_rest() {
+        if is_unprobed && self.now.monotonic >= self.leader_seen_at + REST {
             self.take_decision(Aside::new());
         }
     }

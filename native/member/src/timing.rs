@@ -49,7 +49,7 @@ pub struct Timing {
     pub gather_most: Duration,
     /// The least time between two appends to a reader, for each reader that the group has (readers.rs).
     pub feed_per_reader: Duration,
-    /// A member steps aside after so long behind the quorum (`lag_limit`). A log write that takes so long is reported.
+    /// A disk is stalled when a log write has been in its system call for so long. See also `lag_margin`.
     pub disk_stall: Duration,
     /// An unfit leader that no other member replaces offers leadership again after this.
     pub transfer_again: Duration,
@@ -173,19 +173,10 @@ impl Timing {
         (owner_late * 20).min(self.gather_most) // measured by `make bench-loopback BENCH="--only busy_posts"`
     }
 
-    /// How long a member may be late before it steps aside (lag.rs). It outlasts each pause that the settings allow.
-    pub fn lag_limit(&self) -> Duration {
-        self.disk_stall.max(self.suspect).max(self.heartbeat * 2)
-    }
-
-    /// A lag below this is never late.
-    pub fn lag_margin(&self) -> Duration {
-        (self.lag_limit() / 10).max(ms(100))
-    }
-
-    /// A member that is aside returns after so long without lag.
-    pub fn lag_rest(&self) -> Duration {
-        self.election.max(ms(5000))
+    /// A lag below this is never late (lag.rs). It covers the pauses that an operator allows with a raised timeout.
+    pub(crate) fn lag_margin(&self) -> Duration {
+        let is_raised = self.disk_stall > Timing::default().disk_stall;
+        self.suspect.max(if is_raised { self.disk_stall } else { ms(100) })
     }
 
     /// The longest time between two frames to one of `Member::watchers`.

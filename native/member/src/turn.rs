@@ -15,7 +15,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType, SnapshotMetadata};
 use raft::StateRole;
 
 use crate::backlog::Allowances;
-use crate::event::{Action, Committed, Frame, Role, View, Write};
+use crate::event::{Action, Committed, Disk, Frame, Role, View, Write};
 use crate::log_writes::OnceDurable;
 use crate::member::Member;
 use crate::proposals::{pieces, tickets_of};
@@ -307,6 +307,8 @@ impl Member {
                 message.index = self.raft.raft.raft_log.persisted;
                 self.add_kept_index(&mut message);
             }
+            // a leader that can commit nothing must lose its quorum, so that the outage shows
+            MessageType::MsgHeartbeatResponse if self.handover.disk() == Disk::Stalled => return,
             MessageType::MsgSnapshot => self.begin_copy(&message),
             MessageType::MsgAppendResponse if self.lazy && self.pending.len() == 0 => message.priority = LAZY,
             _ => {}

@@ -156,7 +156,7 @@ impl Running {
         self.this.links.clock(&mut self.turn);
         let EventLoop { member, disk, state_lag, outbox, .. } = &mut self.this;
         if let Some(health) = disk.look(awake) {
-            self.turn.events.extend(health.disk.for_member().map(Event::Disk));
+            self.turn.events.push(Event::Disk(health.disk.for_member()));
             self.turn.made.push(Made::Output(Output::Health(health)));
         }
         let lag = state_lag.look(outbox.applied(), member.status().handed_out, awake, python_is_busy);

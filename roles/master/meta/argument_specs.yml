@@ -56,6 +56,6 @@ argument_specs:
       master_disk_stall_ms:
         type: float
         description: >-
-          Milliseconds that a log write can take, or a master can stay behind the others, before the master steps aside;
-          1000 by default (10 to 5000)
+          Milliseconds that a log write can take before the master hands over leadership; 1000 by default. A higher
+          value is also the lag that a master can have without stepping aside (10 to 5000)
         example: 1100

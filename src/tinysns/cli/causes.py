@@ -143,6 +143,8 @@ def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recen
 def _to_serve(master: MasterState, router: RouterState) -> str:
     if master.voters and master.node not in master.voters + master.learners:
         return "run ansible-playbook deploy.yml, which prints the next step"
+    if master.aside:
+        return "repair this host, or raise master_disk_stall_ms to accept its lag"
     if master.leader:
         return "see `sns logs`, and `sudo dmesg` for errors of the disk"
     lost = ", ".join(m.name for m in router.masters if not m.connected) or "the other hosts"

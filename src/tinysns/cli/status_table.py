@@ -37,7 +37,7 @@ def show(status: ClusterStatus, as_json: bool) -> None:
     _add_aliases(found)
     found.update(
         next_steps=[problem.next_step for problem in problems],
-        voters_healthy=all(problem.of_reader for problem in problems),
+        voters_healthy=all(problem.spares_quorum for problem in problems),
         spare_voters=status.spare_voters,
         readers=status.readers,
     )
@@ -47,7 +47,7 @@ def show(status: ClusterStatus, as_json: bool) -> None:
 def problem_lines(status: ClusterStatus) -> str:
     """Return the verdict on an unhealthy cluster, then each problem with its next step on a line of its own."""
     problems = tuple(problems_of(status))
-    verdict = "unhealthy, but writes are not affected" if all(p.of_reader for p in problems) else "unhealthy"
+    verdict = "unhealthy, but writes are not affected" if all(p.spares_quorum for p in problems) else "unhealthy"
     return "\n".join((f"{verdict}:", *(f"- {p.sentence}. Next: {p.next_step}." for p in problems)))
 
 
@@ -134,7 +134,7 @@ def _role(master: MasterState, status: ClusterStatus) -> Text:
     if master in status.removed:
         return _bad("removed")
     if not master.serving:
-        return _bad("not serving")
+        return _bad("aside" if master.aside else "not serving")
     if master is status.leader:
         return Text("leader", style="bold green")
     if master.name in status.readers:

@@ -109,6 +109,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             incarnation=self._incarnation,
             pid=os.getpid(),
             serving=not replica.problem,
+            aside=replica.is_aside,
             problem=replica.problem or replica.no_space,
             role=pb.Role.Name(view.role),
             leader=view.leader,
@@ -195,6 +196,7 @@ def _resident_bytes() -> int:
 def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     """Yield the metrics of a master."""
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
+    yield Figure("tinysns_master_aside", status.aside, "1 if it is too slow to serve clients, but still works")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")

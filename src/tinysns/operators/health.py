@@ -3,7 +3,7 @@
 `sns status`, the playbooks, chaos tests and benchmarks all use this definition, through `ClusterStatus.problems`.
 
 A cluster is healthy if all processes answer and serve, one master leads, and the members are those of the settings.
-Problems of readers are marked, because writes, deploys and rolling restarts do not depend on readers.
+Problems of readers, and masters that have stepped aside, are marked: they stop no write, deploy or rolling restart.
 """
 
 from collections.abc import Iterable, Iterator
@@ -19,11 +19,11 @@ _AGAIN = "run `sns status` again; if this stays, "
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One reason why a cluster is not healthy. `of_reader`: it concerns only a reader."""
+    """One reason why a cluster is not healthy. `spares_quorum`: it costs no vote."""
 
     sentence: str
     next_step: str
-    of_reader: bool = False
+    spares_quorum: bool = False
 
 
 def problems_of(cluster: "ClusterStatus") -> Iterator[Problem]:
@@ -110,7 +110,10 @@ def _of_refusing(cluster: "ClusterStatus", masters: Iterable["MasterState"]) -> 
     """Yield the masters that refuse clients, and then those that refuse posts because of the disks of others."""
     for m in sorted((m for m in masters if not m.unreachable), key=lambda m: m.serving):
         name, is_reader = m.name or m.address, m.name in cluster.readers
-        if not m.serving:
+        if not m.serving and m.aside:
+            step = f"repair {name}, or raise master_disk_stall_ms to accept its lag"
+            yield Problem(f"the master {name} has stepped aside: {m.problem}", step, spares_quorum=True)
+        elif not m.serving:
             yield Problem(f"the master {name} does not serve: {m.problem or 'reason unknown'}", _ask(name), is_reader)
         elif m.problem:
             yield Problem(f"the master {name} refuses posts: {m.problem}", _ask(name), is_reader)
@@ -135,7 +138,8 @@ def _of_slaves(cluster: "ClusterStatus") -> Iterator[Problem]:
     """Yield the problems of slaves whose masters answer."""
     for s, m in zip(cluster.slaves, cluster.masters, strict=True):
         name, is_reader = s.name or s.address, m.name in cluster.readers
-        if not m.unreachable:
+        repeats_aside = m.aside and s.state == "unwell"
+        if not m.unreachable and not repeats_aside:
             yield from _of_slave_report(s, is_reader)
             if s.state == "serving" and s.master_pid != m.pid:
                 sentence = f"the slave {name} watches pid {s.master_pid}, but its master has pid {m.pid}"
@@ -178,4 +182,4 @@ def _of_members(cluster: "ClusterStatus", leader: "MasterState") -> Iterator[Pro
     for reader in (m for m in cluster.masters if m.serving and m.name in cluster.readers):
         if (reader.leader, reader.term) != (leader.leader, leader.term):
             sentence = f"the reader {reader.name} does not know the leader"
-            yield Problem(sentence, _AGAIN + _ask(reader.name), of_reader=True)
+            yield Problem(sentence, _AGAIN + _ask(reader.name), spares_quorum=True)

@@ -80,6 +80,7 @@ class MasterState:
     listed: tuple[ListedMaster, ...] = ()
     level: int = 0
     release_level: int = 0
+    aside: bool = False
 
     @property
     def leads(self) -> bool:

@@ -81,8 +81,8 @@ class ClusterStatus:
 
     @property
     def spare_voters(self) -> int:
-        """How many more voters can fail before writes stop. It is negative if fewer than a quorum serve."""
-        return sum(m.serving and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
+        """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
+        return sum((m.serving or m.aside) and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
 
     @property
     def _best_informed(self) -> MasterState:

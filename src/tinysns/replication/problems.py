@@ -53,6 +53,10 @@ class Problems:
         return self.stopping or cannot_write or self._contact or self._aside
 
     @property
+    def is_only_aside(self) -> bool:
+        return bool(self._aside) and self.refusal == self._aside and not self.is_short
+
+    @property
     def disk_is_stalled(self) -> bool:
         return self._disk == Disk.STALLED
 

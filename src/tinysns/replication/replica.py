@@ -156,6 +156,11 @@ class Replica:
         return self._refusal or ("" if self.no_space else self._problems.disk)
 
     @property
+    def is_aside(self) -> bool:
+        """Whether this master refuses clients only because it is slower than the others."""
+        return self._problems.is_only_aside
+
+    @property
     def is_short(self) -> bool:
         """Whether this master is short of disk space."""
         return self._problems.is_short

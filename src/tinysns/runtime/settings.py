@@ -53,7 +53,7 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     election_ms: float | None = None  # followers campaign after so long without a message from the leader
     heartbeat_ms: float | None = None
     suspect_ms: float | None = None  # the shortest silence after which voters replace the leader together
-    disk_stall_ms: float | None = None  # a master steps aside if it stays behind the others for longer
+    disk_stall_ms: float | None = None  # a leader hands over if a write to its log takes longer
 
     @property
     def durations_ms(self) -> dict[str, float]:

@@ -1,7 +1,7 @@
 //! Reports the health of the data disk: how full it is, and whether a write hangs.
 //!
-//! A write that hangs only gives people and clients the reason, also where no quorum goes on to compare with. It has no
-//! effect on consensus: member/src/lag.rs decides whether the member steps aside.
+//! member/src/lag.rs finds a slow disk by comparison with the quorum. A write that hangs is reported here as well,
+//! because it can stop the quorum itself, which leaves nothing to compare with.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,12 +47,12 @@ impl DiskWatch {
 }
 
 impl DiskState {
-    /// The free space as the member sees it. Python handles a full disk: it ends the process.
-    pub fn for_member(self) -> Option<tinysns_member::Disk> {
+    /// The health as the member sees it. Python handles a full disk: it ends the process.
+    pub fn for_member(self) -> tinysns_member::Disk {
         match self {
-            DiskState::Good => Some(tinysns_member::Disk::Good),
-            DiskState::Scarce | DiskState::Full => Some(tinysns_member::Disk::Scarce),
-            DiskState::Stalled => None,
+            DiskState::Good => tinysns_member::Disk::Good,
+            DiskState::Scarce | DiskState::Full => tinysns_member::Disk::Scarce,
+            DiskState::Stalled => tinysns_member::Disk::Stalled,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Aside, NodeId, Stage};
+use tinysns_member::{Aside, Disk, Event, NodeId, Stage};
 use tinysns_sim::plan::Plan;
 use tinysns_sim::world::World;
 
@@ -68,6 +68,73 @@ fn a_long_outage_does_not_hide_the_next_slow_member() {
     group.pass(ms(45_000));
     group.host(2).slow_fsync = Some(ms(400));
     group.until(ms(2000), |group| all_know(group, &[(2, Stage::Log)].into()));
+}
+
+#[test]
+fn rare_writes_do_not_make_a_slow_member_come_and_go() {
+    let mut group = World::idle(4);
+    let aside = Aside::from([(2, Stage::Log)]);
+    for round in 0..20 {
+        group.host(2).stall = Some(ms(900));
+        group.write(3, 1);
+        if round < 3 {
+            group.pass(ms(8000));
+        } else {
+            stays(&mut group, &aside, ms(8000));
+        }
+    }
+}
+
+#[test]
+fn nobody_steps_aside_if_all_disks_pause_in_turn() {
+    for voters in [3, 4, 5] {
+        let mut group = World::serving(voters, 1);
+        for node in group.running().repeat(5) {
+            group.host(node).stall = Some(ms(600));
+            stays(&mut group, &Aside::new(), ms(1000));
+        }
+    }
+}
+
+#[test]
+fn pauses_below_a_raised_limit_do_not_add_up() {
+    let mut group = World::idle_with(4, |plan| plan.timing.disk_stall = ms(3000));
+    for _ in 0..10 {
+        group.host(1).stall = Some(ms(2800));
+        group.write(3, 1);
+        stays(&mut group, &Aside::new(), ms(4000));
+    }
+}
+
+#[test]
+fn members_that_are_aside_do_not_hand_over_in_circles() {
+    let mut group = World::serving(4, 1);
+    (1..=2).for_each(|node| slow_down(&mut group, node, Stage::State, Some(ms(600_000))));
+    (3..=4).for_each(|node| group.notify(node, Event::Disk(Disk::Scarce)));
+    group.pass(ms(3000));
+    stays(&mut group, &[(1, Stage::State), (2, Stage::State)].into(), ms(5000));
+}
+
+fn hang_disk(group: &mut World, node: NodeId) {
+    group.host(node).stall = Some(ms(600_000));
+    group.notify(node, Event::Disk(Disk::Stalled));
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_hands_over_although_no_place_aside_is_free() {
+    let mut group = World::serving(3, 1);
+    slow_down(&mut group, 3, Stage::State, Some(ms(600_000)));
+    group.pass(ms(3000));
+    hang_disk(&mut group, 1);
+    group.until_another_leads(1, ms(100));
+}
+
+#[test]
+fn nobody_leads_while_hanging_disks_stop_all_commits() {
+    let mut group = World::serving(4, 1);
+    (3..=4).for_each(|node| hang_disk(&mut group, node));
+    group.pass(ms(3000));
+    assert!(group.processes().all(|(_, process)| !process.view.leads()));
 }
 
 #[test]
