@@ -12,6 +12,7 @@ from tests.waiting import until
 from tinysns.client import Client, Indefinite, Session
 from tinysns.client._links import timing
 from tinysns.client._links.link import State
+from tinysns.client._links.pauses import Work
 from tinysns.domain.writes import Follow, Login, Post
 
 MANY = 30
@@ -150,3 +151,20 @@ async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
         await client.history("ada")
         await session.login("ada")
         assert (session.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)
+
+
+@patient
+async def test_calls_that_have_waited_go_on_in_the_same_turn_of_the_loop(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    """A turn of a busy program takes milliseconds. With a turn for each call, the last ones miss their deadlines."""
+    refuse(cluster)
+    first = asyncio.ensure_future(client.list("ada"))
+    await all_links_fail(client)
+    waiting = client._waits.waiting("a list")
+    picks = [asyncio.ensure_future(client._masters.pick_for_read(Work.READ, waiting)) for _ in range(MANY)]
+    await some_probes(cluster)
+    first.cancel()  # the next one takes its place
+    refuse(cluster, "")
+    await picks[1]
+    assert all(pick.done() for pick in picks)

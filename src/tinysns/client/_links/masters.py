@@ -14,7 +14,7 @@ nothing moves while all masters are slow, or have no quorum. Work that no link t
 
 import asyncio
 import contextlib
-from collections import defaultdict
+from collections import OrderedDict, defaultdict
 from collections.abc import Collection, Sequence
 from enum import Enum, auto
 from weakref import WeakSet, WeakValueDictionary
@@ -75,7 +75,7 @@ class Masters:
         self._homes_state = Homes.AWAITED
         self._why_closed = ""
         self._changed = asyncio.Event()
-        self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], asyncio.Lock]()
+        self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
         self._choice = Choice()
         self._mover = spreading.Mover(self._choice, self.connected, self._homes)
         self.log_index = 0
@@ -222,17 +222,30 @@ class Masters:
         if link := self._best(work, only):
             return link
         waiting.reason = waiting.reason or next((link.problem for link in self.connected(only)), "")
-        queue = self._queues.setdefault((work, frozenset(only)), asyncio.Lock())
-        if not queue.locked():  # the pauses of a crowd are longer than the deadline of a call
-            for link in self._in_state(State.FAILING):
-                link.probe()
-        async with queue:
+        queue = self._queues.setdefault((work, frozenset(only)), OrderedDict())
+        if not queue:  # the pauses of a crowd are longer than the deadline of a call
+            for failing in self._in_state(State.FAILING):
+                failing.probe()
+        woken = asyncio.Event()
+        try:
             while (link := self._best(work, only)) is None:
                 self._raise_if_closed()
-                if not self._is_overloaded(work, only):
-                    self._dial_another(only)
-                await self.changed(self._timeout_seconds)
+                queue[woken] = None
+                if next(iter(queue)) is woken:
+                    if not self._is_overloaded(work, only):
+                        self._dial_another(only)
+                    await self.changed(self._timeout_seconds)
+                else:
+                    woken.clear()
+                    await woken.wait()
             return link
+        finally:
+            queue.pop(woken, None)
+            # All go on at once. A lock would pass one in each turn of the loop, which takes long in a busy program.
+            while queue and (link or self._phase is Phase.CLOSED):
+                queue.popitem(last=False)[0].set()
+            if queue:
+                next(iter(queue)).set()
 
     def _raise_if_closed(self) -> None:
         if self._phase is Phase.CLOSED:
