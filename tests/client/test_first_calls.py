@@ -140,6 +140,8 @@ def test_a_token_that_cannot_be_sent_is_refused_before_any_call() -> None:
         Client(NOWHERE).user("ada", token="secret")
     with pytest.raises(ValueError, match="printable ASCII"):
         Client(NOWHERE).user("ada", token="secret\n")
+    with pytest.raises(ValueError, match="at most 16384 characters, not 16385"):
+        Client(NOWHERE).user("ada", token="x" * 16385)
 
 
 _FORGETS_IN_ASYNCIO = """

@@ -81,7 +81,7 @@ async def test_the_stream_of_a_long_token_ends_with_its_last_timeline(service: L
     async with service.client() as client:
         author, user = client.user(f"{tag}author"), client.user(f"{tag}follower")
         await author.login()
-        await user.register("long" * 200)
+        await user.register("long" * 4096)  # the limit
         await user.follow(author.name)
         async with aclosing(user.timeline()) as timeline:
             for text in ("before a history", "after it"):

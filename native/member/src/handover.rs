@@ -1,8 +1,8 @@
 //! Hands leadership to another voter: on request (`Event::Transfer`), or because the leader is unfit.
 //!
 //! A member is *unfit* if its disk is nearly full or stalled, or if it is aside (lag.rs). Raft alone would keep
-//! such a leader, because heartbeats need no disk. An *offer* is raft's transfer of leadership to one voter. It needs no
-//! disk at the leader. An unfit leader makes an offer to one voter after the other, until one of them leads.
+//! such a leader, because heartbeats need no disk. An *offer* is raft's transfer of leadership to one voter. It needs
+//! no disk at the leader. An unfit leader makes an offer to one voter after the other, until one of them leads.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

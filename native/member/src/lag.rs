@@ -10,7 +10,8 @@
 //! # Invariant
 //!
 //! At most half of the voters are aside, so each quorum has a voter that serves. Only the leader decides, which makes
-//! that easy to keep. If all members are slow, the usual lag is long, and no sample is late. None of this affects safety.
+//! that easy to keep. If all members are slow, the usual lag is long, and no sample is late.
+//! None of this affects safety.
 //!
 //! # States of a member
 //!
@@ -21,7 +22,7 @@
 //!             20 on time for each late one      no late sample for `REST`, and for its longest gap
 //! ```
 //!
-//! A *gap* is the time between two late samples. A slow disk shows only during writes, so a member must outlast its gaps.
+//! A *gap* is the time between two late samples. A slow disk shows only during writes, so gaps can be long.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -165,8 +166,8 @@ impl Standings {
     }
 }
 
-/// A long peak lasts at least twice its own time, because the next slow write needs that long to show. That has a limit,
-/// or a long outage would hide the next slow member.
+/// A long peak lasts at least twice its own time, because the next slow write needs that long to show. That has a
+/// limit, or a long outage would hide the next slow member.
 fn decayed(peak: Duration, timing: &Timing) -> Duration {
     peak.mul_f64(PEAK_DECAY).max(peak.min(REST).saturating_sub(timing.heartbeat / 2))
 }

@@ -1,4 +1,4 @@
-//! Measures the lag of each member for the leader, and spreads the leader's decisions. lag.rs has the rule and its terms.
+//! Measures the lag of each member for the leader, and spreads the leader's decisions. lag.rs has the rule.
 //!
 //! 1. `probe`: with each heartbeat, the leader sends its commit index, its time, and the members that are aside.
 //! 2. `on_probe`: a member answers at once with the longer wait of its log and its state. The answer needs no disk.

@@ -18,6 +18,7 @@ import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
+from tinysns.rpc.bearer import MAX_TOKEN_CHARACTERS
 from tinysns.rpc.callers import CALLERS, Guard, Handler
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.lost_hosts import limit_unsent_bytes, ping_options, watch_connections
@@ -50,6 +51,7 @@ _OPTIONS = (
     ("grpc.so_reuseport", 0),  # otherwise, a second server could silently bind the same port and take half of the calls
     ("grpc.max_receive_message_length", MAX_RECEIVED_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
+    ("grpc.max_metadata_size", MAX_TOKEN_CHARACTERS + 2048),  # by default, calls fail at random from 8 KiB on
     ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * MIN_PING_SECONDS)),
     ("grpc.keepalive_permit_without_calls", 1),
     # New calls wait in gRPC's core until Python accepts or refuses them. By default, the core cancels some of them if

@@ -7,8 +7,8 @@ use super::output::Output;
 /// Further events for people are dropped, and only counted.
 const UNTAKEN_NOTES: usize = 256;
 
-/// A queue with a limit. A new view, health, list of members aside or contact replaces the older one, and surplus events for
-/// people are dropped.
+/// A queue with a limit. A new view, health, list of members aside or contact replaces the older one, and surplus
+/// events for people are dropped.
 #[derive(Default)]
 pub struct News {
     untaken: VecDeque<Output>,
