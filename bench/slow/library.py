@@ -10,6 +10,7 @@ from pathlib import Path
 from bench.slow import faults
 from bench.slow.waits import Row, background
 from tinysns.client import Client, Limits, SnsError
+from tinysns.domain import pace
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.operators.status import master_state
 from tinysns.rpc import calls
@@ -17,7 +18,7 @@ from tinysns.rpc.channels import open_channel
 from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.wire.v1.router_pb2 import RouteRequest
 
-_SETTLE_SECONDS = 3.0
+_SETTLE_SECONDS = 3.0  # for spare links and reports, which have no event in every release
 _PACKET_BYTES = 1400
 _QUEUE_SECONDS = 0.05  # of a line; further data waits in the sockets
 _HISTORY = ["x" * 4000] * 100
@@ -144,7 +145,8 @@ async def lost_host(folder: Path, seconds: float, *, has_router: bool) -> Row:
         clients = [Client(cluster.client_routers[0], ca=cluster.ca, limits=HOWEVER_SLOW) for _ in range(_FOLLOWERS)]
         timelines = [await (await stack.enter_async_context(client)).timeline("bob").open() for client in clients]
         arriving = asyncio.gather(*(timeline.get() for timeline in timelines))
-        await asyncio.sleep(2 * _SETTLE_SECONDS)
+        # The clients take turns to connect to a second router, and no event reports the last one.
+        await asyncio.sleep(pace.crowd_seconds(_WATCHERS + _FOLLOWERS) + _SETTLE_SECONDS)
         host = "h1" if has_router else max({*cluster.names} - {await cluster.leader()})
         row = {"timelines on the host": str((await master_state(cluster.masters[host])).open_streams)}
         began = time.monotonic()

@@ -19,7 +19,7 @@ _value:
     - C(answered), C(healthy) and C(leaderless) are booleans. Readers do not count for C(healthy).
     - C(leader) is a name or empty, and C(commit_index) is the leader's. C(backup_routers) is their number.
     - C(serving) lists masters and readers, the most advanced last. C(lag) has the log entries that each of these lacks.
-    - C(down) lists the voters that do not serve. C(problems) has sentences.
+    - C(down) lists the voters that neither serve nor are aside. C(problems) has sentences.
     - C(level) is the leader's. C(release_level) is the highest that all masters can apply, or 0 if one reports none.
 """
 
