@@ -37,6 +37,7 @@ from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
 from tinysns.runtime import discovery
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 
 
 class Client(Reads):
@@ -119,7 +120,7 @@ class Client(Reads):
         """
         self._require_connected()
         try:
-            async with asyncio.timeout(self._limits.deadline_seconds):
+            async with TimeLimit(self._limits.deadline_seconds):
                 await self._masters.connect_all()
         except TimeoutError:
             raise Unreachable(self._masters.problem or "cannot connect to a spare master; see `sns status`") from None

@@ -1,6 +1,5 @@
 """The calls that need no session: timelines, lists, pages and deletions. Each can safely be repeated."""
 
-import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
@@ -22,6 +21,7 @@ from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import check_name
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
+from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import sns_pb2
 
 HEARTBEAT_MS = round(1000 * MASTER_HEARTBEAT_SECONDS)
@@ -107,7 +107,7 @@ class Reads(Pages):
         async with aclosing(reading) as batches:
             while True:
                 try:
-                    async with asyncio.timeout(self._limits.deadline_seconds):
+                    async with TimeLimit(self._limits.deadline_seconds):
                         batch = await anext(batches)
                 except StopAsyncIteration:
                     return
@@ -177,7 +177,7 @@ class Reads(Pages):
         limit_seconds = self._limits.deadline_seconds
         with self._waits.waiting(what) as waiting:
             try:
-                async with asyncio.timeout(None if limit_seconds == math.inf else limit_seconds):
+                async with TimeLimit(None if limit_seconds == math.inf else limit_seconds):
                     return await read(self._masters, waiting, method, request, self._token, on_error)
             except TimeoutError:
                 raise self._unanswered(waiting) from None

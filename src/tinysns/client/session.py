@@ -29,6 +29,7 @@ from tinysns.domain.writes import (
 )
 from tinysns.rpc.bearer import check_token
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 
 
 class Session:
@@ -177,7 +178,7 @@ class Session:
         self._sender.wake()  # writes that have failed for their callers may fill the window
         try:
             # The lock is fair: a new caller waits for its turn, even if there is room at the moment.
-            async with asyncio.timeout(deadline_seconds or self._limits.deadline_seconds), self._queue:
+            async with TimeLimit(deadline_seconds or self._limits.deadline_seconds), self._queue:
                 while len(self._outbox) >= self._window:
                     self._window_changed.clear()
                     await self._window_changed.wait()

@@ -14,6 +14,7 @@ from tinysns.client._reads.timeline import Start
 from tinysns.client.errors import Definite, Reason, Unreachable, definite
 from tinysns.client.results import TimelinePost
 from tinysns.runtime.tasks import cancel
+from tinysns.runtime.time_limit import TimeLimit
 
 T = TypeVar("T")
 
@@ -51,7 +52,7 @@ class Timeline(AsyncGenerator[TimelinePost]):
         Raise Unreachable after `Limits.deadline_seconds`, and Definite.
         """
         try:
-            async with asyncio.timeout(self._open_seconds):
+            async with TimeLimit(self._open_seconds):
                 while not self._is_open:
                     await self._read()
         except TimeoutError:
@@ -63,7 +64,7 @@ class Timeline(AsyncGenerator[TimelinePost]):
         if timeout_seconds is not None and math.isnan(timeout_seconds):  # it would delay other timers of the loop
             raise definite(Reason.INVALID, "a timeout is a number of seconds or None, not nan")
         with suppress(TimeoutError):
-            async with asyncio.timeout(timeout_seconds):
+            async with TimeLimit(timeout_seconds):
                 while (post := self._take()) is None:
                     await self._read()
                 return post

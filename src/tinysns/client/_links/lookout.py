@@ -24,6 +24,7 @@ from tinysns.domain import pace
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1.router_pb2 import Route, RouteRequest
 
 
@@ -89,7 +90,7 @@ class Lookout:
             channel = await closing.enter_async_context(self._to_router(router))
             call = calls.watch_route(channel)(request)
             with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):  # the caller tries the next router
-                async with asyncio.timeout(timing.MAX_ANSWER_SECONDS) as first_answer:
+                async with TimeLimit(timing.MAX_ANSWER_SECONDS) as first_answer:
                     async for route in call:
                         first_answer.reschedule(None)
                         if route.local_master in (master, *self._route.dead):  # `first` can have several addresses

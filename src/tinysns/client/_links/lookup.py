@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from tinysns.client.errors import Unreachable
 from tinysns.domain.addresses import is_literal
+from tinysns.runtime.time_limit import TimeLimit
 
 
 async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
@@ -21,7 +22,7 @@ async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
 
     async def ask(router: str) -> None:
         try:
-            async with asyncio.timeout(seconds):
+            async with TimeLimit(seconds):
                 found[router] = await asyncio.to_thread(addresses_of, router)
         except socket.gaierror as e:
             reasons[router] = e.strerror or str(e)

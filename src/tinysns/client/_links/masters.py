@@ -31,6 +31,7 @@ from tinysns.client.waits import Waiting
 from tinysns.domain import pace
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 
 
 class Phase(Enum):
@@ -202,7 +203,7 @@ class Masters:
         """Wait for the next change of the route or of a link, but not longer than `seconds`."""
         # Not wait_for: in Python 3.11, it loses a cancellation that arrives in the same turn of the loop as the change.
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
+            async with TimeLimit(seconds):
                 await self._changed.wait()
 
     async def until_linked(self, address: str) -> None:
@@ -271,7 +272,7 @@ class Masters:
             self.notify()
         if choice.homes and self._homes_state is Homes.AWAITED and not self._homes(work):
             try:
-                async with asyncio.timeout(self._timeout_seconds):
+                async with TimeLimit(self._timeout_seconds):
                     while choice.homes and not self._homes(work) and not self._is_overloaded(work):
                         self._dial_another(choice.homes)
                         if not self._is_connecting(choice.homes):
@@ -333,7 +334,7 @@ class Masters:
             self._dial(address)
         loop, is_shortened = asyncio.get_running_loop(), False
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds) as limit:
+            async with TimeLimit(seconds) as limit:
                 while not self.connected() or any(not self._links[a].ready for a in self._links.keys() & addresses):
                     if not is_shortened and self.connected():
                         is_shortened = True
@@ -354,7 +355,7 @@ class Masters:
     async def _wait_for_turn(self) -> None:
         """Let a failover end first: a new connection costs more than the move of a timeline."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(pace.MAX_CROWD_SECONDS):
+            async with TimeLimit(pace.MAX_CROWD_SECONDS):
                 while True:
                     await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
                     if not any(waiting.has_begun for waiting in self.resuming):  # an error can keep one that has ended

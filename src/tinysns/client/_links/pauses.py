@@ -12,6 +12,7 @@ from enum import Enum, auto
 from tinysns.client._links import timing
 from tinysns.client._links.backoff import Backoff
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 
 
 class Work(Enum):
@@ -69,7 +70,7 @@ class Pauses:
 
     async def _pause(self, work: Work, seconds: float, hurried: asyncio.Event) -> None:
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
+            async with TimeLimit(seconds):
                 await hurried.wait()
         if work in self.asked:
             self.asked.remove(work)

@@ -34,6 +34,7 @@ from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.failures import info
 from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import router_pb2
 
 _KNOWS_NO_MASTER = "it knows no master"
@@ -106,14 +107,14 @@ class Routes:
         replies, found = dict.fromkeys(self._given, NO_ANSWER), asyncio.Queue[Route | None]()
         left, asking = self._in_turn(), list[asyncio.Task[None]]()
         try:
-            async with asyncio.timeout(deadline_seconds):
+            async with TimeLimit(deadline_seconds):
                 route = None
                 while route is None:
                     if left:
                         router = left.pop(0)
                         asking.append(self._tasks.start(f"ask {router}", self._ask(router, replies, found)))
                     with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(timing.NEXT_ROUTER_SECONDS if left else None):
+                        async with TimeLimit(timing.NEXT_ROUTER_SECONDS if left else None):
                             route = await found.get()
                 self._take(route)
         except TimeoutError:
@@ -205,7 +206,7 @@ class Routes:
             leave_at = loop.time()
         request = router_pb2.RouteRequest(stay=self.current.primary, heartbeats=True, router=router)
         with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):  # it is lost; the caller tries the next router
-            async with asyncio.timeout(None) as silence:
+            async with TimeLimit(None) as silence:
                 watchdog = Watchdog(
                     channel,
                     self._tasks,
