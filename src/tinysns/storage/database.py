@@ -3,7 +3,7 @@
 import contextlib
 import sqlite3
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
@@ -119,8 +119,7 @@ class Database:
         retention = ledger.retention
         self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
         if changes.tokens:
-            database.executemany("INSERT OR REPLACE INTO accounts VALUES (?, ?)", changes.tokens.items())
-            database.execute("DELETE FROM accounts WHERE token_sha256 = x''")
+            _write_tokens(database, changes.tokens)
         sessions = ledger.sessions
         database.executemany(
             "INSERT OR REPLACE INTO sessions VALUES (?, ?, ?, ?, ?)",
@@ -217,3 +216,11 @@ def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, 
         rows = posts[first : first + _POSTS_PER_STATEMENT]
         database.execute(_INSERT_MANY, tuple(chain.from_iterable(rows)))
     database.executemany("INSERT INTO posts VALUES (?, ?, ?, ?)", posts[whole:])
+
+
+def _write_tokens(database: sqlite3.Connection, tokens: Mapping[str, bytes]) -> None:
+    """Store the hash of each name's token. An empty hash ends the registration."""
+    registered = [(name, sha256) for name, sha256 in tokens.items() if sha256]
+    released = [(name,) for name, sha256 in tokens.items() if not sha256]
+    database.executemany("INSERT OR REPLACE INTO accounts VALUES (?, ?)", registered)
+    database.executemany("DELETE FROM accounts WHERE name = ?", released)

@@ -1,0 +1,151 @@
+"""No statement costs more because there are more users, follows or posts, unless its job is to read them all.
+
+If you add a statement to the storage package, make `_use_everything` run it. The first test fails until you do.
+"""
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.storage.logs import CLUSTER, Log, item_entry, stage
+from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
+from tinysns.domain.writes import Deletion, Register
+from tinysns.storage import backups, pages
+from tinysns.storage.database import remove_write_ahead_log
+from tinysns.storage.entries import Item
+from tinysns.storage.lookups import Lookups
+from tinysns.storage.state import StateMachine
+
+READS_ALL = {  # function: why it may
+    "schema.write_empty": "the tables are empty",
+    "schema.complete_schema": "it converts the state of an earlier release, once",
+    "schema.check_whole": "it checks a received snapshot, or a state after a failed read",
+    "backups.make": "a backup copies everything",
+    "backups.check": "it checks and counts a whole backup",
+    "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
+    "lookups.digest": "it compares the whole states of members",
+    "lookups.users": "List returns all users; users_page is the call for large sites",
+    "lookups.neighbours": "GetFollowerInfo of the course returns all users and follows",
+}
+READS_A_RANGE = {  # (function, table): what limits the rows
+    ("database.load_ledger", "sessions"): "the table has a limit, and is read only when the state is opened",
+    ("database._delete_posts", "deletions"): "each new row removes one old row",
+    ("lookups.deletions", "deletions"): "the table has at most MAX_KEPT_DELETIONS rows",
+    ("retention.sweep", "posts"): "the statement before has found the end of a short range",
+    ("pages.count_names", "users"): "the caller has asked to count the names with a prefix",
+}
+
+
+def _use_everything(folder: Path) -> None:
+    with closing(StateMachine.create(folder / "state", CLUSTER)) as machine:
+        path = machine.database()
+    with closing(sqlite3.connect(path)) as database:  # as in an earlier release
+        database.executescript("DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
+    with closing(StateMachine.open(folder / "state", CLUSTER)) as machine, closing(Lookups(machine)) as lookups:
+        position = _write(machine)
+        _read(lookups, position)
+        _maintain(machine, folder)
+    remove_write_ahead_log(path, 1 << 40)
+
+
+def _apply(machine: StateMachine, item: Item) -> None:
+    index = machine.applied_index + 1
+    machine.apply([item_entry(index, item)], index)
+
+
+def _write(machine: StateMachine) -> int:
+    """Make every kind of write. Return the position of a post that stays."""
+    log = Log(machine)
+    log.login("ann", "bob")
+    log.follow("bob", "ann")
+    position = log.post("ann", *["text"] * 200)
+    _apply(machine, Deletion("ann", position + 1))
+    log.unfollow("bob", "ann")
+    log.do(Register("bob", b"\1" * 32))
+    return position
+
+
+def _read(lookups: Lookups, position: int) -> None:
+    lookups.newest("bob", 5)
+    lookups.start_of_newest("bob", 5)
+    lookups.has_post("ann", position)
+    lookups.deletions("bob", 0, 100)
+    lookups.following("bob")
+    lookups.token_of("bob")
+    lookups.users(1000)
+    lookups.lists("bob", 1000)
+    lookups.neighbours(1000)
+    lookups.digest()
+    with lookups.view() as view:
+        for forwards in (True, False):
+            pages.timeline(view, "bob", 0, 5, forwards=forwards)
+            pages.by_author(view, "ann", 0, 5, forwards=forwards)
+        for of in pages.Names:
+            pages.names(view, of, "bob", "", "", 5)
+            pages.count_names(view, of, "bob", "a")
+
+
+def _maintain(machine: StateMachine, folder: Path) -> None:
+    _apply(machine, machine.plan_expiry(10))
+    while machine.has_dropped_rows:
+        machine.tidy()
+    machine.reusable_bytes()
+    stage(machine, folder / "snapshot.db", machine.copy_to(folder / "snapshot.db"))
+    backups.make(folder / "state", folder / "backup.db", 0, 0)
+    backups.prepare(folder, folder / "backup.db", "new", 0)
+
+
+@pytest.fixture(scope="module")
+def statements(tmp_path_factory: pytest.TempPathFactory) -> list[Statement]:
+    with recording() as recorded:
+        _use_everything(tmp_path_factory.mktemp("plans"))
+    return recorded
+
+
+@pytest.fixture
+def database(machine: StateMachine) -> Iterator[sqlite3.Connection]:
+    with closing(sqlite3.connect(machine.database())) as opened:
+        yield opened
+
+
+def _exceptions(statement: Statement, step: str) -> set[object]:
+    """Return the keys of READS_ALL and READS_A_RANGE that allow this step."""
+    ranges = {(statement.callers[-1], word) for word in step.split()}
+    return {*(READS_ALL.keys() & statement.callers), *(READS_A_RANGE.keys() & ranges)}
+
+
+def test_every_statement_of_the_package_has_run(statements: list[Statement]) -> None:
+    assert list(not_run(statements)) == [], "make _use_everything run these"
+
+
+def test_no_statement_reads_a_whole_table_without_a_reason(statements: list[Statement]) -> None:
+    growing = {(one.sql, step) for one in statements for step in one.growing_steps if not _exceptions(one, step)}
+    assert growing == set()
+
+
+def test_each_exception_is_needed(statements: list[Statement]) -> None:
+    used = {key for one in statements for step in one.growing_steps for key in _exceptions(one, step)}
+    assert used == {*READS_ALL, *READS_A_RANGE}
+
+
+def test_no_trigger_reads_a_whole_table_except_a_planted_one(database: sqlite3.Connection) -> None:
+    database.execute("CREATE TRIGGER bad AFTER INSERT ON users BEGIN DELETE FROM posts WHERE text = new.name; END")
+    growing = [sql for sql in statements_of_triggers(database) if growing_steps(database, sql, [""] * sql.count("?"))]
+    assert growing == [" DELETE FROM posts WHERE text = ?"]
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT count(*) FROM users",
+        "SELECT count(*) FROM users WHERE name > ''",
+        "SELECT max(since) FROM users",
+        "SELECT 1 FROM users AS u WHERE since = 1 LIMIT 1",
+        "SELECT 1 FROM users WHERE name = 'a' AND EXISTS (SELECT 1 FROM follows WHERE target = name)",
+    ],
+)
+def test_a_planted_scan_is_found(database: sqlite3.Connection, sql: str) -> None:
+    assert growing_steps(database, sql)
