@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, Generator
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -38,6 +39,50 @@ async def test_polling_without_a_wait_gets_the_posts(cluster: Cluster, client: C
         while (post := await posts.get(0)) is None:  # noqa: ASYNC110  # that is the test
             await asyncio.sleep(0.001)
     assert (post.text, posts.cursor) == ("a", post.position)
+
+
+async def test_a_timeout_is_no_cancellation_after_the_error_of_a_task_group(client: Client) -> None:
+    async def program() -> object:
+        with suppress(ExceptionGroup):
+            async with asyncio.TaskGroup() as group:
+                group.create_task(client.history("nobody"))
+        return await client.timeline("bob").get(0.01)
+
+    assert await asyncio.gather(program(), return_exceptions=True) == [None]
+
+
+async def test_an_open_timeline_has_no_task(client: Client) -> None:
+    timelines = [await client.timeline("bob").open() for _ in range(30)]
+    for timeline in timelines:
+        assert await timeline.get(0) is None
+    modules = [task.get_stack()[0].f_globals.get("__name__", "") for task in asyncio.all_tasks() if task.get_stack()]
+    assert sum(module.startswith("tinysns.client") for module in modules) < len(timelines)
+
+
+async def test_a_timeline_ends_when_the_tasks_of_its_client_are_cancelled(client: Client) -> None:
+    async with client.timeline("bob") as posts:
+        await client._tasks.stop()
+        with pytest.raises(Definite, match="was closed"):
+            await posts.get(SOON_SECONDS)
+
+
+async def test_from_now_begins_when_the_timeline_opens(cluster: Cluster, client: Client) -> None:
+    posts = client.timeline("bob", from_now=True)
+    cluster.write(Post("ada", ("before",)))
+    async with posts:
+        cluster.write(Post("ada", ("after",)))
+        assert (await anext(posts)).text == "after"
+
+
+async def test_from_now_begins_with_the_call_of_a_blocking_client(cluster: Cluster) -> None:
+    def use() -> list[str]:
+        with BlockingClient(cluster.router_addresses, limits=PATIENT) as client:
+            client.post("ada", "before")
+            timelines = client.timeline("bob", from_now=True), client.user("bob").timeline(from_now=True)
+            client.post("ada", "after")
+            return [getattr(posts.get(SOON_SECONDS), "text", "") for posts in timelines]
+
+    assert await asyncio.to_thread(use) == ["after", "after"]
 
 
 async def test_the_cursor_of_an_unread_timeline_is_before_its_first_post(cluster: Cluster, client: Client) -> None:

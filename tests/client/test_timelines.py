@@ -186,8 +186,9 @@ async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
         opened = [m.timelines for m in cluster.masters]  # one, unless the machine stood still
         await until(lambda: not any(m.shared_timelines for m in cluster.masters))  # the client has closed it
         await client.list("bob")  # a client that opens it again has done so before this answer
-        unread = [len(timeline._unread) for link in client._masters.connected() for timeline in link.movable]
-        assert max(unread, default=0) <= 2, "the client holds 150 posts at most, and drops what was on the way"
+        assert len(posts._subscription._unread) <= 2, (
+            "the client holds 150 posts at most, and drops what was on the way"
+        )
         assert sum(m.sent for m in cluster.masters) <= 300 * sum(opened)
         assert [m.timelines for m in cluster.masters] == opened
         positions += [(await anext(posts)).position for _ in range(599)]

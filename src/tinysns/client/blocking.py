@@ -138,14 +138,17 @@ class BlockingClient:
     def timeline(
         self,
         user: str,
-        after_position: int = 0,
+        after_position: int | None = 0,
         *,
         newest: int = 0,
         only: Sequence[str] = (),
         from_now: bool = False,
         deletions: bool = False,
     ) -> BlockingTimeline:
-        """Return posts as `Client.timeline` does. With `from_now`, this opens the timeline."""
+        """Return posts as `Client.timeline` does.
+
+        With `from_now`, this call opens the timeline: you get every post that is sent after it has returned.
+        """
         timeline = self._client.timeline(
             user, after_position, newest=newest, only=only, from_now=from_now, deletions=deletions
         )

@@ -44,7 +44,11 @@ class BlockingUser:
         return post_from_thread(self._wait, self._user.session, self.name, texts)
 
     def timeline(
-        self, after_position: int = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
+        self, after_position: int | None = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
     ) -> BlockingTimeline:
+        """Return posts as `Client.timeline` does.
+
+        With `from_now`, this call opens the timeline: you get every post that is sent after it has returned.
+        """
         timeline = self._user.timeline(after_position, newest=newest, from_now=from_now, deletions=deletions)
         return self._each_post(timeline).open() if from_now else self._each_post(timeline)

@@ -8,10 +8,12 @@ while page.more:
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from numbers import Integral
+from types import UnionType
 
 from tinysns.client import results
 from tinysns.client._links.link import A, Method, Q
-from tinysns.client.errors import require
+from tinysns.client.errors import Reason, definite, require
 from tinysns.client.results import PostPage, UserPage
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc import calls
@@ -25,46 +27,47 @@ class Pages(ABC):
     """
 
     async def timeline_page(
-        self, user: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+        self, user: str, cursor: int | None = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
     ) -> PostPage:
         """Return up to `limit` posts of the timeline of `user`, newest first. `forwards`: oldest first.
 
-        `cursor`: that of the previous page, or the position of any post; 0 for the first page.
+        `cursor`: that of the previous page, or the position of any post; 0 or None for the first page.
         Raise CursorAhead for a position that this cluster has not reached.
         """
-        require(check_post_page, user, cursor, limit)
+        _check_posts(user, cursor, limit)
         return await self._posts(PostsRequest(timeline_of=user, cursor=cursor, limit=limit, forwards=forwards))
 
     async def author_page(
-        self, author: str, cursor: int = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
+        self, author: str, cursor: int | None = 0, *, limit: int = DEFAULT_LIMIT, forwards: bool = False
     ) -> PostPage:
         """Return posts of one author, with the arguments of `timeline_page`. This needs no token and no follow."""
-        require(check_post_page, author, cursor, limit)
+        _check_posts(author, cursor, limit)
         return await self._posts(PostsRequest(author=author, cursor=cursor, limit=limit, forwards=forwards))
 
     async def users_page(
-        self, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+        self, cursor: str | None = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return up to `limit` users whose names start with `prefix`, and come after `cursor`.
 
+        `cursor`: that of the previous page, or any name; "" or None for the first page.
         `count`: also return the total. The master reads all names with the prefix for it, so ask on one page only.
         """
-        require(check_user_page, None, cursor, limit, prefix)
+        _check_users(None, cursor, limit, prefix)
         return await self._users(UsersRequest(cursor=cursor, limit=limit, prefix=prefix, count=count))
 
     async def followers_page(
-        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+        self, user: str, cursor: str | None = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that follow `user`, with the arguments of `users_page`."""
-        require(check_user_page, user, cursor, limit, prefix)
+        _check_users(user, cursor, limit, prefix)
         request = UsersRequest(followers_of=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
         return await self._users(request)
 
     async def following_page(
-        self, user: str, cursor: str = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
+        self, user: str, cursor: str | None = "", *, limit: int = DEFAULT_LIMIT, prefix: str = "", count: bool = False
     ) -> UserPage:
         """Return other users that `user` follows, with the arguments of `users_page`."""
-        require(check_user_page, user, cursor, limit, prefix)
+        _check_users(user, cursor, limit, prefix)
         request = UsersRequest(followed_by=user, cursor=cursor, limit=limit, prefix=prefix, count=count)
         return await self._users(request)
 
@@ -80,3 +83,21 @@ class Pages(ABC):
 
         `what` names the call in notices about long waits.
         """
+
+
+def _check_posts(user: str, cursor: int | None, limit: int) -> None:
+    _check_type(cursor, Integral | None, "a cursor is the position of a post as an int, or None for the first page")
+    _check_type(limit, Integral, "a limit is a whole number")
+    require(check_post_page, user, cursor or 0, limit)
+
+
+def _check_users(user: str | None, cursor: str | None, limit: int, prefix: str) -> None:
+    _check_type(cursor, str | None, "a cursor is a user name, or None for the first page")
+    _check_type(limit, Integral, "a limit is a whole number")
+    _check_type(prefix, str | None, "a prefix is a str")
+    require(check_user_page, user, cursor or "", limit, prefix)
+
+
+def _check_type(value: object, kind: type | UnionType, rule: str) -> None:
+    if not isinstance(value, kind):
+        raise definite(Reason.INVALID, f"{rule}, not {value!r:.80}")

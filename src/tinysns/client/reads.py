@@ -11,7 +11,8 @@ from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.retrying import Refusals
 from tinysns.client._reads.calls import read
-from tinysns.client._reads.timeline import batches_of
+from tinysns.client._reads.cursor import Cursor
+from tinysns.client._reads.timeline import Subscription, batches_of
 from tinysns.client.errors import CursorAhead, Indefinite, Reason, Unreachable, definite, require
 from tinysns.client.limits import Limits
 from tinysns.client.pages import Pages
@@ -42,7 +43,7 @@ class Reads(Pages):
     def timeline(
         self,
         user: str,
-        after_position: int = 0,
+        after_position: int | None = 0,
         *,
         newest: int = 0,
         only: Sequence[str] = (),
@@ -53,28 +54,31 @@ class Reads(Pages):
 
         Each post arrives once and in order, even if masters fail. If you read slowly, the service waits for you.
 
+        `after_position`: a cursor; 0 or None: the start.
         `newest`: start this many posts before the end, as in `history`; 0: at `after_position`.
         `only`: read only from these masters ("address:port").
-        `from_now`: leave out the posts that exist when the timeline opens.
+        `from_now`: leave out the posts that exist when the timeline opens. This call does not open it: `async with`,
+        `open` or the first read does. You get every post that is sent after `open` has returned.
         `deletions`: also return a DeletedPost for each post that is deleted after `after_position`.
         The timeline raises Definite for an unknown user, and CursorAhead for a position that this cluster has not
         reached: start again from 0.
         """
         if from_now and newest:
             raise definite(Reason.INVALID, f"a timeline starts with the newest {newest} posts or from now, not both")
-        request = partial(
-            _request, user, after_position, newest or int(from_now), backlog=from_now, deletions=deletions
-        )
         waiting = self._waiting_for(user)
-        batches = self._batches(request, only, waiting=waiting, with_start=True)
-        return Timeline(
-            batches, after_position, self._limits.deadline_seconds, partial(self._unanswered, waiting, only)
-        )
 
-    def timeline_batches(
+        def subscribe() -> Subscription:
+            self._check_connected()
+            request = _request(user, after_position, 1 if from_now else newest, backlog=from_now, deletions=deletions)
+            return Subscription(self._masters, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
+
+        unanswered = partial(self._unanswered, waiting, only)
+        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered)
+
+    async def timeline_batches(
         self,
         user: str,
-        after_position: int = 0,
+        after_position: int | None = 0,
         *,
         newest: int = 0,
         only: Sequence[str] = (),
@@ -85,10 +89,16 @@ class Reads(Pages):
         An empty batch means that there are no more posts at the moment. One comes after each `heartbeat_ms` without
         posts; 0: never.
         """
-        return self._batches(partial(_request, user, after_position, newest), only, idle_ms=heartbeat_ms)
+        self._check_connected()
+        request = _request(user, after_position, newest)
+        idle_seconds = heartbeat_ms / 1000 if heartbeat_ms else None
+        reading = batches_of(self._masters, self._waiting_for(user), request, only, idle_seconds, self._token)
+        async with aclosing(reading) as batches:
+            async for batch in batches:
+                yield batch
 
     async def history(
-        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
+        self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> list[TimelinePost]:
         """Return all posts of the timeline up to now.
 
@@ -99,12 +109,13 @@ class Reads(Pages):
         return [post async for batch in batches for post in batch]
 
     async def history_batches(
-        self, user: str, after_position: int = 0, *, newest: int = 0, only: Sequence[str] = ()
+        self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
-        reading = self._batches(partial(_request, user, after_position, newest, until_now=True), only, waiting=waiting)
-        async with aclosing(reading) as batches:
+        self._check_connected()
+        request = _request(user, after_position, newest, until_now=True)
+        async with aclosing(batches_of(self._masters, waiting, request, only, token=self._token)) as batches:
             while True:
                 try:
                     async with TimeLimit(self._limits.deadline_seconds):
@@ -114,23 +125,6 @@ class Reads(Pages):
                 except TimeoutError:
                     raise self._unanswered(waiting, only) from None
                 if batch:
-                    yield batch
-
-    async def _batches(
-        self,
-        request_of: Callable[[], sns_pb2.TimelineRequest],
-        only: Sequence[str],
-        *,
-        idle_ms: int = 0,
-        waiting: Waiting | None = None,
-        with_start: bool = False,
-    ) -> AsyncGenerator[list[TimelinePost]]:
-        self._check_connected()
-        request, idle_seconds = request_of(), idle_ms / 1000 if idle_ms else None
-        with waiting or self._waiting_for(request.user) as waiting:
-            reading = batches_of(self._masters, waiting, request, only, idle_seconds, self._token, with_start)
-            async with aclosing(reading) as batches:
-                async for batch in batches:
                     yield batch
 
     async def list(self, user: str) -> Listing:
@@ -190,10 +184,12 @@ class Reads(Pages):
         return Unreachable(f"no master has answered in time ({why})")
 
 
-def _request(user: str, after_position: int, newest: int, **flags: bool) -> sns_pb2.TimelineRequest:
+def _request(user: str, after_position: int | None, newest: int | None, **flags: bool) -> sns_pb2.TimelineRequest:
     require(check_name, user)
-    _check_number("after_position", after_position, 64)
-    _check_number("newest", newest, 32)
+    if after_position is not None:
+        _check_number("after_position", after_position, 64)
+    if newest is not None:
+        _check_number("newest", newest, 32)
     return sns_pb2.TimelineRequest(user=user, after_position=after_position, newest=newest, **flags)  # type: ignore[arg-type]
 
 

@@ -65,15 +65,14 @@ def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
         return None
 
 
-def decode_posts(posts: sns_pb2.Posts, after_position: int) -> list[TimelinePost]:
-    """Return the posts after this position. A batch that is sent again after a reconnect can begin before it."""
-    return [
-        TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in posts.posts if p.position > after_position
+def decode_batch(message: sns_pb2.Posts, after_position: int) -> list[TimelinePost]:
+    """Return the deletions, and then the posts after this position. A cursor must not pass an unread deletion."""
+    posts = [
+        TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in message.posts if p.position > after_position
     ]
-
-
-def decode_deletions(posts: sns_pb2.Posts) -> list[TimelinePost]:
-    return [DeletedPost(p.position, p.author, "", 0) for p in posts.deleted]
+    if message.deleted:
+        return [*(DeletedPost(p.position, p.author, "", 0) for p in message.deleted), *posts]
+    return posts
 
 
 def decode_post_page(reply: sns_pb2.PostPage, request: sns_pb2.PostsRequest) -> PostPage:

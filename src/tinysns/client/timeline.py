@@ -6,14 +6,14 @@ import traceback
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
+from numbers import Real
 from typing import Any, NoReturn, Self, TypeVar
 
 from tinysns.client._deriving import Run
 from tinysns.client._process import check_loop
-from tinysns.client._reads.timeline import Start
+from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client.errors import Definite, Reason, Unreachable, definite
 from tinysns.client.results import TimelinePost
-from tinysns.runtime.tasks import cancel
 from tinysns.runtime.time_limit import TimeLimit
 
 T = TypeVar("T")
@@ -23,28 +23,31 @@ class Timeline(AsyncGenerator[TimelinePost]):
     """The result of `Client.timeline`. It opens at its first use, and stays open after a timeout or cancellation.
 
     It ends with `close`, with the end of an `async with` block, with an error, or when nothing refers to it.
+    `batches`: opens the queue of its batches.
     `unanswered`: returns the error for an `open` that takes longer than `open_seconds`.
     """
 
     def __init__(
         self,
-        batches: AsyncGenerator[list[TimelinePost]],
+        batches: Callable[[], Subscription],
         cursor: int,
         open_seconds: float,
         unanswered: Callable[[], Unreachable],
     ) -> None:
-        self._batches, self._cursor = batches, cursor
-        self._open_seconds, self._unanswered = open_seconds, unanswered
-        self._posts = deque[TimelinePost]()
-        # A task reads the next batch, so that the cancellation of a caller does not reach the generator.
-        self._reading: asyncio.Task[list[TimelinePost]] | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._is_open = self._is_closed = False
+        self._subscribe = batches
+        self._after_position = cursor
+        self._open_seconds = open_seconds
+        self._unanswered = unanswered
+        self._subscription: Subscription | None = None  # from the first use on
+        self._loop: asyncio.AbstractEventLoop | None = None  # of the first use
+        self._posts = deque[TimelinePost]()  # the rest of one batch
+        self._last_position = 0  # of the posts that the program has got
+        self._is_closed = False
 
     @property
     def cursor(self) -> int:
         """The `after_position` from which another timeline continues this one, once this one is open."""
-        return self._cursor
+        return self._last_position or self._start_position or self._after_position
 
     async def open(self) -> Self:
         """Wait until the timeline has its starting point, and return it. `async with` calls this.
@@ -53,36 +56,40 @@ class Timeline(AsyncGenerator[TimelinePost]):
         """
         try:
             async with TimeLimit(self._open_seconds):
-                while not self._is_open:
-                    await self._read()
+                while self._start_position is None:
+                    self._refill()
+                    await self._changed()
         except TimeoutError:
             raise self._unanswered() from None
         return self
 
     async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
-        """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
-        if timeout_seconds is not None and math.isnan(timeout_seconds):  # it would delay other timers of the loop
-            raise definite(Reason.INVALID, "a timeout is a number of seconds or None, not nan")
+        """Return the next post, or None if none arrives in time. With 0, return a post only if it has arrived.
+
+        Raise Definite, with CLOSED once the timeline is closed.
+        """
+        _check_timeout(timeout_seconds)
+        if post := self._next_arrived():
+            return post
         with suppress(TimeoutError):
-            async with TimeLimit(timeout_seconds):
-                while (post := self._take()) is None:
-                    await self._read()
-                return post
-        return None
+            async with TimeLimit(timeout_seconds):  # even with 0, the loop runs: the program may await nothing else
+                while post is None:
+                    await self._changed()
+                    post = self._next_arrived()
+        return post or self._next_arrived()
 
     def close(self) -> None:
         """End the timeline and the loops over it. You can call this from any thread, and repeat the call."""
         self._is_closed = True
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop is closed, and has ended the timeline
-                self._loop.call_soon_threadsafe(lambda: asyncio.ensure_future(self.aclose()))
+                self._loop.call_soon_threadsafe(self._close_on_loop)
 
     async def aclose(self) -> None:
-        self._is_closed = True
-        self._posts.clear()
-        if self._reading is not None:
-            await cancel(self._reading)
-        await self._batches.aclose()
+        if self._loop is asyncio.get_running_loop():
+            self._close_on_loop()
+        else:
+            self.close()
 
     async def __aenter__(self) -> Self:
         try:
@@ -96,10 +103,10 @@ class Timeline(AsyncGenerator[TimelinePost]):
 
     async def __anext__(self) -> TimelinePost:
         try:
-            while (post := self._take()) is None:
-                if self._is_closed:
+            while (post := self._next_arrived()) is None:
+                if self._is_closed or self._subscription is None:
                     raise StopAsyncIteration
-                await self._wait_for_batch()
+                await self._subscription.changed()
         except asyncio.CancelledError as e:
             # A cancelled task keeps this traceback, which must not keep the timeline open.
             traceback.clear_frames(e.__traceback__)
@@ -115,54 +122,70 @@ class Timeline(AsyncGenerator[TimelinePost]):
         raise error if value is None else value
 
     def __del__(self) -> None:
-        if self._reading is not None:  # without it, asyncio closes the generator
-            with suppress(RuntimeError):
-                self._reading.get_loop().call_soon_threadsafe(self._reading.cancel)
+        if not self._is_closed:
+            self.close()
+
+    @property
+    def _start_position(self) -> int | None:
+        return self._subscription.cursor.start_position if self._subscription else None
 
     def _take(self) -> TimelinePost | None:
-        """Return a post that has arrived. Other threads may call this."""
-        with suppress(IndexError):
-            if not self._is_closed:
-                post = self._posts.popleft()
-                if not post.deleted:
-                    self._cursor = post.position
-                return post
-        return None
+        """Return the next post of the current batch. Other threads may call this."""
+        if self._is_closed or not self._posts:
+            return None
+        try:
+            post = self._posts.popleft()
+        except IndexError:  # another thread was faster
+            return None
+        if not post.deleted:
+            self._last_position = post.position
+        return post
 
-    async def _read(self) -> None:
+    def _next_arrived(self) -> TimelinePost | None:
+        while (post := self._take()) is None and self._refill():
+            pass
+        return post
+
+    def _refill(self) -> bool:
+        """Take a batch from the queue, and return whether there was one. The first call opens the queue."""
         if self._is_closed:
-            raise _closed()
-        await self._wait_for_batch()
-
-    async def _wait_for_batch(self) -> None:
+            return False
         check_loop(self._loop)
-        if self._reading is None:
-            self._loop = asyncio.get_running_loop()
-            if self._is_closed:  # by another thread, which has not seen the loop
-                return
-            self._reading = self._loop.create_task(_next(self._batches), name="read a timeline")
-            self._reading.add_done_callback(lambda task: task.cancelled() or task.exception())  # nobody may ask
-        reading = self._reading
-        if not reading.done():
-            await asyncio.wait((reading,))
-        if reading is self._reading:  # otherwise, another caller has taken the batch
-            self._reading = None
-            self._is_closed |= reading.cancelled() or reading.exception() is not None
-            if not reading.cancelled():
-                self._keep(reading.result())
+        try:
+            if self._subscription is None:
+                self._loop = asyncio.get_running_loop()
+                self._subscription = self._subscribe()
+            batch = self._subscription.take()
+        except Exception:  # each error ends the timeline
+            self._close_on_loop()
+            raise
+        # Another thread may have closed the timeline before it had a loop.
+        if self._is_closed or (batch is None and self._subscription.state is State.ENDED):
+            self._close_on_loop()
+        elif batch is not None:
+            self._posts += batch
+            return True
+        return False
 
-    def _keep(self, batch: list[TimelinePost]) -> None:
-        if isinstance(batch, Start):
-            self._is_open, self._cursor = True, batch.cursor
-        self._posts += batch
+    async def _changed(self) -> None:
+        if self._is_closed or self._subscription is None:
+            raise _closed()
+        await self._subscription.changed()
+
+    def _close_on_loop(self) -> None:
+        self._is_closed = True
+        self._posts.clear()
+        if self._subscription is not None:
+            self._subscription.close()
 
 
 def _closed() -> Definite:
     return definite(Reason.CLOSED, "this timeline is closed; open another one from its cursor")
 
 
-async def _next(batches: AsyncGenerator[list[TimelinePost]]) -> list[TimelinePost]:
-    return await anext(batches, [])
+def _check_timeout(seconds: object) -> None:
+    if seconds is not None and (not isinstance(seconds, Real) or math.isnan(seconds)):  # nan would delay other timers
+        raise definite(Reason.INVALID, f"a timeout is a number of seconds or None, not {seconds!r:.80}")
 
 
 class BlockingTimeline(Iterator[TimelinePost]):
@@ -182,7 +205,10 @@ class BlockingTimeline(Iterator[TimelinePost]):
         return self
 
     def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
-        """Return the next post, or None if none arrives in time. Raise Definite, with CLOSED once it is closed."""
+        """Return the next post, or None if none arrives in time. With 0, return a post only if it has arrived.
+
+        Raise Definite, with CLOSED once the timeline is closed.
+        """
         return self._timeline._take() or self._unless_closed(self._timeline.get(timeout_seconds), _closed)
 
     def close(self) -> None:

@@ -61,11 +61,13 @@ class User:
         return answer
 
     def timeline(
-        self, after_position: int = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
+        self, after_position: int | None = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
     ) -> Timeline:
         """Return the posts of the authors that this user follows, as `Client.timeline` does."""
         return self._reads.timeline(self.name, after_position, newest=newest, from_now=from_now, deletions=deletions)
 
-    def timeline_batches(self, after_position: int = 0, *, newest: int = 0) -> AsyncGenerator[list[TimelinePost]]:
+    def timeline_batches(
+        self, after_position: int | None = 0, *, newest: int = 0
+    ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `timeline` in batches. No batch is empty: for heartbeats, use the method of Client."""
         return self._reads.timeline_batches(self.name, after_position, newest=newest, heartbeat_ms=0)

@@ -97,11 +97,10 @@ class Proxy:
         await self.connect()
         request = TimelineRequest(user=user, newest=newest, backlog=True)
         try:
-            with self._waits.waiting("a timeline") as waiting:
-                async with aclosing(batches_of(self._masters, waiting, request)) as batches:
-                    yield map(message_of, reversed(await anext(batches)))
-                    async for batch in batches:
-                        yield map(message_of, batch)
+            async with aclosing(batches_of(self._masters, self._waits.waiting("a timeline"), request)) as batches:
+                yield map(message_of, reversed(await anext(batches)))
+                async for batch in batches:
+                    yield map(message_of, batch)
         except Definite as e:
             raise _error_of_master(e) from None
 
@@ -181,5 +180,6 @@ class _ProxySession:
 
 def _error_of_master(error: Definite) -> CallFailed:
     """Return the error of the master, for a call that every master would refuse."""
-    assert isinstance(error.__cause__, grpc.aio.AioRpcError), error
+    if not isinstance(error.__cause__, grpc.aio.AioRpcError):
+        return CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", "the router stops; try again", definite=True)
     return passed_on(error.__cause__)

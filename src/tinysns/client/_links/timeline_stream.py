@@ -3,23 +3,33 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from typing import Protocol, TypeAlias
 
 import grpc
 from grpc.aio import AioRpcError, Metadata
 
 from tinysns.client._links.stream import Failure, LinkLost, OpenAgain, Stream
+from tinysns.client.errors import Definite
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
+from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
-# Limit for the unread messages of one timeline. Beyond it, the timeline is closed, and its consumer continues later
-# from its cursor. A single message may be longer.
-MAX_UNREAD_BYTES = 256 * 1024
 # The longest usual message with stored posts, which masters of release 0.4.0 send.
 PAGE_BYTES = 256 * 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
+
+End: TypeAlias = Failure | OpenAgain | Definite | None
+"""Why a timeline has left its stream. Definite: the client stops. None: a history is complete."""
+
+
+class Receiver(Protocol):
+    """Gets the messages of one timeline as they arrive, and then its end."""
+
+    def on_message(self, timeline: "OpenTimeline", raw: bytes) -> None: ...
+
+    def on_end(self, end: End) -> None: ...
 
 
 class TimelineStream(Stream[TimelineOrder, TimelineNews]):
@@ -45,6 +55,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         """The timelines that still get stored posts."""
         self._posts_bytes = 0  # of the last message with posts
         self._last = 0
+        self._reading: asyncio.Task[None] | None = None
         self._orders = deque[TimelineOrder]()
         self._order(TimelineOrder(heartbeats=True))
 
@@ -81,7 +92,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         if leaving and len(leaving) == len(self._open):
             return self.end(error)  # this needs no order for each one
         for timeline in leaving:
-            timeline.end(str(error))
+            timeline.end(error)
             timeline.close()
 
     def _order(self, order: TimelineOrder) -> None:
@@ -95,82 +106,60 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._on_message(message, self.opening.pop(message.timeline, None))
         if timeline := self._open.get(message.timeline):
             if message.HasField("end"):
-                self._open.pop(message.timeline).end(message.end)
-            else:
+                self._open.pop(message.timeline).end(_error_of(message.end))
+            elif timeline.receiver is not None:
                 posts = message.posts
                 self._posts_bytes = len(posts)
-                timeline.take(posts)
+                timeline.receiver.on_message(timeline, posts)
+
+    async def _read(self) -> None:
+        self._reading = asyncio.current_task()
+        try:
+            await super()._read()
+        finally:
+            self._reading = None
 
     def _ended(self, error: Failure) -> None:
-        end: TimelineEnd | str = str(error)
         if isinstance(error, AioRpcError):  # only an old release is a reason to try no other master
             code = error.code() if error.code() is grpc.StatusCode.UNIMPLEMENTED else grpc.StatusCode.UNAVAILABLE
-            end = TimelineEnd(code=code.value[0], sentence=error.details() or error.code().name)
+            error = AioRpcError(code, Metadata(), Metadata(), error.details() or error.code().name)
+        # Only the end of the client or of its loop cancels that task. A failover would start tasks that nothing ends.
+        is_stopped = self._reading is not None and self._reading.cancelling() > 0
         for timeline in self._open.values():
-            timeline.end(end)
+            timeline.end(Definite("the client was closed before the answer") if is_stopped else error)
         self._open.clear()
         self.opening.clear()
 
 
 class OpenTimeline:
-    """One timeline on its stream, for a single consumer. `is_pinned`: whether its caller has chosen the masters."""
+    """One timeline on its stream. `is_pinned`: whether its caller has chosen the masters."""
 
     def __init__(self, stream: TimelineStream, number: int, *, is_pinned: bool) -> None:
         self.is_pinned = is_pinned
-        self._stream, self._number = stream, number
-        self._unread = deque[bytes]()
-        self._unread_bytes = 0
-        # Not an exception: a stored one would form a cycle with its traceback (runtime/garbage.py).
-        self._end: TimelineEnd | str | None = None
-        self._waiter: asyncio.Future[None] | None = None
+        self.receiver: Receiver | None = None
+        """Set it before the next turn of the loop."""
+        self._stream = stream
+        self._number = number
 
-    async def next(self, idle_seconds: float | None) -> Posts | None:
-        """Return the next message, an empty one after `idle_seconds`, or None after the last one of a history.
+    def note_caught_up(self) -> None:
+        self._stream.behind.discard(self._number)
 
-        Raise OpenAgain or one of FAILURES.
-        """
-        if not self._unread and self._end is None:
-            loop = asyncio.get_running_loop()
-            self._waiter = loop.create_future()
-            timer = loop.call_later(idle_seconds, self._wake) if idle_seconds else None
-            try:
-                await self._waiter
-            finally:
-                if timer is not None:
-                    timer.cancel()
-        if self._unread:
-            self._unread_bytes -= len(self._unread[0])
-            posts = Posts.FromString(self._unread.popleft())
-            if posts.caught_up:
-                self._stream.behind.discard(self._number)
-            return posts
-        if (end := self._end) is None:
-            return Posts()
-        if isinstance(end, str):
-            raise LinkLost(end) if end else OpenAgain()
-        if end.code:
-            trailing = Metadata(("grpc-status-details-bin", end.status)) if end.status else Metadata()
-            raise AioRpcError(_CODES.get(end.code, grpc.StatusCode.UNKNOWN), Metadata(), trailing, end.sentence)
-        return None
-
-    def take(self, posts: bytes) -> None:
-        self._unread.append(posts)
-        self._unread_bytes += len(posts)
-        if self._unread_bytes > MAX_UNREAD_BYTES and len(self._unread) > 1:
-            self.close()
-        self._wake()
+    def drop_receiver(self) -> None:
+        self.receiver = None
 
     def close(self) -> None:
-        """Close the timeline. After the unread messages, its consumer gets OpenAgain."""
+        """Leave the stream. The receiver gets OpenAgain."""
         self._stream.close(self._number)
-        self.end("")
+        self.end(OpenAgain())
 
-    def end(self, end: TimelineEnd | str) -> None:
-        """`end`: the status from the master, or the text for LinkLost."""
-        if self._end is None:
-            self._end = end
-            self._wake()
+    def end(self, end: End) -> None:
+        if (receiver := self.receiver) is not None:
+            self.drop_receiver()
+            receiver.on_end(end)
 
-    def _wake(self) -> None:
-        if self._waiter is not None and not self._waiter.done():
-            self._waiter.set_result(None)
+
+def _error_of(end: TimelineEnd) -> AioRpcError | None:
+    if not end.code:
+        return None
+    trailing = Metadata(("grpc-status-details-bin", end.status)) if end.status else Metadata()
+    return AioRpcError(_CODES.get(end.code, grpc.StatusCode.UNKNOWN), Metadata(), trailing, end.sentence)

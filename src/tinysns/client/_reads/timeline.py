@@ -1,88 +1,228 @@
-"""Read timelines: each post once and in order, whichever masters fail. The cursor is the only state.
+"""Keep the queue of a timeline filled: each post once and in order, whichever masters fail.
 
-A timeline has no timer and makes no pause. It may take any time to open, while its master answers probes (link.py).
+The *stream* of a link puts messages into the queue. The *consumer* takes them out, each as a *batch* of posts. The
+cursor (cursor.py) stands after the last message in the queue, so a failover does not wait for the consumer.
+
+    MOVING <---> RECEIVING ---> FULL ---> MOVING        each of them ---> ENDED
+
+A timeline has a task only while it is MOVING. It makes no pause, and may take any time to open, while its master
+answers probes (link.py).
 """
 
-import math
+import asyncio
+from collections import deque
 from collections.abc import AsyncGenerator, Sequence
+from contextlib import ExitStack, closing
+from enum import Enum, auto
 
 from tinysns.client import results
+from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.pauses import Work
 from tinysns.client._links.retrying import raise_if_final
-from tinysns.client._links.stream import FAILURES, OpenAgain
-from tinysns.client.errors import UpgradeNeeded
+from tinysns.client._links.stream import Failure, OpenAgain
+from tinysns.client._links.timeline_stream import End, OpenTimeline
+from tinysns.client._reads.cursor import Cursor
+from tinysns.client.errors import Definite, UpgradeNeeded
 from tinysns.client.results import TimelinePost
 from tinysns.client.waits import Waiting
-from tinysns.wire.v1 import sns_pb2
+from tinysns.runtime.time_limit import TimeLimit
+from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
+
+MAX_UNREAD_BYTES = 256 * 1024  # of one queue; a single message may be longer
+_ENTRY_BYTES = 128  # Python's objects around each message in the queue
 
 
-class Start(list[TimelinePost]):
-    """An empty batch that reports the opening of a timeline. All of its posts come after `cursor`."""
+class State(Enum):
+    MOVING = auto()
+    """A task waits for a link, and sends the request there."""
+    RECEIVING = auto()
+    """The stream of that link fills the queue."""
+    FULL = auto()
+    """The consumer is slow, so the timeline has left its master. It returns when the queue is empty."""
+    ENDED = auto()
+    """No further message arrives. The consumer gets the rest of the queue, and then the error, if there is one."""
 
-    def __init__(self, cursor: int) -> None:
+
+class Subscription:
+    """The queue of one timeline. It opens at once, and its consumer must close it.
+
+    `only`: choose from these masters. `token`: the user's.
+    """
+
+    _link: Link  # the last one that got the request
+
+    def __init__(self, masters: Masters, waiting: Waiting, cursor: Cursor, only: Sequence[str], token: str) -> None:
         self.cursor = cursor
+        self.state = State.MOVING
+        self._masters = masters
+        self._waiting = waiting
+        self._only = only
+        self._token = token
+        # Messages, with the position after which their posts are new. Decoded posts need up to ten times the memory.
+        self._unread = deque[tuple[bytes, int]]()
+        self._unread_bytes = 0
+        self._error: Exception | None = None
+        self._changed = asyncio.Event()
+        self._moving: asyncio.Task[None] | None = None
+        self._on_link = ExitStack()
+        self._is_first_message = True  # from `_link`
+        self._has_caught_up = False  # whether `_link` has sent all stored posts
+        cursor.request.quiet = True
+        if not cursor.request.until_now:
+            masters.expect_timelines()
+        waiting.begin()
+        self._become_moving()
+
+    # -- for the consumer ----------------------------------------------------------------------------------------------
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether a master serves the timeline, and the consumer has all its posts."""
+        return self.state is State.RECEIVING and self._has_caught_up and not self._unread
+
+    def take(self) -> list[TimelinePost] | None:
+        """Return the next batch, or None if the queue is empty. After the last batch, raise the error once."""
+        if self._unread:
+            raw, new_after = self._unread.popleft()
+            self._unread_bytes -= len(raw) + _ENTRY_BYTES
+            if self.state is State.FULL and not self._unread:
+                self._become_moving()
+            return results.decode_batch(Posts.FromString(raw), new_after)
+        if self._error is not None:
+            try:
+                raise self._error
+            finally:
+                self._error = None  # it forms a cycle with its traceback (runtime/garbage.py)
+        return None
+
+    async def changed(self) -> None:
+        """Wait for the next message, or for the end."""
+        self._changed.clear()
+        await self._changed.wait()
+
+    def close(self) -> None:
+        self._unread.clear()
+        if self._moving is not None:
+            self._moving.cancel()
+        self._become_ended()
+
+    # -- for the stream ------------------------------------------------------------------------------------------------
+
+    def on_message(self, timeline: OpenTimeline, raw: bytes) -> None:
+        message = Posts.FromString(raw)
+        if self._is_first_message:
+            self._is_first_message = False
+            self._end_waiting()
+            if self.cursor.request.deletions and not message.deletions_cursor:
+                sentence = f"{self._link.address} cannot report deletions; upgrade it to release 0.4.0"
+                return self._become_ended(UpgradeNeeded(sentence))
+        if message.caught_up:
+            self._has_caught_up = True
+            timeline.note_caught_up()
+        if (new_after := self.cursor.advance(message)) is not None:
+            self._unread.append((raw, new_after))
+            self._unread_bytes += len(raw) + _ENTRY_BYTES
+            if self._unread_bytes > MAX_UNREAD_BYTES and len(self._unread) > 1:
+                self._become_full()
+        self._changed.set()
+
+    def on_end(self, end: End) -> None:
+        try:
+            loop = asyncio.get_running_loop()
+        except RuntimeError:  # the garbage collector ends the streams of a client that was not closed
+            return
+        if end is None or isinstance(end, Definite):
+            loop.call_soon(self._become_ended, end)  # the stream may be iterating over its timelines
+        elif isinstance(end, OpenAgain):
+            self._become_moving()
+        else:
+            self._become_moving(end)
+
+    # -- transitions ---------------------------------------------------------------------------------------------------
+
+    def _become_moving(self, failure: Failure | None = None) -> None:
+        self.state = State.MOVING
+        self._moving = asyncio.create_task(self._move(failure), name="move a timeline")
+
+    async def _move(self, failure: Failure | None) -> None:
+        try:
+            self._on_link.close()
+            if failure is not None:
+                raise_if_final(failure)
+                self._note_failure(failure)
+            if self.cursor.is_at_end:
+                self._become_ended()
+            else:
+                self._become_receiving(await self._masters.pick_for_timeline(self._waiting, self._only))
+        except Exception as e:  # the consumer raises it
+            self._become_ended(e)
+
+    def _become_receiving(self, link: Link) -> None:
+        self.state = State.RECEIVING
+        self._moving = None
+        self._link = link
+        self._is_first_message = True
+        self._has_caught_up = False
+        self._masters.note_timeline(link)
+        opening = link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only))
+        timeline = self._on_link.enter_context(opening)
+        timeline.receiver = self
+        self._on_link.callback(timeline.drop_receiver)
+
+    def _become_full(self) -> None:
+        self.state = State.FULL
+        self._on_link.close()
+
+    def _become_ended(self, error: Exception | None = None) -> None:
+        self.state = State.ENDED
+        self._moving = None
+        self._error = error
+        self._on_link.close()
+        self._end_waiting()
+        self._changed.set()
+
+    def _note_failure(self, failure: Failure) -> None:
+        if not self._waiting.has_begun:
+            self._waiting.begin()
+        if not self._only:
+            self._masters.resuming.add(self._waiting)
+        self._waiting.reason = self._link.describe(failure)
+        self._link.note_failure(Work.TIMELINE, failure)
+
+    def _end_waiting(self) -> None:
+        self._masters.resuming.discard(self._waiting)
+        self._waiting.end()
 
 
 async def batches_of(
     masters: Masters,
     waiting: Waiting,
-    request: sns_pb2.TimelineRequest,
+    request: TimelineRequest,
     only: Sequence[str] = (),
     idle_seconds: float | None = None,
     token: str = "",
-    with_start: bool = False,
 ) -> AsyncGenerator[list[TimelinePost]]:
     """Yield posts in batches as they arrive.
 
     If the request asks for a backlog, it is the first batch. With `until_now`, the timeline ends after the existing
-    posts. `idle_seconds`: after those, yield an empty batch for each such time without posts. `token`: the user's.
-    `with_start`: yield a Start first, in place of a backlog.
+    posts. `idle_seconds`: after those, yield an empty batch for each such time without posts.
 
     Raise Definite for an unknown user, and CursorAhead for a cursor that the cluster has not reached. The cause is the
     master's error.
     """
-    request.quiet = True
-    if not request.until_now:
-        masters.expect_timelines()
-    end_position = math.inf
-    while request.after_position < end_position:
-        link, has_caught_up = await masters.pick_for_timeline(waiting, only), False
-        masters.note_timeline(link)
-        is_first, start = True, None
-        try:
-            with link.timeline(request, token, is_pinned=bool(only)) as timeline:
-                while (message := await timeline.next(idle_seconds if has_caught_up else None)) is not None:
-                    masters.resuming.discard(waiting)
-                    waiting.end()
-                    has_caught_up |= message.caught_up
-                    end_position = min(end_position, message.end_position or math.inf)
-                    posts = results.decode_posts(message, request.after_position)
-                    if with_start:
-                        with_start, posts = False, [] if request.backlog else posts
-                        begin = posts[0].position - 1 if posts else message.cursor
-                        start = Start(begin if request.newest else request.after_position)
-                    if posts or message.cursor:  # the next master continues after this message
-                        request.after_position = message.cursor or posts[-1].position
-                        request.newest, request.backlog = 0, False
-                    if request.deletions:
-                        if is_first and not message.deletions_cursor:
-                            raise UpgradeNeeded(f"{link.address} cannot report deletions; upgrade it to release 0.4.0")
-                        request.deletions_cursor = message.deletions_cursor or request.deletions_cursor
-                        posts = results.decode_deletions(message) + posts  # first, or a cursor would pass them
-                    if start is not None:
-                        yield start
-                    is_first, start = False, None
-                    if posts or not (message.posts or message.caught_up):
-                        yield posts
-            return
-        except OpenAgain:
-            continue
-        except FAILURES as e:
-            raise_if_final(e)
-            if not waiting.has_begun:
-                waiting.begin()
-            if not only:
-                masters.resuming.add(waiting)
-            waiting.reason = link.describe(e)
-            link.note_failure(Work.TIMELINE, e)
+    with closing(Subscription(masters, waiting, Cursor(request), only, token)) as subscription:
+        while True:
+            if (batch := subscription.take()) is not None:
+                yield batch
+            elif subscription.state is State.ENDED:
+                return
+            elif idle_seconds and subscription.is_idle:
+                try:
+                    async with TimeLimit(idle_seconds):
+                        await subscription.changed()
+                except TimeoutError:
+                    if subscription.is_idle:
+                        yield []
+            else:
+                await subscription.changed()
