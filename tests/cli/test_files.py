@@ -74,8 +74,8 @@ def test_blank_lines_are_skipped_and_other_encodings_can_be_named(service: Servi
 
 def test_input_that_may_be_utf_16_without_a_mark_is_refused(service: Service, sns: Sns) -> None:
     service.write(Login("ada"))
-    texts = ("hello\r\n", "“hi”", "привет", "привет\n", "上海\n", "上海 2")  # as UTF-8, most have only ASCII
-    texts += ("สวัสดี", "नमस्ते", "தமிழ்", "世界", "東京")
+    texts = ("hello\r\n", "“hi”", "привет\n", "上海\n", "上海 2")  # as UTF-8, most have only ASCII
+    texts += ("สวัสดี\n", "नमस्ते\n", "தமிழ்\n", "世界\n", "東京\n")
     unmarked = [text.encode(encoding) for text in texts for encoding in ("utf-16-le", "utf-16-be", "utf-32-le")]
     for raw in (b"7\0ann\0hello\n", b"x\0y\0\n", *unmarked):
         result = sns("post", "ada", "-", input=raw)
@@ -87,16 +87,26 @@ def test_input_that_may_be_utf_16_without_a_mark_is_refused(service: Service, sn
     assert service.cluster.posted == ["a later zero", "is te\0xt"]
 
 
-@pytest.mark.parametrize("text", ["a\tb\tc", "1\t2\t3\t4\n", "\x1b[1mbold\x1b[0m", "a bell\a\n"])
+@pytest.mark.parametrize(
+    "text", ["1\t2\t", "\t1\t2", "a\fb\f\n", "a bell\a", "a\tb\tc", "1\t2\t3\t4\n", "\x1b[1mbold\x1b[0m", "a bell\a\n"]
+)
 def test_tabs_and_terminal_codes_are_not_taken_for_utf_16(service: Service, sns: Sns, text: str) -> None:
     service.write(Login("ada"))
     sns("post", "ada", "-", input=text.encode())
     assert service.cluster.posted == [text.removesuffix("\n")]
 
 
-def test_a_named_encoding_wins_over_zero_bytes_and_marks(service: Service, sns: Sns) -> None:
+@pytest.mark.parametrize("form", [form for form in SAVED if form[0]], ids=repr)
+def test_a_mark_wins_over_a_named_encoding(service: Service, sns: Sns, form: Form) -> None:
     service.write(Login("ada"))
-    named = {"UTF-8": "7\0ann\0hello", "latin-1": "ÿþab", "utf-16-be": "Āb", "utf-16-le": "hello"}
+    sns("post", "ada", "-", "--encoding", "cp1252", input=saved("café\n", form))
+    sns("shell", "ada", "--encoding", "utf-16-le", input=saved("TIMELINE\nçà\n", form))
+    assert service.cluster.posted == ["café", "çà"]
+
+
+def test_a_named_encoding_wins_over_zero_bytes(service: Service, sns: Sns) -> None:
+    service.write(Login("ada"))
+    named = {"UTF-8": "7\0ann\0hello", "latin-1": "aÿþb", "utf-16-be": "Āb", "utf-16-le": "hello"}
     for encoding, text in named.items():
         sns("post", "ada", "-", "--encoding", encoding, input=f"{text}\n".encode(encoding))
     assert service.cluster.posted == list(named.values())

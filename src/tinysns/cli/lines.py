@@ -2,10 +2,9 @@
 
 `sns post USER -` and `sns shell` choose the encoding by the first rule that applies:
 
-1. `--encoding` names it. The option also wins over a byte order mark.
-2. A byte order mark names it: UTF-8, UTF-16 or UTF-32.
-3. Input that may be UTF-16 without a mark is refused, such as a first line with a zero byte (`_MAY_BE_UTF_16`). This
-   check cannot recognize every Chinese or Japanese word.
+1. A byte order mark names it: UTF-8, UTF-16 or UTF-32.
+2. `--encoding` names it.
+3. Input is refused if it has zero bytes where UTF-16 has them (`_MAY_BE_UTF_16`). Every line end in UTF-16 has one.
 4. All other input is UTF-8.
 
 A line ends with LF, CR LF, or CR alone.
@@ -31,14 +30,10 @@ from tinysns.runtime.text_files import BYTE_ORDER_MARK, LINE_END, marked_encodin
 _READ_BYTES = 64 * 1024
 _KEPT_CHARACTERS = MAX_TEXT_BYTES + 2  # enough to detect a line that is too long, even after a byte order mark
 
-# Bytes that are often valid as UTF-8, but are more likely UTF-16 or UTF-32 without a byte order mark.
+# In UTF-16, half of each Latin letter, digit, space and line end is a zero byte.
 _MAY_BE_UTF_16 = re.compile(
-    rb"\A[^\r\n]*\0"  # a zero in the first line: half of a Latin letter, a digit or a space
-    rb"|[\r\n]\0|\0[\r\n]"  # a zero beside a line end
-    rb"|\A.?[\x01-\x08\x0b\x0c\x0e-\x1a].[\x01-\x08\x0b\x0c\x0e-\x1a]"  # two letters of Greek, Arabic, Tamil, Thai...
-    rb"|\A(?=[^\r\n]*\Z).*[\x01-\x08\x0e-\x1a]"  # a control character and no line end: some Chinese words
-    rb"|\A(?:(?:.\t){2,}|(?:\t.){2,})\Z",  # one word of Hindi or Bengali, where half of each letter is a tab
-    re.DOTALL,
+    rb"\A[^\r\n]*\0"  # in the first line
+    rb"|[\r\n]\0|\0[\r\n]"  # beside a line end
 )
 
 # Decode invalid bytes to a lone surrogate, which no valid text has. The lines before them are then still posted.
@@ -70,13 +65,13 @@ class Line:
 async def lines(stream: BinaryIO, encoding: str | None = None) -> AsyncIterator[list[Line]]:
     """Yield the lines in batches as they arrive. The last line needs no line end. Raise Definite.
 
-    `encoding`: that of the stream. None: the one that its byte order mark names, or else UTF-8.
+    `encoding`: that of a stream without a byte order mark. None: the user has named none.
     """
     chunks, chunk = _chunks(stream), b""
     async for more in chunks:  # four bytes show the encoding, but a shorter line from a keyboard must not wait
         if len(chunk := chunk + more) >= 4 or chunk.endswith((b"\n", b"\r")):
             break
-    encoding = encoding or _encoding_of(chunk)
+    encoding = _encoding_of(chunk, encoding)
     decoder = codecs.getincrementaldecoder(encoding)(_MARK_INVALID)
     rest, number, after_return = "", 0, False
     while chunk:
@@ -90,14 +85,15 @@ async def lines(stream: BinaryIO, encoding: str | None = None) -> AsyncIterator[
         yield [Line(number + 1, rest, encoding)]
 
 
-def _encoding_of(head: bytes) -> str:
+def _encoding_of(head: bytes, named: str | None) -> str:
     """Return the encoding of input that begins with these bytes. Raise Definite if only the user can know it."""
     if marked := marked_encoding(head):
         return marked
+    if named:
+        return named
     if _MAY_BE_UTF_16.search(head) or b"\0" in head.rpartition(b"\n")[2]:  # or a zero in a last line without an end
-        why = "it has zero bytes" if b"\0" in head else f"it begins with {head[:4].hex(' ')}"
         raise Definite(
-            f"standard input may be UTF-16 without a byte order mark: {why};"
+            "standard input may be UTF-16 without a byte order mark: it has zero bytes;"
             " pass its encoding, such as --encoding utf-16-le or --encoding utf-8"
         )
     return "UTF-8"

@@ -25,7 +25,7 @@ class CommandWithText(click.Command):
 
 
 def _check_encoding(context: click.Context, parameter: click.Parameter, name: str) -> str | None:
-    """Return None unless the user has named an encoding: only then may a byte order mark choose one."""
+    """Return None unless the user has named an encoding. A named UTF-8 also allows zero bytes."""
     if context.get_parameter_source("encoding") is click.core.ParameterSource.DEFAULT:
         return None
     try:
@@ -48,5 +48,5 @@ encoding = click.option(
     show_default=True,
     metavar="NAME",
     callback=_check_encoding,
-    help="Read standard input in this encoding, such as cp1252. Without this option, a byte order mark counts.",
+    help="Read standard input in this encoding, such as cp1252. A byte order mark overrides it.",
 )
