@@ -1,6 +1,16 @@
-"""What all reports share: the records of a run, and the waits for each kind of fault."""
+"""Holds the records of a run, and derives the results that all formats of the report share.
+
+Three measures show what a client waits without a real fault. Each answers another question:
+
+    sham        What does the measure itself cost? The runner sends signal 0, and measures as after a kill.
+    no fault    How long do clients wait anyway? These are the longest waits before, between and after the faults.
+    baseline    How fast can a failover be on this machine? The runner kills a bare server instead of a master.
+
+chaos/checks/downtime.py defines a wait and the downtime.
+"""
 
 from bisect import bisect_right
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -13,7 +23,7 @@ from chaos.checks.downtime import NEVER, NS_PER_MS
 from chaos.checks.old_measures import OldMeasures, old_measures
 from chaos.checks.percentiles import Summary, summarise_many
 from chaos.checks.verdict import Verdict, check_run
-from chaos.checks.waits import Client, deliveries
+from chaos.checks.waits import ByClient, Client, deliveries
 from chaos.history import Histories
 from chaos.plan import Plan
 from chaos.record import RunRecord
@@ -31,9 +41,9 @@ class Run:
     """All records of a run, and the results that follow from them."""
 
     folder: Path
-    plan: Plan
-    record: RunRecord
-    seen: Histories
+    plan: Plan  # the faults that the runner was to inject
+    record: RunRecord  # what the runner did, and when
+    seen: Histories  # what the clients sent and received
 
     @cached_property
     def verdict(self) -> Verdict:
@@ -46,10 +56,12 @@ class Run:
 
     @cached_property
     def rows(self) -> dict[str, Row]:
+        """The figures for each kind of fault, for the time without faults, and for the baseline."""
         return rows(self.measured, self.verdict.between_faults, self.record.baseline_downtimes_ms)
 
     @cached_property
     def old_measures(self) -> list[OldMeasures]:
+        """The measures that report.json keeps for existing programs. No page shows them."""
         return list(old_measures(self.verdict.faults, self.seen, self.record.began_ns))
 
     @cached_property
@@ -70,44 +82,62 @@ class Run:
 
     def elections_after(self, checked: CheckedFault) -> list[Leadership]:
         """Return the leaders that were elected from a fault until the cluster was healthy."""
-        span_ns = checked.fault.asked_ns, checked.end_ns
-        first, last = (bisect_right(self.elections, at_ns, key=lambda one: one.since_ns) for at_ns in span_ns)
+        first = bisect_right(self.elections, checked.fault.asked_ns, key=lambda one: one.since_ns)
+        last = bisect_right(self.elections, checked.end_ns, key=lambda one: one.since_ns)
         return self.elections[first:last]
 
     @property
     def clock_error_ms(self) -> float:
         """The most by which the instant of a kill, and so its downtime, is wrong."""
-        return max((fault.clock_error_ns for fault in self.record.faults if fault.is_instant), default=0) / NS_PER_MS
+        errors_ns = [fault.clock_error_ns for fault in self.record.faults if fault.is_instant]
+        return max(errors_ns, default=0) / NS_PER_MS
 
     @property
     def load_note(self) -> str:
         """The load and the idle CPU time. Empty if they were not recorded."""
         record = self.record
-        note = f"{record.idle_cores:.1f} of {record.cores} cores stayed idle with {record.load}."
-        return note if record.cores else ""
+        if not record.cores:
+            return ""
+        return f"{record.idle_cores:.1f} of {record.cores} cores stayed idle with {record.load}."
 
     @property
     def is_too_busy(self) -> bool:
         """Whether a tenth of the shams took as long as the median kill of the leader, which surely costs time."""
-        kills = [one.downtime_ms for one in self.measured if one.fault.label == LEADER_KILLS]
-        kills_ms = [one[Client.WRITES] for one in kills if Client.WRITES in one]
-        shams_ms = [one.sham_ms[Client.WRITES] for one in self.measured if Client.WRITES in one.sham_ms]
-        return bool(kills_ms and shams_ms and numpy.quantile(shams_ms, 0.9, method="lower") >= numpy.median(kills_ms))
+        kills_ms = _of_writers(one.downtime_ms for one in self.measured if one.fault.label == LEADER_KILLS)
+        shams_ms = _of_writers(one.sham_ms for one in self.measured)
+        if not kills_ms or not shams_ms:
+            return False
+        slow_sham_ms = numpy.quantile(shams_ms, 0.9, method="lower")
+        return bool(slow_sham_ms >= numpy.median(kills_ms))
 
     @property
     def warning(self) -> str:
         """Why the waits are longer than the service needs, and what to do. Empty if there is no such reason."""
-        lacks_cpu = self.record.idle_cores < RESERVE * self.record.cores
-        if not lacks_cpu:
-            advice = "This machine had idle CPU time, so check the load, the disks and the network of the hosts."
-        elif self.record.load == str(LIGHTEST):
-            advice = "Stop other programs, choose longer windows with --window-seconds, or use more cores."
-        else:
-            advice = f"Stop other programs, or repeat the run with only these options for its load: {LIGHTEST}."
         if self.is_too_busy:
-            return f"The cluster was too busy to measure: posts took as long without a fault as after a kill. {advice}"
-        return f"The machine was busy, so clients also waited for CPU time. {advice}" if lacks_cpu else ""
+            reason = "The cluster was too busy to measure: posts took as long without a fault as after a kill."
+        elif self._lacks_cpu:
+            reason = "The machine was busy, so clients also waited for CPU time."
+        else:
+            return ""
+        return f"{reason} {self._advice}"
+
+    @property
+    def _lacks_cpu(self) -> bool:
+        return self.record.idle_cores < RESERVE * self.record.cores
+
+    @property
+    def _advice(self) -> str:
+        if not self._lacks_cpu:
+            return "This machine had idle CPU time, so check the load, the disks and the network of the hosts."
+        if self.record.load == str(LIGHTEST):
+            return "Stop other programs, choose longer windows with --window-seconds, or use more cores."
+        return f"Stop other programs, or repeat the run with only these options for its load: {LIGHTEST}."
 
     def seconds(self, at_ns: int) -> float:
         """Convert a time to seconds since the start of the traffic."""
         return (at_ns - self.record.began_ns) / 1e9
+
+
+def _of_writers(measures: Iterable[ByClient]) -> list[float]:
+    """Return the value of the writing client from each measure that has one."""
+    return [by_client[Client.WRITES] for by_client in measures if Client.WRITES in by_client]
