@@ -4,7 +4,7 @@ import asyncio
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from tinysns.client import Client, TimelinePost
@@ -14,6 +14,10 @@ from tinysns.runtime.tasks import Tasks
 
 WRITER, FOLLOWER = "ann", "bob"
 _WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # has no effect, but passes through the log
+_NOT_FOLLOWING = (
+    f"The post is stored, but {FOLLOWER} does not follow {WRITER}."
+    f" To see the next posts here, run: sns follow {FOLLOWER} {WRITER}"
+)
 _SHOWN_POSTS = 12
 _SHOWN_CHARACTERS = 500
 _MEASURED_WRITES = 1_000
@@ -57,7 +61,9 @@ class Users:
         self.waiting: list[ShownPost] = []
         """The posts that are not acknowledged."""
         self.posts = deque[ShownPost](maxlen=_SHOWN_POSTS)
-        """The posts that the reader has received."""
+        """The posts that the reader has received, except deleted ones."""
+        self.position = 0
+        """The position of the last post that the reader has received."""
         self.problems: dict[str, str] = {}
         """Why a user cannot post or read, for example because a program has registered the name."""
 
@@ -65,11 +71,6 @@ class Users:
     def waiting_since(self) -> float:
         """Unix time when the oldest unanswered write was sent; 0 if there is none."""
         return min(self._unanswered, default=0.0)
-
-    @property
-    def position(self) -> int:
-        """The position of the last post that the reader has received."""
-        return self.posts[-1].position if self.posts else 0
 
     async def enter(self) -> None:
         """Log both in, and let the reader follow the writer."""
@@ -109,6 +110,16 @@ class Users:
             self._match()
         self.waiting.remove(post)
         self._on_change()
+        if post.position > self.position:
+            await self._report_unfollow()
+
+    async def _report_unfollow(self) -> None:
+        """Explain why a stored post does not arrive, if a program has ended the reader's follow."""
+        with suppress(SnsError):  # the next post checks again
+            followed = await self._client.following_page(FOLLOWER, prefix=WRITER, limit=1)
+            if WRITER not in followed.users:
+                self.problems[WRITER] = _NOT_FOLLOWING
+                self._on_change()
 
     async def _measure(self, write: Awaitable[Answer]) -> Answer:
         at, began = time.time(), self._clock()
@@ -124,18 +135,24 @@ class Users:
 
     async def _read(self) -> None:
         try:
-            self._show(await self._client.history(FOLLOWER, newest=_SHOWN_POSTS))
-            async for batch in self._client.timeline_batches(FOLLOWER, self.position, heartbeat_ms=0):
-                self._show(batch)
+            with closing(self._client.timeline(FOLLOWER, newest=_SHOWN_POSTS, deletions=True)) as timeline:
+                async for post in timeline:
+                    if post.deleted:
+                        self._remove(post.position)
+                    else:
+                        self._show(post)
+                    self._on_change()
         except SnsError as e:
             self.problems[FOLLOWER] = f"{FOLLOWER} cannot read: {e}"
             self._on_change()
 
-    def _show(self, posts: list[TimelinePost]) -> None:
-        for post in posts[-_SHOWN_POSTS:]:
-            self.posts.append(ShownPost(post.author, _shortened(post.text), 0.0, time.time(), post.position))
+    def _show(self, post: TimelinePost) -> None:
+        self.posts.append(ShownPost(post.author, _shortened(post.text), 0.0, time.time(), post.position))
+        self.position = post.position
         self._match()
-        self._on_change()
+
+    def _remove(self, position: int) -> None:
+        self.posts = deque((post for post in self.posts if post.position != position), maxlen=_SHOWN_POSTS)
 
     def _match(self) -> None:
         """A post can arrive before it is acknowledged, and the other way round."""
