@@ -131,6 +131,14 @@ def test_each_exception_is_needed(statements: list[Statement]) -> None:
     assert used == {*READS_ALL, *READS_A_RANGE}
 
 
+def test_counting_all_users_reads_no_names(log: Log, lookups: Lookups) -> None:
+    log.login("ann", "bob")
+    with recording() as recorded, lookups.view() as view:
+        assert pages.count_names(view, pages.Names.USERS, "", "") == 2
+    assert recorded
+    assert [one.sql for one in recorded if one.growing_steps] == []
+
+
 def test_no_trigger_reads_a_whole_table_except_a_planted_one(database: sqlite3.Connection) -> None:
     database.execute("CREATE TRIGGER bad AFTER INSERT ON users BEGIN DELETE FROM posts WHERE text = new.name; END")
     growing = [sql for sql in statements_of_triggers(database) if growing_steps(database, sql, [""] * sql.count("?"))]

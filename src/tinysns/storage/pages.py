@@ -13,7 +13,7 @@ from enum import Enum
 from sqlite3 import Cursor, sqlite_version
 from typing import NamedTuple
 
-from tinysns.storage.schema import FOREVER
+from tinysns.storage.schema import FOREVER, read_meta
 from tinysns.storage.views import ReadView
 
 PostRow = tuple[int, str, int, str]
@@ -136,7 +136,9 @@ def names(view: ReadView, of: Names, user: str, prefix: str, cursor: str, limit:
 
 
 def count_names(view: ReadView, of: Names, user: str, prefix: str) -> int:
-    """Return how many names have this prefix. This reads all of them, without the GIL."""
+    """Return how many names have this prefix. Except for all users, this reads them, without the GIL."""
+    if of is Names.USERS and not prefix:
+        return read_meta(view.database, "user_count")
     query = f"SELECT count(*) FROM ({of.value}) WHERE {_RANGE}"
     return int(view.database.execute(query, {"user": user, "first": prefix, "end": prefix + _ABOVE}).fetchone()[0])
 
