@@ -192,7 +192,7 @@ def test_suitable_hosts_are_accepted(look: Facts) -> None:
         ({"closed": ["/srv"]}, "b: the service's user cannot enter /srv: run `chmod o+x /srv` there."),
         ({"foreign": NO_FOREIGN | {"tinysns_config": "passwd"}}, "b: tinysns_config is /etc/tinysns, which contains"),
         ({"cluster": "c2"}, "The data folders belong to different clusters: mount the right disks"),
-        ({"cluster": ""}, "b: cluster.json in tinysns_data is damaged: put it back"),
+        ({"cluster": ""}, "b: cluster.json in tinysns_data is damaged or cannot be read: if `sudo dmesg`"),
         ({"founded": "", "owner": "", "stranded": "/srv/old"}, "the data is in /srv/old: run playbooks/stop.yml, move"),
         ({"owner": "root"}, "b: the data in /srv/data/tinysns belongs to root, and tinysns_user is tinysns"),
     ],

@@ -27,7 +27,7 @@ async def until_explained(service: LocalCluster, host: str, cause: str) -> None:
         """Not while the next try is under way."""
         problems = (await status.cluster_status(service.routers)).problems()
         known = await asyncio.to_thread(why.look, service.folder / host)
-        told = [name for name, sentence in why.lines(known) if command in sentence]
+        told = [name for name, sentence in why.lines(known) if command in sentence.partition("dmesg")[2]]
         return told == ["next"] and any(cause in s and command in s for s in problems)
 
     await until(explained, "`sns status` and `sns why` say what to do")

@@ -143,7 +143,9 @@ def test_every_start_reports_damage_that_a_write_found_in_the_state(tmp_path: Pa
     state.close()
     mark_damage(host, found.value)
     for incarnation in (2, 3):
-        with pytest.raises(Damaged, match=r"sns.db is damaged .*replace.yml -e replace_host=h1"):
+        with pytest.raises(
+            Damaged, match=r"sns.db is damaged or its disk[^;]*; [^;]*dmesg[^;]*replace.yml -e replace_host=h1"
+        ):
             open_member(host, "c1", incarnation)
 
 

@@ -172,5 +172,5 @@ def test_a_damaged_file_is_reported_with_the_remedy(log: Log, tmp_path: Path, ta
     log.login("ann")
     log.machine.close()
     lose_first_page(log.machine.database(), table)
-    with pytest.raises(StateError, match=r"sns.db is damaged .*; rebuild this member"):
+    with pytest.raises(StateError, match=r"sns.db is damaged .*; .*dmesg.* rebuild this member"):
         Log(StateMachine.open(tmp_path / "state", CLUSTER), session=2).post("ann", "x")  # nothing reads posts before

@@ -231,7 +231,8 @@ class _Planner:
         if down := [name for name in members if self._node_of_name[name] not in self._group.serving]:
             raise Refused(
                 f"{listed(down)} was not replaced, because it has its data and is a member. If its journal reports that"
-                " the data cannot be used, add -e replace_discard=yes to delete it."
+                " the data cannot be used, and `sudo dmesg` shows no read errors,"
+                " add -e replace_discard=yes to delete it."
             )
         return tuple(members)
 

@@ -226,7 +226,8 @@ def _clusters(facts: Mapping[str, Facts]) -> Iterator[str]:
     clusters = {host: found["cluster"] for host, found in facts.items() if found["founded"]}
     if damaged := [host for host, cluster in clusters.items() if not cluster]:
         yield (
-            f"{damaged[0]}: cluster.json in tinysns_data is damaged: put it back from a backup of this host, or run"
+            f"{damaged[0]}: cluster.json in tinysns_data is damaged or cannot be read: if `sudo dmesg` shows read"
+            " errors, repair the disk first. Otherwise, put it back from a backup of this host, or run"
             f" ansible-playbook playbooks/replace.yml -e replace_host={damaged[0]} -e replace_discard=yes"
         )
     elif len(set(clusters.values())) > 1:

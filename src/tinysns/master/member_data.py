@@ -21,6 +21,7 @@ from tinysns.replication.interface import RolledBack
 from tinysns.runtime.access import no_port
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, certificate_name
+from tinysns.storage.damage import DISK_FIRST, Unreadable
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.disk import replace_durably
 from tinysns.storage.layout import database_in_force
@@ -28,7 +29,7 @@ from tinysns.storage.schema import ForeignState, StateError, StateLocked, Unknow
 from tinysns.storage.state import StateMachine
 
 ROLLED_BACK = "rolled_back"  # a mark: the data is an older copy
-UNREADABLE_STATE = "unreadable_state"  # a mark: SQLite has found damage, so the next start checks the whole file
+UNREADABLE_STATE = "unreadable_state"  # a mark: a read has failed, so the next start checks the whole file
 
 # Twice the limit at which the native member ends the process. Otherwise, the process could end again after each start,
 # because the log and SQLite's write-ahead log also need space.
@@ -40,17 +41,19 @@ _LOG_FILE_MB, _LOG_KEEP_MB = 16, 64
 class Damaged(CannotStart):
     """This master must not vote with its data; the message says why, and what to do.
 
-    Raise it only for damage that the data itself proves, because the remedy discards the data. A file that the
-    operating system refuses is not damaged (runtime/access.py).
+    The remedy discards the data, so do not raise it for a file that the operating system refuses (runtime/access.py).
+    `may_be_disk`: a failed read looks the same (storage/damage.py).
     """
 
-    def __init__(self, settings: MasterSettings, why: object) -> None:
+    def __init__(self, settings: MasterSettings, why: object, *, may_be_disk: bool = False) -> None:
         remedy = (
             "to rebuild this master from the others, run ansible-playbook playbooks/replace.yml"
             f" -e replace_host={settings.name} -e replace_discard=yes"
         )
         if len(settings.members) == 1:
             remedy = "no other master has the data, so restore a backup: see 'Restore' in docs/operations.md"
+        if may_be_disk:
+            remedy = f"{DISK_FIRST} {remedy}"
         super().__init__(f"the data in {settings.data} cannot be used, and must not vote: {why}; {remedy}")
 
 
@@ -117,7 +120,7 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
     except raftnode.InUse as e:
         raise CannotStart(f"{settings.name}: {e}") from e
     except raftnode.Unusable as e:
-        raise Damaged(settings, e) from e
+        raise Damaged(settings, e, may_be_disk=True) from e
     except OSError as e:
         if e.filename is None:  # not a file: a thread or a descriptor was refused
             raise CannotStart(f"{settings.name}: {e}") from e
@@ -137,6 +140,8 @@ def _open_state(settings: MasterSettings, cluster_id: str) -> StateMachine:
         return state
     except (StateLocked, ForeignState, UnknownSchema) as e:  # the data is not damaged
         raise CannotStart(f"{settings.name}: {e}") from e
+    except Unreadable as e:
+        raise Damaged(settings, e.problem, may_be_disk=True) from e
     except StateError as e:
         raise Damaged(settings, e) from e
 

@@ -20,7 +20,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tinysns.domain import levels
-from tinysns.storage.database import translate_damage
+from tinysns.storage.damage import Unreadable, translate_damage
 from tinysns.storage.disk import replace_durably, sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING, database_in_force, put_in_force, remove_leftovers
 from tinysns.storage.schema import (
@@ -35,6 +35,7 @@ from tinysns.storage.schema import (
 
 _FOLDER, _PLAN = "restoring", "plan.json"
 _POLL_SECONDS = 0.02
+_OTHER_BACKUP = "use another backup"
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +84,7 @@ def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: floa
 def _copy_rows(folder: Path, target: Path) -> None:
     """Copy the rows in one read transaction. A copy of the pages would include the texts of deleted posts."""
     path = _in_force(folder)
-    with closing(connect(path, read_only=True)) as database, translate_damage(path):
+    with translate_damage(path), closing(connect(path, read_only=True)) as database:
         database.execute("VACUUM INTO CAST(? AS TEXT)", (os.fsencode(target.absolute()),))
     if _in_force(folder) != path:  # a file that is being removed may have lost its write-ahead log
         raise StateError(f"a snapshot has replaced the state in {folder} during the copy; try again")
@@ -99,17 +100,17 @@ def _in_force(folder: Path) -> Path:
 def check(path: Path) -> Contents:
     """Read the whole file. Raise StateError if it is damaged, or not a state of Tiny SNS."""
     try:
-        with closing(connect(path, read_only=False)) as database:
+        with translate_damage(path, _OTHER_BACKUP), closing(connect(path, read_only=False)) as database:
             database.execute("PRAGMA journal_mode = DELETE")  # WAL mode needs more files, and write access
             cluster_id = read_cluster_id(database)
             (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
-                raise StateError(f"{path} is damaged ({verdict}); use another backup")
+                raise Unreadable(path, verdict, _OTHER_BACKUP)
             count = "SELECT (SELECT count(*) FROM users), (SELECT count(*) FROM follows WHERE until = ?),"
             users, follows, posts = database.execute(f"{count} (SELECT count(*) FROM posts)", (FOREVER,)).fetchone()
             return Contents(cluster_id, read_applied_index(database), users, follows, posts)
     except sqlite3.Error as e:
-        raise StateError(f"{path} cannot be read as a state ({e}); use another backup") from e
+        raise StateError(f"{path} cannot be read as a state ({e}); {_OTHER_BACKUP}") from e
 
 
 def prepare(data: Path, backup: Path, cluster_id: str, begin_index: int) -> Contents:
@@ -169,5 +170,5 @@ def _sha256(path: Path) -> str:
 
 
 def _applied_index(path: Path) -> int:
-    with closing(connect(path, read_only=True)) as database:
+    with translate_damage(path), closing(connect(path, read_only=True)) as database:
         return read_applied_index(database)

@@ -18,7 +18,6 @@ from tinysns.storage.schema import (
     check_belongs,
     complete_schema,
     connect,
-    damage_of,
     read_applied_index,
     read_meta,
     read_retention,
@@ -178,17 +177,6 @@ def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
     if size_bytes - path.stat().st_size < free_bytes:
         with contextlib.closing(connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)) as database:
             database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
-
-
-@contextlib.contextmanager
-def translate_damage(path: Path) -> Iterator[None]:
-    """Raise StateError instead of SQLite's errors for a damaged file."""
-    try:
-        yield
-    except sqlite3.DatabaseError as e:
-        if damage := damage_of(e, path):
-            raise damage from e
-        raise
 
 
 @contextlib.contextmanager

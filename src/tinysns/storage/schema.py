@@ -154,17 +154,6 @@ def write_empty(path: Path, cluster_id: str) -> None:
         database.close()
 
 
-def damage_of(error: sqlite3.Error, path: Path) -> StateError | None:
-    """Return an error for people if this error of SQLite proves that the file is damaged."""
-    if str(error).startswith("Could not decode to UTF-8"):  # it comes from Python, has no code, and quotes the text
-        found = "a text is not UTF-8"
-    elif getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
-        found = str(error)
-    else:
-        return None
-    return StateError(f"{path} is damaged ({found}); rebuild this member from the others")
-
-
 def check_whole(database: sqlite3.Connection) -> str:
     """Read the whole file, and return the verdict of SQLite. Raise sqlite3.Error if a text is damaged."""
     (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()

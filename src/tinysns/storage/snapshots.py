@@ -10,10 +10,13 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from tinysns.storage.damage import Unreadable, translate_damage
 from tinysns.storage.disk import sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING
-from tinysns.storage.schema import StateError, check_belongs, check_whole, connect, damage_of, read_applied_index
+from tinysns.storage.schema import StateError, check_belongs, check_whole, connect, read_applied_index
 from tinysns.storage.views import Source, Views
+
+_OTHER_SNAPSHOT = "wait for the next snapshot"
 
 
 class BadCopy(StateError):
@@ -43,6 +46,7 @@ def copy_state(source: Source, target: Path) -> int:
         raise FileExistsError(f"{target} exists already; copy the state to a new file")
     try:
         with (
+            translate_damage(source.database()),
             closing(Views(source)) as views,
             views.view() as view,
             closing(sqlite3.connect(target, isolation_level=None)) as copy,
@@ -78,8 +82,7 @@ class Staging:
             self._check_and_mark(applied_index)
         except (StateError, sqlite3.DatabaseError) as error:
             self.discard()
-            why = "it is damaged" if isinstance(error, sqlite3.Error) and damage_of(error, self._path) else error
-            raise BadCopy(f"cannot use the received snapshot: {why}") from error
+            raise BadCopy(f"cannot use the received snapshot: {error}") from error
         sync_file(self._path)
         sync_folder(self._folder)
         return Staged(self._folder, applied_index)
@@ -90,12 +93,12 @@ class Staging:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _check_and_mark(self, applied_index: int) -> None:
-        with closing(connect(self._path, read_only=False)) as database:
+        with translate_damage(self._path, _OTHER_SNAPSHOT), closing(connect(self._path, read_only=False)) as database:
             # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
             database.execute("PRAGMA journal_mode = DELETE")
             check_belongs(database, self._cluster_id)
             if (verdict := check_whole(database)) != "ok":
-                raise BadCopy(f"it is damaged ({verdict})")
+                raise Unreadable(self._path, verdict, _OTHER_SNAPSHOT)
             found = read_applied_index(database)
             if found != applied_index:
                 raise BadCopy(f"it is at log index {found}, not {applied_index}")

@@ -20,7 +20,8 @@ from typing import Self
 
 from tinysns.domain.writes import Deletion, Effect
 from tinysns.runtime.log_limit import LogLimit
-from tinysns.storage.database import Database, translate_damage
+from tinysns.storage.damage import Unreadable, translate_damage
+from tinysns.storage.database import Database
 from tinysns.storage.disk import check_access, other_lockers, sync_file, sync_folder
 from tinysns.storage.entries import decode_entry
 from tinysns.storage.layout import (
@@ -123,7 +124,7 @@ class StateMachine:
         with translate_damage(database):
             verdict = check_whole(self._opened.writer)
         if verdict != "ok":
-            raise StateError(f"{database} is damaged ({' '.join(verdict.split())})")
+            raise Unreadable(database, verdict)
 
     def close(self) -> None:
         if self._failure is None:

@@ -9,7 +9,11 @@ from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import Protocol
 
-from tinysns.storage.schema import connect, damage_of, read_applied_index, read_retention
+from tinysns.storage.damage import damage_of
+from tinysns.storage.schema import connect, read_applied_index, read_retention
+
+_IOERR_CORRUPTFS = sqlite3.SQLITE_IOERR | 33 << 8  # EIO outside a statement; Python can lack its name
+_READ_ERRORS = (sqlite3.SQLITE_IOERR_READ, _IOERR_CORRUPTFS)
 
 
 class Source(Protocol):
@@ -112,7 +116,7 @@ class Views:
             return
         if damage := damage_of(error, path):
             self._on_bad_disk(damage)
-        elif getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_IOERR_READ:
+        elif getattr(error, "sqlite_errorcode", 0) in _READ_ERRORS:
             self._on_bad_disk(OSError(f"cannot read {path} ({error}); check its disk"))
 
     def _take(self, path: Path) -> _Connection:
