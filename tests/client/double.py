@@ -26,8 +26,8 @@ from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.server import Server
+from tinysns.service.news import Delivery, Ended
 from tinysns.service.shared_stream import SharedStream
-from tinysns.service.timeline import Delivery, Ended
 from tinysns.wire.v1 import (
     master_pb2,
     master_pb2_grpc,

@@ -93,7 +93,7 @@ async def test_a_slow_client_is_bounded_and_catches_up(
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
     async with master.course.timeline("follower", method) as slow:
-        (subscription,) = master.hub._by_user["follower"]
+        (subscription,) = master.hub.subscriptions_of("follower")
         most = 0
         for i in range(100):  # 12 MB: more than gRPC takes on its way
             await writer.post("ann", [f"{i}.{j} ".ljust(4000, "x") for j in range(30)])

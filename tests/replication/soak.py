@@ -25,8 +25,8 @@ from tinysns.service.call_limits import CallFailed
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
 from tinysns.service.feed import Timelines
+from tinysns.service.news import Delivery, Ended
 from tinysns.service.queries import Queries
-from tinysns.service.timeline import Delivery, Ended
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 

@@ -44,7 +44,7 @@ class Fetching:
 
     written: int = 1
 
-    def applied(self, _effects, applied_index: int) -> None:
+    def applied(self, _effects, applied_index: int, _deletions) -> None:
         self.heard.append(applied_index)
 
     def installed(self, applied_index: int) -> None:

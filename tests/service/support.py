@@ -183,8 +183,9 @@ class LocalSubmitter:
         effects = await asyncio.to_thread(self._state.apply, entries, last)
         for _ in range(self._rng.randrange(5)):
             await asyncio.sleep(0)  # SQLite is ahead of the hub during these turns
+        deletions = self._state.take_deletions()
         for listener in self._listeners:
-            listener.applied(effects, last)
+            listener.applied(effects, last, deletions)
         self.applied_index = last
         for effect in effects:
             for waiter in self._waiters.pop((effect.command.session, effect.command.number), ()):

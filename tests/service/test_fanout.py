@@ -35,10 +35,10 @@ from tinysns.service import audience, fanout
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
 from tinysns.service.feed import Timelines
-from tinysns.service.opening import read_opening
+from tinysns.service.news import Delivery, Ended
+from tinysns.service.opening import TimelinePage, read_opening, read_page
 from tinysns.service.queries import Queries
-from tinysns.service.timeline import Delivery, Ended
-from tinysns.storage.lookups import Lookups, Page
+from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
@@ -61,15 +61,15 @@ class GatedReads(Queries):
         self.gate.set()
         self.held_back = 0  # results that wait at the gate
         self.under_way = 0  # gated queries that read or wait
-        self.stale: list[Page] = []  # the next queries for pages return these, and do not read SQLite
-        self.gated = {read_opening, Lookups.timeline}
+        self.stale: list[TimelinePage] = []  # the next queries for pages return these, and do not read SQLite
+        self.gated = {read_opening, read_page}
         self.asked: list[object] = []
         self.authors_read = 0  # openings that also read the user's follows
 
     async def run(self, query: Callable[..., T], *arguments: object) -> T:
         self.asked.append(query)
         self.authors_read += query is read_opening and arguments[-1]
-        if query is Lookups.timeline and self.stale:
+        if query is read_page and self.stale:
             return self.stale.pop(0)
         read = super().run(query, *arguments)
         if query not in self.gated:
@@ -107,7 +107,7 @@ class World:
 
     def notify(self) -> None:
         unnotified, self.unnotified = self.unnotified, []
-        self.hub.applied(unnotified, self.state.applied_index)
+        self.hub.applied(unnotified, self.state.applied_index, self.state.take_deletions())
 
     def apply_and_notify(self, *writes: Write) -> None:
         self.apply(*writes)
@@ -116,6 +116,7 @@ class World:
     def notify_of_snapshot(self) -> None:
         """Notify the hub as if the applied writes had arrived in a snapshot."""
         self.unnotified.clear()
+        self.state.take_deletions()
         self.hub.installed(self.state.applied_index)
 
     def close(self) -> None:
@@ -180,7 +181,7 @@ async def shown(world: World) -> AsyncIterator[Shown]:
 
 async def until_live(world: World) -> None:
     """Wait until the only timeline is live."""
-    (subscription,) = world.hub._by_user["follower"]
+    (subscription,) = world.hub.subscriptions_of("follower")
     await until(lambda: subscription.collecting and not world.reads.under_way)
 
 
@@ -263,7 +264,7 @@ async def test_a_page_that_is_older_than_the_queue_is_not_taken_for_the_end(worl
     shown.start()
     await until(lambda: world.reads.held_back)
     world.apply_and_notify(Post("ann", ("one",)))
-    world.reads.stale = [Page(1, ()), Page(2, ())]  # both end before the post "one"
+    world.reads.stale = [TimelinePage(1), TimelinePage(2)]  # both end before the post "one"
     world.reads.gate.set()
     await shown.ends_with("one")
     world.apply_and_notify(Post("ann", ("two",)))
@@ -347,7 +348,7 @@ async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
 async def test_posts_without_followers_cost_nothing(world: World, shown: Shown) -> None:
     shown.start()
     await until_live(world)
-    (subscription,) = world.hub._by_user["follower"]
+    (subscription,) = world.hub.subscriptions_of("follower")
     world.apply_and_notify(Post("bob", ("x",)), Post("follower", ("y",)))
     assert subscription.queued_bytes == 0
 
@@ -373,27 +374,27 @@ def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pyt
             raise AssertionError("the set of followed authors was iterated")
 
     monkeypatch.setattr(audience, "MAX_INDEXED", 2_000)
-    everyone, following = audience.Audience(), audience.Following("follower", 0)
-    everyone.learn(following, 1, Many(f"u{n}" for n in range(2_001)))
-    assert list(everyone.of("u7")) == [following]
+    everyone, following = audience.Audience(), audience.Following(audience.Follower("follower", False))
+    everyone.learn(following, 1, audience.Follows(Many(f"u{n}" for n in range(2_001))))
+    assert everyone.of("u7", 0) == [following.follower]
     for kind in (Unfollow, Follow):
         everyone.apply_follow(
             following, Effect(2, Command(1, 1, kind("follower", "u7")), Answer(Outcome.DONE), True, 0)
         )
-        assert list(everyone.of("u7")) == [following] * (kind is Follow)
+        assert everyone.of("u7", 0) == [following.follower] * (kind is Follow)
     everyone.forget(following)
-    assert list(everyone.of("u7")) == []
+    assert everyone.of("u7", 0) == []
 
 
 def test_a_user_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audience, "MAX_INDEXED", 3)
-    everyone, following = audience.Audience(), audience.Following("follower", 0)
-    everyone.learn(following, 1, {"u1", "u2"})
+    everyone, following = audience.Audience(), audience.Following(audience.Follower("follower", False))
+    everyone.learn(following, 1, audience.Follows({"u1", "u2"}))
     for n in range(3, 6):
         everyone.apply_follow(
             following, Effect(n, Command(1, n, Follow("follower", f"u{n}")), Answer(Outcome.DONE), True, 0)
         )
-        assert [list(everyone.of(f"u{i}")) for i in range(1, 7)] == [[following]] * n + [[]] * (6 - n)
+        assert [everyone.of(f"u{i}", 0) for i in range(1, 7)] == [[following.follower]] * n + [[]] * (6 - n)
     everyone.forget(following)
     assert not everyone._by_author
     assert not everyone._not_indexed

@@ -8,7 +8,7 @@ from tests.service.support import Member
 from tests.waiting import until
 from tinysns.service import fanout
 from tinysns.service.feed import Feed
-from tinysns.service.timeline import Delivery
+from tinysns.service.news import Delivery
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 

@@ -16,7 +16,7 @@ from tinysns.client.waits import Waits
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
 from tinysns.runtime.tasks import Tasks
-from tinysns.service import fanout, feed, read_queue
+from tinysns.service import budget, fanout, feed, read_queue
 from tinysns.service.feed import MAX_BACKLOG_POSTS
 from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1 import sns_pb2
@@ -208,7 +208,7 @@ async def test_a_slow_client_is_bounded_and_catches_up(master: Member, monkeypat
     monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
     async with NativeTimeline(master, "follower") as slow:
-        (subscription,) = master.hub._by_user["follower"]
+        (subscription,) = master.hub.subscriptions_of("follower")
         most = 0
         for i in range(200):  # 12 MB: more than gRPC takes on its way
             await writer.post("ann", [f"{i}.{j} ".ljust(2000, "x") for j in range(30)])
@@ -401,7 +401,7 @@ async def test_a_client_that_leaves_in_the_middle_of_a_message_is_no_failure(
         await until(lambda: master.counters.open_streams == 19)
     await until(lambda: not any("timeline" in task.get_name() for task in asyncio.all_tasks()))
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
-    assert (master.counters.open_streams, master.services.timelines.queue._held_bytes) == (0, 0)
+    assert (master.counters.open_streams, master.hub.budget.held_bytes) == (0, 0)
 
 
 async def test_a_stream_that_is_not_read_stops_the_queries_of_its_timelines(master: Member) -> None:
@@ -413,14 +413,14 @@ async def test_a_stream_that_is_not_read_stops_the_queries_of_its_timelines(mast
         await until(lambda: master.counters.local_reads == 200)
         async with NativeTimeline(master, "follower") as other:  # its queries come after all that the stream may make
             assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
-        assert 0 < master.services.timelines.queue._held_bytes < read_queue.MAX_RUNNING * 2 * PAGE_CHARACTERS
+        assert 0 < master.hub.budget.held_bytes < read_queue.MAX_RUNNING * 4 * PAGE_CHARACTERS, "three copies of each"
 
 
 async def test_streams_that_are_not_read_make_pages_shorter_and_stop_no_other(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limit, streams = 2 * 1024 * 1024, 40
-    monkeypatch.setattr(read_queue, "MAX_HELD_BYTES", limit)
+    monkeypatch.setattr(budget, "MAX_BYTES", limit)
     await master.post("ann", *LONG_TEXTS)
     async with open_channel(master.address, SMALL_WINDOWS) as channel:
         calls = [
@@ -429,7 +429,8 @@ async def test_streams_that_are_not_read_make_pages_shorter_and_stop_no_other(
         await asyncio.gather(*(call.initial_metadata() for call in calls))
         async with NativeTimeline(master, "follower") as other:
             assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
-        assert master.services.timelines.queue._held_bytes < limit + streams * 33 * 1024, "one more post for each"
+        post_bytes = 5 * 33 * 1024  # three copies count for a page, and two for a message
+        assert master.hub.budget.held_bytes < limit + streams * post_bytes, "one more post for each"
 
 
 async def test_a_timeline_that_has_caught_up_has_no_task(master: Member) -> None:

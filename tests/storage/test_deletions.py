@@ -40,7 +40,7 @@ def test_a_timeline_gets_only_the_deletions_of_posts_between_follow_and_unfollow
     after = log.post("ann", "after")
     for index, position in enumerate((before, between, after), log.machine.applied_index + 1):
         log.machine.apply([item_entry(index, Deletion("ann", position))], index)
-    assert lookups.deletions("bob", 0, log.machine.applied_index) == [(between, "ann")]
+    assert lookups.deletions("bob", (0, 0), index, 10) == [(index - 1, between, "ann")]
 
 
 @pytest.mark.parametrize("length", [40, 20_000], ids=["within a page", "on pages of its own"])

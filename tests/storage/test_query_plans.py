@@ -33,7 +33,6 @@ READS_ALL = {  # function: why it may
 READS_A_RANGE = {  # (function, table): what limits the rows
     ("database.load_ledger", "sessions"): "the table has a limit, and is read only when the state is opened",
     ("database._delete_posts", "deletions"): "each new row removes one old row",
-    ("lookups.deletions", "deletions"): "the table has at most MAX_KEPT_DELETIONS rows",
     ("retention.sweep", "posts"): "the statement before has found the end of a short range",
     ("pages.count_names", "users"): "the caller has asked to count the names with a prefix",
 }
@@ -72,7 +71,8 @@ def _read(lookups: Lookups, position: int) -> None:
     lookups.newest("bob", 5)
     lookups.start_of_newest("bob", 5)
     lookups.has_post("ann", position)
-    lookups.deletions("bob", 0, 100)
+    lookups.deletions("bob", (0, 0), 100, 10)
+    lookups.follow_spans("bob")
     lookups.following("bob")
     lookups.token_of("bob")
     lookups.users(1000)

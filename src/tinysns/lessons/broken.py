@@ -24,7 +24,7 @@ from tinysns.master.__main__ import main as run_master
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
-from tinysns.service.batches import Batch
+from tinysns.service.batches import Batch, Item
 from tinysns.service.fanout import Subscription
 from tinysns.service.timeline import Sources, Timeline
 from tinysns.service.v1 import SnsService
@@ -87,10 +87,10 @@ def _lose_or_repeat_post(self: Replica, command: Command) -> "asyncio.Future[Ans
     return _submit(self, command)
 
 
-def _skip_post(self: Subscription, batch: Batch) -> None:
+def _skip_post(self: Subscription, item: Item) -> None:
     """-w1: one post is left out of the open timelines."""
-    if not any(_is_unlucky("-w1", post.author, post.text) for post in batch.posts):
-        _offer(self, batch)
+    if not isinstance(item, Batch) or not any(_is_unlucky("-w1", post.author, post.text) for post in item.posts):
+        _offer(self, item)
 
 
 _last_lists: dict[str, bytes] = {}

@@ -8,7 +8,7 @@ that session. If it skips a deletion, it only keeps the post. That takes a rollb
 """
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 import grpc
 
@@ -75,10 +75,7 @@ class Deletions:
         finally:
             self._waiting.discard(changed)
 
-    def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
-        self._wake()
-
-    def deleted(self, authors: Collection[str]) -> None:
+    def applied(self, effects: Sequence[Effect], applied_index: int, deletions: object) -> None:
         self._wake()
 
     def installed(self, applied_index: int) -> None:

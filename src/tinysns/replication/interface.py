@@ -1,10 +1,11 @@
 """The interface between the consensus member and the services that use it."""
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Protocol
 
 from tinysns.domain.writes import Answer, Command, Effect
+from tinysns.storage.lookups import StoredDeletion
 
 
 class NotServing(Exception):
@@ -28,11 +29,8 @@ class RolledBack(Exception):
 class Listener(Protocol):
     """Receives the changes of this master's state, on the event loop and in log order."""
 
-    def applied(self, effects: Sequence[Effect], applied_index: int) -> None:
-        """Handle the effects of applied entries. Every read transaction that begins from here on sees them."""
-
-    def deleted(self, authors: Collection[str]) -> None:
-        """Handle deletions of posts by these authors, in the entries of the last call of `applied`."""
+    def applied(self, effects: Sequence[Effect], applied_index: int, deletions: Sequence[StoredDeletion]) -> None:
+        """Handle the changes of applied entries. Every read transaction that begins from here on sees them."""
 
     def installed(self, applied_index: int) -> None:
         """Handle a snapshot that has replaced the state, at `applied_index`. Continue all reads from their cursors."""

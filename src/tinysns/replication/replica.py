@@ -388,11 +388,9 @@ class Replica:
                 self._again.append((effect.command.session, effect.command.number))
         if self._again:
             self._propose_soon()
-        authors = self._state.take_deleted_authors()
+        deletions = self._state.take_deletions()
         for listener in self._listeners:
-            listener.applied(effects, self._visible)
-            if authors:
-                listener.deleted(authors)
+            listener.applied(effects, self._visible, deletions)
         self._reads.reached(self._visible)
 
     async def _restore(self, index: int) -> None:

@@ -1,15 +1,21 @@
 """The audience of each author: the followers who have a timeline open on this master.
 
-All timelines of a user share one set of followed authors. An index finds the audience of an author. It changes when a
+The timelines of a user share one set of followed authors. An index finds the audience of an author. It changes when a
 user's first timeline opens, and when the last one closes. Each change takes a few microseconds for each followed
 author.
+
+A deletion concerns the users who followed the author at the position of the post, even if they have unfollowed since.
+So timelines that want deletions share a set of their own. It keeps past authors, and the *spans* of each author: the
+positions of the user's follows and unfollows, in turns.
 
 For users who follow thousands of authors, this would block the event loop for too long. They are not indexed. Instead,
 each post checks whether their sets contain its author. These sets are built in the thread that reads them from SQLite.
 """
 
-from collections.abc import Iterator
+from bisect import bisect
 from dataclasses import dataclass, field
+from itertools import chain
+from typing import NamedTuple
 
 from tinysns.domain.writes import Effect, Follow, Unfollow
 
@@ -17,16 +23,29 @@ MAX_INDEXED = 2_000
 """Users who follow more authors are not indexed, but checked at each post."""
 
 
-@dataclass(slots=True, eq=False)
-class Following:
-    """The authors that one user follows. `authors` is complete and up to date once `known` is true."""
+class Follower(NamedTuple):
+    """The key of the timelines that share a Following."""
 
     user: str
-    min_read_index: int  # `apply_follow` gets all later follows, so `authors` must not be read at an older index
+    wants_deletions: bool
+
+
+class Follows(NamedTuple):
+    """The fields of a Following, as read from SQLite."""
+
+    authors: set[str]
+    spans: dict[str, list[int]] | None = None
+
+
+@dataclass(slots=True, eq=False)
+class Following:
+    """The authors that concern one follower. They are complete and up to date once `known` is true."""
+
+    follower: Follower
     known: bool = False
     authors: set[str] = field(default_factory=set)
-    index: int = 0  # log index at which `authors` was read
-    early: list[Effect] = field(default_factory=list)  # follows and unfollows received before `known`
+    spans: dict[str, list[int]] | None = None  # for each of `authors`; None if the follower wants no deletions
+    index: int = 0  # log index at which they were read
 
 
 class Audience:
@@ -36,25 +55,26 @@ class Audience:
         self._by_author: dict[str, set[Following]] = {}
         self._not_indexed: set[Following] = set()
 
-    def of(self, author: str) -> Iterator[Following]:
-        """Yield the followers who get a post by this author."""
-        yield from self._by_author.get(author, ())
-        yield from (following for following in self._not_indexed if author in following.authors)
+    def of(self, author: str, position: int) -> list[Follower]:
+        """Return the followers who see this post. For an old post, only those who want deletions are right."""
+        not_indexed = (following for following in self._not_indexed if author in following.authors)
+        return [
+            following.follower
+            for following in chain(self._by_author.get(author, ()), not_indexed)
+            if following.spans is None or _is_within(following.spans[author], position)
+        ]
 
-    def learn(self, following: Following, index: int, authors: set[str]) -> None:
-        """Set the followed authors, as read at log index `index`. It must not be before `min_read_index`.
-
-        The audience changes the set `authors` afterwards: do not use it again.
-        """
-        following.known, following.index, following.authors = True, index, authors
+    def learn(self, following: Following, index: int, follows: Follows) -> None:
+        """Set the follows, as read at log index `index`. The audience changes them: do not use them again."""
+        following.known = True
+        following.index = index
+        following.authors = authors = follows.authors
+        following.spans = follows.spans
         if len(authors) > MAX_INDEXED:
             self._not_indexed.add(following)
         else:
             for author in authors:
                 self._by_author.setdefault(author, set()).add(following)
-        early, following.early = following.early, []
-        for effect in early:
-            self.apply_follow(following, effect)
 
     def forget(self, following: Following) -> None:
         """Remove a user whose last timeline has closed."""
@@ -64,19 +84,22 @@ class Audience:
             self._leave_index(following)
 
     def apply_follow(self, following: Following, effect: Effect) -> None:
-        """Apply a follow or unfollow of this user."""
-        if not following.known:
-            following.early.append(effect)
+        """Apply a follow or unfollow of this user, unless it is among those that are read from SQLite."""
+        if not following.known or effect.entry_index <= following.index:
             return
         match effect.command.write:
             # Users cannot follow themselves, so authors never get their own posts.
             case Follow(_, author):
                 following.authors.add(author)
+                if following.spans is not None:
+                    following.spans.setdefault(author, []).append(effect.answer.position)
                 if following not in self._not_indexed:
                     self._by_author.setdefault(author, set()).add(following)
                     if len(following.authors) > MAX_INDEXED:
                         self._leave_index(following)
                         self._not_indexed.add(following)
+            case Unfollow(_, author) if following.spans is not None:
+                following.spans[author].append(effect.answer.position)
             case Unfollow(_, author):
                 following.authors.discard(author)
                 self._discard(author, following)
@@ -90,3 +113,8 @@ class Audience:
             followers.discard(following)
             if not followers:
                 del self._by_author[author]
+
+
+def _is_within(spans: list[int], position: int) -> bool:
+    """Return whether the last change before this position is a follow."""
+    return bisect(spans, position) % 2 == 1

@@ -1,18 +1,34 @@
-"""Batches of posts. All timelines share them, so each batch is serialised at most once for each interface."""
+"""The items that wait for streams: batches of posts, and deletions.
 
+All timelines share an item, so it is serialised at most once for each interface. Its *weight* is its approximate size
+in a message. It needs several times as much memory.
+"""
+
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
+from typing import TypeAlias
 
-from tinysns.storage.lookups import StoredPost
+from tinysns.storage.lookups import StoredDeletion, StoredPost
+from tinysns.storage.schema import FOREVER
 from tinysns.wire.v1 import sns_pb2
 
-# Approximate size of a post without its text.
-_OVERHEAD_BYTES = 96
+_OVERHEAD_BYTES = 96  # the weight of a post without its text
+_POST_MEMORY_BYTES = 450  # the objects of a post, without the characters of its text
+_BATCH_MEMORY_BYTES = 600  # the objects of a batch, without its posts
 
 
 def weight_bytes(text: str) -> int:
-    """Return the approximate size of a post with this text, in a queue or a message."""
+    """Return the weight of a post with this text."""
     return _OVERHEAD_BYTES + (len(text) if text.isascii() else len(text.encode()))
+
+
+def memory_bytes(text: str) -> int:
+    """Return the memory of a post with this text, once it is serialised for the library and for course clients."""
+    if text.isascii():
+        return _POST_MEMORY_BYTES + 3 * len(text)
+    # With one emoji, Python needs four bytes for every character. It also keeps the UTF-8 that protobuf has asked for.
+    return _POST_MEMORY_BYTES + 4 * len(text) + 3 * len(text.encode())
 
 
 class Batch:
@@ -23,6 +39,8 @@ class Batch:
         self.first_position = posts[0].position
         self.last_position = posts[-1].position
         self.weight_bytes = sum(weight_bytes(post.text) for post in posts)
+        self.memory_bytes = _BATCH_MEMORY_BYTES + sum(memory_bytes(post.text) for post in posts)
+        self.queues = 0  # that hold it (budget.py)
         self._serialised: dict[Callable[[StoredPost], bytes], tuple[bytes, ...]] = {}
 
     def after(self, position: int) -> "Batch | None":
@@ -50,6 +68,46 @@ class Batch:
         if (messages := self._serialised.get(message_of)) is None:
             messages = self._serialised[message_of] = tuple(map(message_of, self.posts))
         return messages
+
+
+class Deleted:
+    """The deletion of one post."""
+
+    __slots__ = ("entry_index", "native", "place", "queues")
+    weight_bytes = _OVERHEAD_BYTES
+    memory_bytes = 320
+
+    def __init__(self, deletion: StoredDeletion) -> None:
+        self.entry_index = deletion.entry_index
+        self.place = (deletion.entry_index, deletion.position)  # see progress.py
+        self.queues = 0  # that hold it (budget.py)
+        post = sns_pb2.TimelinePost(position=deletion.position, author=deletion.author)
+        self.native = sns_pb2.Posts(deleted=[post]).SerializeToString()
+
+
+Item: TypeAlias = Batch | Deleted
+
+
+def take_message(items: deque[Item], max_bytes: int) -> list[Item]:
+    """Remove and return the items of one message: up to the weight `max_bytes`, but at least one.
+
+    Clients handle the deletions of a message before its posts. So a deletion that follows a post begins a new message.
+    """
+    if not items:
+        return []
+    taken = [items.popleft()]
+    size_bytes = taken[0].weight_bytes
+    while items:
+        size_bytes += items[0].weight_bytes
+        if size_bytes > max_bytes or (isinstance(items[0], Deleted) and isinstance(taken[-1], Batch)):
+            break
+        taken.append(items.popleft())
+    return taken
+
+
+def whole_index_before(rest: deque[Item]) -> int:
+    """Return `whole_index` (progress.py) for the message before these items. An entry's deletions are neighbours."""
+    return rest[0].entry_index - 1 if rest and isinstance(rest[0], Deleted) else FOREVER
 
 
 def split(posts: Iterable[StoredPost], max_bytes: int) -> Iterator[Batch]:

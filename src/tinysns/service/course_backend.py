@@ -11,9 +11,9 @@ from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.admission import admit
 from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, timed_out
-from tinysns.service.feed import Timelines
+from tinysns.service.feed import Feed, Timelines
+from tinysns.service.news import Delivery, Ended
 from tinysns.service.queries import in_pieces
-from tinysns.service.timeline import Delivery, Ended
 from tinysns.storage.lookups import Lookups, Neighbours
 from tinysns.storage.pages import Names
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
@@ -60,23 +60,31 @@ class LocalService:
     ) -> AsyncGenerator[Sequence[bytes], None]:
         """Raise CallFailed if the timeline cannot start in time. Later, pause while this master does not serve."""
         cursor = 0
+
+        async def next_messages(feed: Feed) -> list[bytes]:
+            """In a function of its own, so that no variable keeps posts while the stream waits."""
+            nonlocal cursor
+            while True:
+                match (await feed.next())[1]:
+                    case Delivery(batches, after_backlog) if after_backlog:
+                        cursor = after_backlog
+                        return [message_of(post) for batch in batches for post in reversed(batch.posts)]
+                    case Delivery(batches) if batches:
+                        cursor = batches[-1].last_position
+                        return [message for batch in batches for message in batch.serialised(message_of)]
+                    case Ended(NotServing()) if cursor:
+                        await self._reads.serving()
+                        feed.open(0, TimelineRequest(user=user, after_position=cursor), b"")
+                    case Ended(error) if error is not None:
+                        raise error
+
         with self._timelines.feed(self._hold_seconds, may_refuse=False) as feed:
             feed.open(0, TimelineRequest(user=user, newest=newest, backlog=True), b"")
             try:
                 while True:
-                    match (await feed.next())[1]:
-                        case Delivery(batches, after_backlog) if after_backlog:
-                            cursor = after_backlog
-                            yield [message_of(post) for batch in batches for post in reversed(batch.posts)]
-                        case Delivery(batches):
-                            for batch in batches:
-                                cursor = batch.last_position
-                                yield batch.serialised(message_of)
-                        case Ended(NotServing()) if cursor:
-                            await self._reads.serving()
-                            feed.open(0, TimelineRequest(user=user, after_position=cursor), b"")
-                        case Ended(error) if error is not None:
-                            raise error
+                    messages = await next_messages(feed)
+                    yield messages
+                    messages.clear()  # they are sent, and an idle stream must not keep them
             except NotServing as e:
                 raise failed(e) from None
 

@@ -3,10 +3,10 @@
     with timelines.feed(hold_seconds) as feed:
         feed.open(1, request, proof)
         while True:
-            number, news = await feed.next()
-            await send(number, news)
+            await send(serialise(await feed.next()))
 
-The next call of `next` means that the stream has taken the last news. So a slow client stops its own queries.
+The next call of `next` means that the stream has taken the last news. So a slow client stops its own queries. Until
+that call, the budget counts the serialised message. Keep only that while you send, and nothing while you wait for news.
 
 A task for each timeline would instead hold its page while it waits for the stream. A timeline of the library that has
 caught up has no task and no timer. Only one that asks for its own heartbeats (`heartbeat_ms`) has a timer.
@@ -28,8 +28,9 @@ from tinysns.service import read_queue
 from tinysns.service.counters import Counters
 from tinysns.service.fanout import Hub
 from tinysns.service.message_size import MessageSize
+from tinysns.service.news import Delivery, Ended, News
 from tinysns.service.queries import Queries
-from tinysns.service.timeline import Delivery, Ended, News, Sources, Timeline
+from tinysns.service.timeline import Sources, Timeline
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 # Open timelines on a master, and on one stream. One more fails with RESOURCE_EXHAUSTED. If the master is full, the
@@ -37,6 +38,7 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 MAX_TIMELINES = 100_000
 MAX_STREAM_TIMELINES = 50_000
 MAX_BACKLOG_POSTS = 50  # a request for more is rejected: a backlog is one message, however long its posts are
+_MESSAGE_COPIES = 2  # while a stream takes a message: ours, and that of gRPC
 _MIN_HEARTBEAT_MS = 20  # with shorter intervals, hundreds of streams would take most of a master's time
 
 
@@ -45,7 +47,7 @@ class Timelines:
 
     def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
         self.hub, self.reads, self.counters = hub, reads, counters
-        self.queue, self.waker = read_queue.ReadQueue(), Waker()
+        self.queue, self.waker = read_queue.ReadQueue(hub.budget), Waker()
         self.count = 0  # of the open timelines in all feeds
         self.beating = dict[Feed, bool]()  # the feeds with heartbeats, and whether this master counts their client
         self.cluster_clients: Callable[[], int] = lambda: 0
@@ -59,8 +61,7 @@ class Timelines:
         try:
             yield feed
         finally:
-            for number in [*feed.numbers]:
-                feed.close(number)
+            feed.close_all()
 
 
 @dataclass(slots=True)
@@ -82,6 +83,7 @@ class Feed:
         self._ready = OrderedDict[int, None]()
         self._put = deque[tuple[int, News]]()
         self._woken = asyncio.Event()
+        self._sending_bytes = 0  # the memory of the message that the stream is taking
 
     def open(self, number: int, request: TimelineRequest, proof: bytes) -> None:
         """Open a timeline, which includes all posts that were acknowledged before this call. Raise CallFailed."""
@@ -107,6 +109,11 @@ class Feed:
         if opened.is_live:
             self._shared.counters.add_streams(-1)
 
+    def close_all(self) -> None:
+        for number in [*self.numbers]:
+            self.close(number)
+        self._count_sending(0)
+
     def put(self, number: int, news: News) -> None:
         """Let `next` return these news first. `number` is not that of an open timeline."""
         self._put.append((number, news))
@@ -114,6 +121,7 @@ class Feed:
 
     async def next(self) -> tuple[int, News]:
         """Wait for the next news, and return them with the number of their timeline."""
+        self._count_sending(0)
         while not self._put:
             if not self._ready:
                 self._woken.clear()
@@ -134,12 +142,18 @@ class Feed:
             return self.close(number)
         if isinstance(news, Delivery):
             self._shared.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
-            self._sources.size.note_sent(sum([batch.weight_bytes for batch in news.batches]))
+            weight_bytes = sum([item.weight_bytes for item in news.items])
+            self._sources.size.note_sent(weight_bytes)
+            self._count_sending(_MESSAGE_COPIES * weight_bytes)
         if opened.timeline.has_news:
             self._ready[number] = None
         if opened.heartbeat is not None:
             opened.is_heartbeat_due = False
             opened.heartbeat.set(opened.heartbeat_seconds)
+
+    def _count_sending(self, size_bytes: int) -> None:
+        self._shared.hub.budget.held_bytes += size_bytes - self._sending_bytes
+        self._sending_bytes = size_bytes
 
     def _wake(self, number: int) -> None:
         self._ready[number] = None

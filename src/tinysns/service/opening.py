@@ -1,35 +1,101 @@
-"""Read all that a timeline needs to open, in one transaction and so in one trip to a thread."""
+"""Read the opening of a timeline, and its further pages. Each takes one transaction, and so one trip to a thread."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import accumulate
 
-from tinysns.domain.positions import end_of
-from tinysns.storage.lookups import Lookups, Page, StoredPost
+from tinysns.domain.positions import end_of, entry_of
+from tinysns.service.audience import Follows
+from tinysns.service.batches import Deleted, memory_bytes
+from tinysns.service.progress import Progress, wants_deletions
+from tinysns.storage.lookups import Lookups, StoredDeletion, StoredPost
+from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 FIRST_PAGE_POSTS = 64
+_MAX_PAGE_DELETIONS = 512
+
+
+@dataclass(frozen=True, slots=True)
+class TimelinePage:
+    """The next stored items of a timeline: all up to the entry `whole_index`, and perhaps some of the next entry."""
+
+    whole_index: int
+    posts: Sequence[StoredPost] = ()
+    deletions: Sequence[StoredDeletion] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Opening:
-    """The state of a user's timeline at the log index of `page`."""
+    """The state of a user's timeline at the log index `index`."""
 
+    index: int
     token: bytes | None  # as from Lookups.token_of
-    authors: set[str]  # that the user follows; empty if they were not asked for
-    backlog: tuple[StoredPost, ...]
-    cursor: int  # after the backlog, or after the posts that are skipped
-    page: Page  # the first posts after `cursor`
+    follows: Follows | None  # None if they were not asked for
+    backlog: Sequence[StoredPost]
+    progress: Progress  # after the backlog, or after the posts that are skipped
+    page: TimelinePage  # the first items after `progress`
 
 
-def read_opening(lookups: Lookups, request: TimelineRequest, characters: int, with_authors: bool) -> Opening:
-    """`characters`: the limit of the first page."""
-    user, cursor = request.user, request.after_position
+def read_opening(
+    lookups: Lookups, request: TimelineRequest, progress: Progress | None, max_bytes: int, with_follows: bool
+) -> Opening:
+    """`progress`: where to continue; None: where the request starts. `max_bytes`: the limit of the first page."""
     with lookups.view():
-        index, token = lookups.token_of(user)
-        authors = lookups.following(user)[1] if with_authors else set()
-        if request.backlog and request.newest:
-            backlog = tuple(post for post in lookups.newest(user, request.newest).posts if post.position > cursor)
-            return Opening(token, authors, backlog, max(cursor, end_of(index)), Page(index, ()))
-        if request.newest:
-            first = lookups.start_of_newest(user, request.newest)
-            cursor = max(cursor, first - 1 if first else end_of(index))
-        return Opening(token, authors, (), cursor, lookups.timeline(user, cursor, FIRST_PAGE_POSTS, characters))
+        index, token = lookups.token_of(request.user)
+        follows = _read_follows(lookups, request) if with_follows else None
+        backlog: Sequence[StoredPost] = ()
+        if progress is None:
+            progress, backlog = _read_start(lookups, request, index)
+        if progress.has_passed(index):
+            page = TimelinePage(index)
+        else:
+            page = read_page(lookups, request.user, progress, FIRST_PAGE_POSTS, max_bytes)
+        return Opening(index, token, follows, backlog, progress, page)
+
+
+def read_page(lookups: Lookups, user: str, progress: Progress, max_posts: int, max_bytes: int) -> TimelinePage:
+    """Return the items after `progress`. They need `max_bytes` of memory, plus one post, at most."""
+    if progress.deletion_place is None:
+        return _read_posts(lookups, user, progress.position, max_posts, max_bytes)
+    half_bytes = max_bytes // 2
+    max_deletions = min(half_bytes // Deleted.memory_bytes, _MAX_PAGE_DELETIONS)
+    with lookups.view():
+        page = _read_posts(lookups, user, progress.position, max_posts, half_bytes)
+        deletions = lookups.deletions(user, progress.deletion_place, page.whole_index, max_deletions + 1)
+    if len(deletions) <= max_deletions:
+        return TimelinePage(page.whole_index, page.posts, deletions)
+    # No post may overtake the deletion that does not fit.
+    whole_index = deletions.pop().entry_index - 1
+    return TimelinePage(whole_index, [post for post in page.posts if post.position <= end_of(whole_index)], deletions)
+
+
+def _read_posts(lookups: Lookups, user: str, after_position: int, max_posts: int, max_bytes: int) -> TimelinePage:
+    found = lookups.timeline(user, after_position, max_posts, min(max_bytes, PAGE_CHARACTERS))
+    totals_bytes = accumulate(memory_bytes(post.text) for post in found.posts)
+    fitting = sum(total <= max_bytes for total in totals_bytes)
+    posts = found.posts[: max(1, fitting)]
+    if found.complete and len(posts) == len(found.posts):
+        return TimelinePage(found.applied_index, posts)
+    return TimelinePage(entry_of(posts[-1].position) - 1, posts)
+
+
+def _read_start(lookups: Lookups, request: TimelineRequest, index: int) -> tuple[Progress, Sequence[StoredPost]]:
+    """Return where the pages of a new timeline begin, and its backlog."""
+    progress = Progress.of_request(request, index)
+    backlog = list[StoredPost]()
+    if request.newest and request.backlog:
+        newest = lookups.newest(request.user, request.newest).posts
+        backlog = [post for post in newest if post.position > progress.position]
+        progress.position = max(progress.position, end_of(index))
+    elif request.newest:
+        first = lookups.start_of_newest(request.user, request.newest)
+        progress.position = max(progress.position, first - 1 if first else end_of(index))
+    return progress, backlog
+
+
+def _read_follows(lookups: Lookups, request: TimelineRequest) -> Follows:
+    if wants_deletions(request):
+        spans = lookups.follow_spans(request.user)
+        return Follows(set(spans), spans)
+    return Follows(lookups.following(request.user)[1])

@@ -3,43 +3,38 @@
 After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
 whose client has left. When the queue is full, it gives each further client its own time to return. These times are as
 far apart as the queries are, so the clients find room.
-
-A page stays in memory until its stream has sent it. The more bytes wait, the shorter the next pages are. So clients
-that do not read make the others slower, but cannot stop them.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 
 import grpc
 
 from tinysns.rpc.failures import CallFailed
-from tinysns.storage.pages import PAGE_CHARACTERS
+from tinysns.service.budget import Budget
 
 # Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of queries.py: they
 # stay busy, and other calls find a short queue there.
 MAX_RUNNING = 8
 MAX_WAITING = 2_000  # a few seconds of work; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
 MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
-MAX_HELD_BYTES = 16 * 1024 * 1024  # of all pages that wait for their streams; further pages are short, except backlogs
-_MIN_PAGE_CHARACTERS = 4096  # beyond that limit
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 
 
 class ReadQueue:
     """The queue of one master."""
 
-    def __init__(self) -> None:
+    def __init__(self, budget: Budget) -> None:
+        self._budget = budget
         self._running = asyncio.Semaphore(MAX_RUNNING)
         self._admitted = 0  # running and waiting
         self._query_seconds = 0.005  # a moving average, including the wait for a thread
         self._last_return_at = 0.0
-        self._held_bytes = 0
 
     @asynccontextmanager
     async def slot(self, *, may_refuse: bool = False) -> AsyncIterator[int]:
-        """Run the block after those that came earlier. Return the number of characters that its page may have.
+        """Run the block after those that came earlier. Return the bytes of memory that its page may take.
 
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
         """
@@ -50,22 +45,12 @@ class ReadQueue:
         try:
             async with self._running:
                 began = loop.time()
-                share_bytes = (MAX_HELD_BYTES - self._held_bytes) // MAX_RUNNING
-                characters = min(max(share_bytes, _MIN_PAGE_CHARACTERS), PAGE_CHARACTERS)
-                with self.holding(characters):
-                    yield characters
+                max_bytes = self._budget.page_limit_bytes
+                with self._budget.holding(max_bytes):
+                    yield max_bytes
                 self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
         finally:
             self._admitted -= 1
-
-    @contextmanager
-    def holding(self, size_bytes: int) -> Iterator[None]:
-        """Count a page until the end of the block."""
-        self._held_bytes += size_bytes
-        try:
-            yield
-        finally:
-            self._held_bytes -= size_bytes
 
     def _refusal(self, now: float) -> CallFailed:
         gap_seconds = self._query_seconds / MAX_RUNNING

@@ -17,7 +17,7 @@ from tinysns.runtime.alarm import Alarm
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import failed
 from tinysns.service.feed import Feed, Timelines
-from tinysns.service.timeline import Delivery, Ended
+from tinysns.service.news import Delivery, Ended
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
 _STREAM = -1  # in the feed: the number for news of the stream itself
@@ -47,11 +47,16 @@ class SharedStream:
             await asyncio.gather(reading, return_exceptions=True)
 
     async def _write(self) -> None:
+        while (message := await self._next_message()) is not None and await send(self._context, message):
+            del message  # an idle stream must not keep it
+
+    async def _next_message(self) -> bytes | None:
+        """Return None when the client has ended its side."""
         while True:
             number, news = await self._feed.next()
             if isinstance(news, Ended):
                 if number == _STREAM:
-                    return
+                    return None
                 message = TimelineNews(timeline=number, end=_end(news.error))
                 self._end_sent.set()
             elif not isinstance(news, Delivery):
@@ -65,8 +70,7 @@ class SharedStream:
                 continue
             if self._feed in self._beating:
                 message.heartbeat_ms = self._plan_heartbeat()
-            if not await send(self._context, message.SerializeToString()):
-                return
+            return message.SerializeToString()
 
     async def _read(self) -> None:
         try:

@@ -17,9 +17,9 @@ from tinysns.service import pages
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.feed import Timelines
+from tinysns.service.news import Delivery, Ended
 from tinysns.service.queries import in_pieces
 from tinysns.service.shared_stream import SharedStream
-from tinysns.service.timeline import Delivery, Ended
 from tinysns.service.write_stream import WriteStream
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2

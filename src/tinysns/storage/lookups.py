@@ -24,6 +24,14 @@ class StoredPost(NamedTuple):
     text: str
 
 
+class StoredDeletion(NamedTuple):
+    """The log entry that has deleted a post, and that post. Timelines send deletions in the order of these tuples."""
+
+    entry_index: int
+    position: int
+    author: str
+
+
 @dataclass(frozen=True, slots=True)
 class Page:
     """Posts by ascending position. If `complete`, there are no more up to `applied_index`."""
@@ -57,6 +65,21 @@ SELECT coalesce((SELECT 3 * sum(length(name)) FROM users), 0)
   + coalesce((SELECT sum(length(user) + length(target)) FROM follows WHERE until = {FOREVER}), 0)
 """
 _FOLLOWERS, _FOLLOWED = (f"follows WHERE {side} = ? AND until = {FOREVER}" for side in ("target", "user"))
+_ANY_DELETION = "SELECT 1 FROM deletions WHERE entry >= :entry AND entry <= :last LIMIT 1"
+# One look-up for each author that the user has ever followed. The deletions of other authors cost nothing.
+_DELETIONS = """
+SELECT entry, position, author
+FROM (SELECT DISTINCT target AS followed FROM follows WHERE user = :user)
+CROSS JOIN deletions INDEXED BY deleted_by_author
+WHERE author = followed AND (entry, position) > (:entry, :position) AND entry <= :last AND position < (
+  SELECT until FROM follows WHERE user = :user AND target = author AND since < position ORDER BY since DESC LIMIT 1
+) ORDER BY entry, position LIMIT :limit
+"""
+_SPANS = f"""
+SELECT target, since, until FROM follows WHERE user = ? AND (
+  until = {FOREVER} OR EXISTS (SELECT 1 FROM posts WHERE author = target AND position > since AND position < until)
+) ORDER BY target, since
+"""
 # A digest reads the whole state, and any client can request one. After so many rows it releases the GIL. Otherwise, the
 # event loop would wait for 5 ms each time.
 _POLITE_ROWS = 100
@@ -105,14 +128,27 @@ class Lookups:
             is_kept = view.gone_position() < position < FOREVER
             return is_kept and view.database.execute(query, (author, position)).fetchone() is not None
 
-    def deletions(self, user: str, after_index: int, last_index: int) -> list[tuple[int, str]]:
-        """Return position and author of the posts that these log entries have deleted from the user's timeline."""
-        query = """
-            SELECT position, author FROM deletions WHERE entry > :after AND entry <= :last AND EXISTS (
-              SELECT 1 FROM follows WHERE user = :user AND target = author AND since < position AND position < until
-            ) ORDER BY entry"""
+    def deletions(self, user: str, after: tuple[int, int], last_index: int, limit: int) -> list[StoredDeletion]:
+        """Return the next deletions from the user's timeline, up to the log entry `last_index`.
+
+        `after`: the entry index and the position of the previous deletion.
+        """
+        parameters = {"user": user, "entry": after[0], "position": after[1], "last": last_index, "limit": limit}
         with self._views.view() as view:
-            return view.database.execute(query, {"user": user, "after": after_index, "last": last_index}).fetchall()
+            if not view.database.execute(_ANY_DELETION, parameters).fetchall():
+                return []
+            return list(map(StoredDeletion._make, view.database.execute(_DELETIONS, parameters)))
+
+    def follow_spans(self, user: str) -> dict[str, list[int]]:
+        """Return the ascending positions at which the user has followed and unfollowed each author.
+
+        Leave out follows that have ended and have no post, because no deletion can concern them.
+        """
+        spans: dict[str, list[int]] = {}
+        with self._views.view() as view:
+            for author, since, until in view.database.execute(_SPANS, (user,)):
+                spans.setdefault(author, []).extend((since,) if until == FOREVER else (since, until))
+        return spans
 
     def following(self, user: str) -> tuple[int, set[str]]:
         """Return the applied index, and the authors that the user follows at that index."""

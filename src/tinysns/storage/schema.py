@@ -37,7 +37,8 @@ CREATE TABLE IF NOT EXISTS deletions(
   author TEXT NOT NULL,
   position INTEGER NOT NULL
 );
-CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry)
+CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry);
+CREATE INDEX IF NOT EXISTS deleted_by_author ON deletions(author, entry, position)
 """
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from tinysns.domain.writes import Deletion, Effect
+from tinysns.domain.writes import Effect
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.storage.damage import Unreadable, translate_damage
 from tinysns.storage.database import Database
@@ -34,6 +34,7 @@ from tinysns.storage.layout import (
     remove_leftovers,
 )
 from tinysns.storage.ledger import Changes
+from tinysns.storage.lookups import StoredDeletion
 from tinysns.storage.retention import Expiry, plan_expiry
 from tinysns.storage.schema import StateError, StateLocked, check_whole, read_applied_index, read_meta, write_empty
 from tinysns.storage.snapshots import Staged, Staging, copy_state
@@ -70,7 +71,7 @@ class StateMachine:
         self._changes: Changes | None = None  # of the open transaction
         self._failure: BaseException | None = None  # set if the ledger is ahead of the file for good
         self._writing = threading.Lock()  # guards the ledger and the open transaction
-        self._deleted_authors = set[str]()
+        self._deletions = list[StoredDeletion]()
         self._unreadable_logged = False
         self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
@@ -188,10 +189,10 @@ class StateMachine:
             self._applied_index = applied_index
             return effects
 
-    def take_deleted_authors(self) -> set[str]:
-        """Return the authors whose posts were deleted since the last call. Call this between two calls of `apply`."""
-        authors, self._deleted_authors = self._deleted_authors, set()
-        return authors
+    def take_deletions(self) -> list[StoredDeletion]:
+        """Return the deletions that were applied since the last call. Call this between two calls of `apply`."""
+        deletions, self._deletions = self._deletions, []
+        return deletions
 
     def commit(self) -> None:
         """Commit the transaction that `apply` has left open, if there is one."""
@@ -315,11 +316,12 @@ class StateMachine:
 
     def _execute_entry(self, index: int, data: bytes, changes: Changes) -> list[Effect]:
         entry = decode_entry(data)
+        earlier_deletions = len(changes.deleted)
         effects = self._ledger.execute(index, min(entry.time_unix_ns, _MAX_TIME), entry.commands, changes)
         for item in entry.items:
             self._ledger.apply(item, index, changes)
-            if isinstance(item, Deletion):
-                self._deleted_authors.add(item.author)
+        for _, author, position in changes.deleted[earlier_deletions:]:
+            self._deletions.append(StoredDeletion(index, position, author))
         if entry.unreadable:
             self._log_unreadable(index)
         return effects
